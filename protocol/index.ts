@@ -1,4 +1,5 @@
 /** The public API of the protocol core, `anwansi`; to audit receipts, `anwansi/verify` is enough. */
+export { offerSeat } from './account/seat.ts';
 export {
   type Action,
   type SignedTransaction,

@@ -38,17 +38,18 @@ import {
   signatureBytes,
   timeMsMax,
 } from '../params.ts';
-import { seatShape } from './seat.ts';
+import { consentMessage, seatShape } from './seat.ts';
 
 const key = fixedBytes(publicKeyBytes);
+const consent = fixedBytes(signatureBytes);
 const evidenceShape = bytesUpTo(1_200);
 
 const actionShape = union({
   transfer: struct({ to: key, tokens: bigUint(2n ** 64n - 1n, 1n) }),
   /** Of networks whose seats change. `key` is that of a seat that the account owns. */
-  join: struct({ seat: seatShape, bond: bigUint(2n ** 64n - 1n) }),
+  join: struct({ seat: seatShape, consent, bond: bigUint(2n ** 64n - 1n) }),
   leave: struct({ key }),
-  rekey: struct({ key, seat: seatShape }),
+  rekey: struct({ key, seat: seatShape, consent }),
   entrust: struct({ key, to: key }),
   /** Two encoded messages that one seat must not sign both. */
   accuse: struct({
@@ -116,7 +117,7 @@ export function transactionMessage(transaction: Transaction): Uint8Array {
 
 /**
  * Checks a transaction without the chain.
- * @see spec/protocol/account.md Q3, Q4, Q21, Q22
+ * @see spec/protocol/account.md Q3, Q4, Q21 to Q23
  */
 export function admitTransaction(
   { transaction, signature }: SignedTransaction,
@@ -130,15 +131,21 @@ export function admitTransaction(
     mark('Q4');
     return reject('TRANSACTION_SIGNATURE');
   }
-  const seats = transaction.actions.flatMap((action) => ('seat' in action ? [action.seat] : []));
+  const seats = transaction.actions.flatMap((action) => ('seat' in action ? [action] : []));
   if (seats.length > 1) {
     mark('Q21');
     return reject('TRANSACTION_SEATS');
   }
-  for (const { publicKey, vrfPublicKey, possession } of seats)
+  for (const { seat, consent: signed } of seats) {
+    const { publicKey, vrfPublicKey, possession } = seat;
+    if (!suite.verify(publicKey, consentMessage(seat, transaction.account, network), signed)) {
+      mark('Q23');
+      return reject('SEAT_WITHOUT_CONSENT');
+    }
     if (!possessesVrfKey(suite, publicKey, vrfPublicKey, possession)) {
       mark('Q22');
       return reject('SEAT_KEY_NOT_POSSESSED');
     }
+  }
   return accept;
 }

@@ -47,7 +47,8 @@ export type SignatureDomain =
   | 'opening'
   | 'name'
   | 'publish'
-  | 'transaction';
+  | 'transaction'
+  | 'consent';
 
 /**
  * The bytes of a tag: `anwansi/1/`, its name, and a zero byte as its end.

@@ -291,8 +291,9 @@ seat_change = union(join=struct(member=member), leave=struct(key=key),
 held_bond = struct(key=key, owner=key, tokens=tokens, until=epoch, heir=maybe(key))
 evidence = data(1_200, 0)
 action = union(
-    transfer=struct(to=key, tokens=uint(2**64 - 1, 1)), join=struct(seat=a_seat, bond=tokens),
-    leave=struct(key=key), rekey=struct(key=key, seat=a_seat), entrust=struct(key=key, to=key),
+    transfer=struct(to=key, tokens=uint(2**64 - 1, 1)),
+    join=struct(seat=a_seat, consent=signature, bond=tokens), leave=struct(key=key),
+    rekey=struct(key=key, seat=a_seat, consent=signature), entrust=struct(key=key, to=key),
     accuse=struct(about=word('votes', 'proposals', 'commits'), first=evidence, second=evidence))
 signed_transaction = struct(
     transaction=struct(network=digest, account=key, nonce=tokens, latestMs=time, price=tokens,

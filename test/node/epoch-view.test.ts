@@ -10,7 +10,7 @@ import { openLog } from '../../node/operator/log.ts';
 import { seatWords } from '../../node/operator/seat-lines.ts';
 import type { Action } from '../../protocol/account/transaction.ts';
 import { hex } from '../../protocol/brand.ts';
-import { vrfPossession } from '../../protocol/crypto/vrf.ts';
+import { join, keyOf, rekey } from '../support/changing-world.ts';
 import { hiddenWorld, type LedgerWorld } from '../support/ledger-world.ts';
 import { signedTransfer } from '../support/transactions.ts';
 import { viewNode } from '../support/view-node.ts';
@@ -35,17 +35,6 @@ function act(world: LedgerWorld, who: number, action: Action): readonly string[]
   const signed = signedTransfer(keys, keys.publicKey, world.tip, more);
   return world.block([{ kind: 'transaction', signed }]).map(({ code }) => code);
 }
-const keyOf = (world: LedgerWorld, index: number) => world.keys.seat(index).publicKey;
-function seatOf(world: LedgerWorld, index: number) {
-  const keys = world.keys.seat(index);
-  return {
-    ...{ publicKey: keys.publicKey, vrfPublicKey: keys.vrfPublicKey },
-    possession: vrfPossession(keys),
-  };
-}
-const join = (world: LedgerWorld, index: number, bond = 100n): Action => ({
-  ...{ kind: 'join', seat: seatOf(world, index), bond },
-});
 function nextEpoch(world: LedgerWorld): void {
   const before = world.nextRules().epoch;
   for (let block = 0; world.nextRules().epoch === before; block++) {
@@ -93,7 +82,7 @@ test('law: seats vote from and until the epochs that were foretold', () => {
         const key = keyOf(world, who);
         if (kind === 'join') act(world, who, join(world, who));
         else if (kind === 'leave') act(world, who, { kind, key });
-        else act(world, who, { kind: 'rekey', key, seat: seatOf(world, who + 20) });
+        else act(world, who, rekey(world, who, who + 20));
         if (pause) nextEpoch(world);
       }
       const said = view(world);

@@ -25,7 +25,7 @@ import { reachEveryLine } from '../support/lines.ts';
 import { signedTransfer } from '../support/transactions.ts';
 
 const seatsElsewhere = 'epochs.test.ts: transactions with keys of seats';
-reachEveryLine('account', { Q21: seatsElsewhere, Q22: seatsElsewhere });
+reachEveryLine('account', { Q21: seatsElsewhere, Q22: seatsElsewhere, Q23: seatsElsewhere });
 
 const seeded = fakeWorld(4, 9);
 const accounts = [0, 1, 2, 3].map((index) => seeded.keys.account(index));

@@ -3,6 +3,7 @@
 // Method: whole ledgers over many epochs, with random wishes of owners, against laws; then each refusal.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { publicSeat } from '../../protocol/account/seat.ts';
 import type { Action } from '../../protocol/account/transaction.ts';
 import { hex } from '../../protocol/brand.ts';
 import { voteCodec, voteMessage } from '../../protocol/consensus/message.ts';
@@ -31,6 +32,7 @@ import {
   keyOf,
   nextEpoch,
   order,
+  rekey,
   seatOf,
 } from '../support/changing-world.ts';
 import { hiddenWorld, type LedgerWorld, smallProgram } from '../support/ledger-world.ts';
@@ -98,7 +100,7 @@ describe('a seat', () => {
   test('that is sold does nothing more that its former owner wanted', () => {
     const world = changing();
     const key = keyOf(world, 1);
-    order(world, acts(world, 1, { kind: 'rekey', key, seat: seatOf(world, 8) }));
+    order(world, acts(world, 1, rekey(world, 1, 8)));
     order(world, acts(world, 1, { kind: 'entrust', key, to: keyOf(world, 50) }));
     nextEpoch(world);
     nextEpoch(world);
@@ -109,9 +111,8 @@ describe('a seat', () => {
     const world = changing();
     const key = keyOf(world, 1);
     order(world, acts(world, 1, { kind: 'entrust', key, to: keyOf(world, 50) }));
-    const rekey: Action = { kind: 'rekey', key, seat: seatOf(world, 8) };
-    expect(order(world, acts(world, 1, rekey))).toEqual(['SEAT_OF_ANOTHER']);
-    expect(order(world, acts(world, 50, rekey))).toEqual([]);
+    expect(order(world, acts(world, 1, rekey(world, 1, 8)))).toEqual(['SEAT_OF_ANOTHER']);
+    expect(order(world, acts(world, 50, rekey(world, 1, 8, 50)))).toEqual([]);
     nextEpoch(world);
     nextEpoch(world);
     expect(seated(world)).toEqual([0, 8, 2, 3]);
@@ -150,8 +151,7 @@ describe('a seat', () => {
     };
     mute();
     mute();
-    const rekey: Action = { kind: 'rekey', key: keyOf(world, 2), seat: seatOf(world, 8) };
-    block(acts(world, 2, rekey), acts(world, 9, join(world, 9)));
+    block(acts(world, 2, rekey(world, 2, 8)), acts(world, 9, join(world, 9)));
     mute();
     block(acts(world, 10, join(world, 10)));
     mute();
@@ -181,7 +181,7 @@ describe('whatever owners ask for', () => {
             const actions: Readonly<Record<typeof what, Action>> = {
               join: join(world, who, bond),
               leave: { kind: 'leave', key },
-              rekey: { kind: 'rekey', key, seat: seatOf(world, other) },
+              rekey: rekey(world, who, other),
               entrust: { kind: 'entrust', key, to: keyOf(world, other) },
             };
             return acts(world, who, actions[what]);
@@ -291,11 +291,11 @@ describe('refused is', () => {
     const code = (who: number, action: Action) => order(world, acts(world, who, action))[0];
     expect(code(7, join(world, 7, 99n))).toBe('SEAT_BOND_TOO_LOW');
     expect(code(7, join(world, 7, funds))).toBe('TRANSACTION_TOKENS');
-    expect(code(7, join(world, 1))).toBe('SEAT_KEY_USED');
+    expect(code(7, join(world, 1, 100n, 7))).toBe('SEAT_KEY_USED');
     expect(code(7, { kind: 'leave', key: keyOf(world, 7) })).toBe('SEAT_UNKNOWN');
     expect(code(7, { kind: 'leave', key: keyOf(world, 1) })).toBe('SEAT_OF_ANOTHER');
-    const stolen = { ...seatOf(world, 7), vrfPublicKey: keyOf(world, 9) };
-    expect(code(7, { kind: 'join', seat: stolen, bond: 100n })).toBe('SEAT_KEY_NOT_POSSESSED');
+    const stolen = { ...seatOf(world, 7), possession: seatOf(world, 9).possession };
+    expect(code(7, { ...join(world, 7), seat: stolen })).toBe('SEAT_KEY_NOT_POSSESSED');
     expect(order(world, acts(world, 7, join(world, 7), join(world, 8)))).toEqual([
       'TRANSACTION_SEATS',
     ]);
@@ -304,6 +304,17 @@ describe('refused is', () => {
     expect(order(fixed, acts(fixed, 1, { kind: 'leave', key: keyOf(fixed, 1) }))).toEqual([
       'SEATS_FIXED',
     ]);
+  });
+
+  test('a key that its holder has offered to another owner, or with another VRF key', () => {
+    const world = changing();
+    const code = (who: number, action: Action) => order(world, acts(world, who, action))[0];
+    const seen = join(world, 7);
+    expect(code(8, seen)).toBe('SEAT_WITHOUT_CONSENT');
+    expect(code(1, rekey(world, 1, 7, 7))).toBe('SEAT_WITHOUT_CONSENT');
+    const seat = publicSeat({ ...world.keys.seat(8), publicKey: keyOf(world, 7) });
+    expect(code(7, { ...seen, seat })).toBe('SEAT_WITHOUT_CONSENT');
+    expect(order(world, acts(world, 7, seen))).toEqual([]);
   });
 
   test('a newcomer where too many wait, unless it stakes more than one of them', () => {
@@ -412,19 +423,15 @@ describe('evidence', () => {
     nextEpoch(world);
     nextEpoch(world);
     const accuse = votesOf(world, 7, 2, 5);
-    const rekey = (from: number, to: number): Action => ({
-      ...{ kind: 'rekey', key: keyOf(world, from) },
-      seat: seatOf(world, to),
-    });
-    expect(order(world, acts(world, 7, rekey(7, 8)))).toEqual([]);
+    expect(order(world, acts(world, 7, rekey(world, 7, 8, 7)))).toEqual([]);
     nextEpoch(world);
-    expect(order(world, acts(world, 7, rekey(8, 9)))).toEqual([]);
+    expect(order(world, acts(world, 7, rekey(world, 8, 9, 7)))).toEqual([]);
     nextEpoch(world);
     const before = cursorOf(world).tokens(keyOf(world, 60));
     expect(order(world, acts(world, 60, accuse))).toEqual([]);
     expect(cursorOf(world).tokens(keyOf(world, 60))).toBe(before + 100n);
     // Other keys do not save it now.
-    order(world, acts(world, 7, rekey(9, 10)));
+    order(world, acts(world, 7, rekey(world, 9, 10, 7)));
     for (let epoch = 0; epoch < 3; epoch++) nextEpoch(world);
     expect(seated(world)).toEqual([0, 1, 2, 3, 4]);
   });

@@ -24,6 +24,7 @@ import {
   keyOf,
   nextEpoch,
   order,
+  rekey,
   seatOf,
 } from '../support/changing-world.ts';
 import { devWorld, type LedgerWorld, smallProgram } from '../support/ledger-world.ts';
@@ -78,7 +79,7 @@ describe('whatever owners ask for in ten epochs and more', () => {
             const actions: Readonly<Record<typeof what, Action>> = {
               join: join(world, who),
               leave: { kind: 'leave', key },
-              rekey: { kind: 'rekey', key, seat: seatOf(world, other) },
+              rekey: rekey(world, who, other),
             };
             return acts(world, who, actions[what]);
           });

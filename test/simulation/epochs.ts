@@ -1,10 +1,10 @@
 /** Worlds whose seats join, leave, change their keys, crash and lie, over many epochs. */
+
+import { offerSeat } from '../../protocol/account/seat.ts';
 import type { Action, Transaction } from '../../protocol/account/transaction.ts';
 import { transactionMessage } from '../../protocol/account/transaction.ts';
 import { hex } from '../../protocol/brand.ts';
-import { vrfPossession } from '../../protocol/crypto/vrf.ts';
 import { jobId } from '../../protocol/job/job.ts';
-import type { Seat } from '../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { Role } from './adversaries.ts';
 import { simulatedJob, simulatedNetwork } from './network.ts';
@@ -141,7 +141,7 @@ export function replaceDying(
   for (let dead = 0; dead < dying; dead++) {
     const newcomer = seats + dead;
     world.bury(nodes[dead]!);
-    order(world, newcomer, newcomer, { kind: 'join', seat: seatOf(world, newcomer), bond });
+    order(world, newcomer, newcomer, { kind: 'join', ...offer(world, newcomer), bond });
     if (!world.run(400_000, () => isSeated(newcomer) && !isSeated(dead)))
       faults.push(`machine ${newcomer} has not taken the place of ${dead}`);
   }
@@ -170,7 +170,7 @@ export function joinInAbsence(): number {
   world.run(2_000, () => false);
   for (const index of strangers) {
     world.bury(world.nodes[index]!);
-    order(world, 0, index, { kind: 'join', seat: seatOf(world, index), bond });
+    order(world, 0, index, { kind: 'join', ...offer(world, index), bond });
   }
   world.run(120_000, () => false);
   const height = Math.max(...world.checker.finals.keys());
@@ -192,10 +192,8 @@ export function repeatedAccusations(): number {
   return world.honest().reduce((sum, { state }) => sum + state!.pool.transactions.own.size, 0);
 }
 
-function seatOf(world: World, index: number): Seat {
-  const keys = world.network.keys(index);
-  const { publicKey, vrfPublicKey } = keys;
-  return { publicKey, vrfPublicKey, possession: vrfPossession(keys) };
+function offer({ network: { keys, rules } }: World, index: number, owner = index) {
+  return offerSeat(keys(index), keys(owner).publicKey, rules.network);
 }
 
 /** Gives a node the first transaction of an account. */
@@ -221,10 +219,10 @@ function wishOf(
   const key = keys(who).publicKey;
   const other = honest[pick.below(honest.length)]!;
   const kind = pick.below(5);
-  if (kind < 3) return { who, what: { kind: 'join', seat: seatOf(world, who), bond } };
+  if (kind < 3) return { who, what: { kind: 'join', ...offer(world, who), bond } };
   return kind === 3
     ? { who, what: { kind: 'leave', key } }
-    : { who, what: { kind: 'rekey', key, seat: seatOf(world, other) } };
+    : { who, what: { kind: 'rekey', key, ...offer(world, other, who) } };
 }
 
 /** Honest seats that were convicted, and liars that an honest seat has seen and that kept their bonds. */

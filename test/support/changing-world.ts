@@ -1,7 +1,7 @@
 /** Grow a ledger whose seats change from epoch to epoch, and ask for such changes. */
 import { expect } from 'vitest';
-import type { Action, SignedTransaction } from '../../protocol/account/transaction.ts';
-import { vrfPossession } from '../../protocol/crypto/vrf.ts';
+import { offerSeat, publicSeat } from '../../protocol/account/seat.ts';
+import type { Action, ActionOf, SignedTransaction } from '../../protocol/account/transaction.ts';
 import type { Genesis, Seat } from '../../protocol/ledger/genesis.ts';
 import { hiddenWorld, type LedgerWorld } from './ledger-world.ts';
 import { signedTransfer } from './transactions.ts';
@@ -32,17 +32,22 @@ export function acts(world: LedgerWorld, who: number, ...actions: Action[]): Sig
   });
 }
 
-export const seatOf = (world: LedgerWorld, index: number): Seat => {
-  const keys = world.keys.seat(index);
-  const { publicKey, vrfPublicKey } = keys;
-  return { publicKey, vrfPublicKey, possession: vrfPossession(keys) };
-};
+export const seatOf = (world: LedgerWorld, index: number): Seat =>
+  publicSeat(world.keys.seat(index));
 export const keyOf = (world: LedgerWorld, index: number): Uint8Array =>
   world.keys.seat(index).publicKey;
-export const join = (world: LedgerWorld, index: number, bond = 100n): Action => ({
-  kind: 'join',
-  seat: seatOf(world, index),
-  bond,
+const offer = (world: LedgerWorld, index: number, owner: number) =>
+  offerSeat(world.keys.seat(index), keyOf(world, owner), world.rules.network);
+export const join = (
+  world: LedgerWorld,
+  index: number,
+  bond = 100n,
+  owner = index,
+): ActionOf<'join'> => ({ kind: 'join', ...offer(world, index, owner), bond });
+export const rekey = (world: LedgerWorld, from: number, to: number, owner = from): Action => ({
+  kind: 'rekey',
+  key: keyOf(world, from),
+  ...offer(world, to, owner),
 });
 
 /** Orders transactions in one block. Returns the codes of those that were refused. */

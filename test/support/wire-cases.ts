@@ -366,9 +366,9 @@ const action = (d: Draw): Action => {
   const key = d.digest();
   return d.pick<Action>([
     { kind: 'transfer', to: key, tokens: d.big(tokens - 1n) + 1n },
-    { kind: 'join', seat: holder(d), bond: d.big(tokens) },
+    { kind: 'join', seat: holder(d), consent: d.bytes(64), bond: d.big(tokens) },
     { kind: 'leave', key },
-    { kind: 'rekey', key, seat: holder(d) },
+    { kind: 'rekey', key, seat: holder(d), consent: d.bytes(64) },
     { kind: 'entrust', key, to: d.digest() },
     { kind: 'accuse', about: d.pick(['votes', 'proposals', 'commits'] as const), ...evidence },
   ]);

@@ -2,7 +2,7 @@
 import type { Action } from '../../../protocol/account/transaction.ts';
 import { hex, unhex } from '../../../protocol/brand.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
-import type { Seat } from '../../../protocol/ledger/genesis.ts';
+import { networkId, type Seat } from '../../../protocol/ledger/genesis.ts';
 import { wait } from '../../async.ts';
 import type { Client, EpochSeat, EpochView } from '../../client/http.ts';
 import { type Context, defineCommand } from '../command.ts';
@@ -42,6 +42,8 @@ type SeatGround = {
   readonly context: Context;
   /** The public part of the keys on this machine. */
   readonly seat: Seat;
+  /** Its signature by which the owner may register it. */
+  readonly consent: Uint8Array;
   readonly owner: SeatKeys;
   readonly epoch: EpochView;
 };
@@ -52,13 +54,14 @@ async function withSeats(
   context: Context,
   act: (ground: SeatGround) => Promise<void>,
 ): Promise<undefined> {
-  const [files, { seatOf }, { settledApi }, { nativeKeys }, { submitterKeys }] = await Promise.all([
-    import('../../operator/files.ts'),
-    import('../../operator/genesis.ts'),
-    import('../doctor.ts'),
-    import('../../crypto.ts'),
-    import('../remote-job.ts'),
-  ]);
+  const [files, { offerSeat }, { settledApi }, { nativeKeys }, { submitterKeys }] =
+    await Promise.all([
+      import('../../operator/files.ts'),
+      import('../../../protocol/account/seat.ts'),
+      import('../doctor.ts'),
+      import('../../crypto.ts'),
+      import('../remote-job.ts'),
+    ]);
   const directory = dataDirectory(context, values.dataDir);
   const paths = await files.operatorPaths(directory);
   const seed = await files.readKey(paths, paths.seatKey);
@@ -75,7 +78,8 @@ async function withSeats(
     const { keyFile } = values;
     const owner =
       keyFile === undefined ? nativeKeys(seed) : await submitterKeys(genesis, keyFile, context);
-    await act({ client, context, seat: seatOf(seed), owner, epoch });
+    const offer = offerSeat(nativeKeys(seed), owner.publicKey, networkId(genesis));
+    await act({ client, context, ...offer, owner, epoch });
     return undefined;
   });
 }
@@ -121,6 +125,7 @@ export const nodeJoin = defineCommand({
   examples: [
     ['anwansi node join --bond 1000 --key-file owner.key', 'Beside the running node.'],
     ['anwansi node join', 'With the least bond, from the account of the node’s own key.'],
+    ['anwansi node join --replace-keys --key-file owner.key', 'In place of a lost machine.'],
   ],
   options: {
     ...seatOptions,
@@ -129,36 +134,54 @@ export const nodeJoin = defineCommand({
       placeholder: 'TOKENS',
       describe: 'Tokens to stake until the seat has left (default: the least bond of the network).',
     },
+    replaceKeys: {
+      kind: 'flag',
+      describe: 'Take over a seat of the owner whose keys were lost, as `node rekey` does.',
+    },
+    seat: seatOption('with --replace-keys, the only one that the account owns'),
   },
-  run: (context, values) =>
-    withSeats(values, context, async (ground) => {
-      const { client, seat, owner, epoch } = ground;
-      const key = hex(seat.publicKey);
-      const bond =
-        values.bond === undefined ? BigInt(epoch.leastBond) : parseTokens(values.bond, '--bond');
-      const known = seatWith(epoch, key);
-      if (known !== undefined) throw catalogued('SEAT_KEY_USED', seatedText(known));
-      if (bond < BigInt(epoch.leastBond)) {
-        const short = `a bond of ${bond} tokens is too low: this network asks for ${epoch.leastBond}`;
-        throw catalogued('SEAT_BOND_TOO_LOW', short);
-      }
-      const { tokens } = await client.account(owner.publicKey, { signal: context.signal });
-      // What the transaction itself costs rises with the load, and is judged with it.
-      if (BigInt(tokens) <= bond) {
-        const account = hex(owner.publicKey);
-        throw catalogued(
-          'TRANSACTION_TOKENS',
-          `account ${account} has ${tokens} tokens, and needs ${bond} for the bond and 1 or more for the transaction`,
-          `Send it some: anwansi account send --to ${account} --tokens ${bond + 100n - BigInt(tokens)}\nOr let another account own the seat: --key-file FILE.`,
-        );
-      }
-      const { document, cost, epoch: after } = await order(ground, { kind: 'join', seat, bond });
-      const { joins = null } = seatWith(after, key) ?? {};
-      const text = `seat ${shortened(key)} votes ${joins === null ? 'now' : turnText(joins)}; ${cost}`;
-      context.output.result({ ...document, key, bond: String(bond), joins }, text);
-      tellKey(after, key, context);
-    }),
+  run: async (context, values) => {
+    const { bond, seat, replaceKeys: replaces } = values;
+    if (replaces && bond !== undefined)
+      throw usageError('a seat keeps its bond when its keys are replaced', 'Leave out --bond.');
+    if (!replaces && seat !== undefined)
+      throw usageError(
+        'a newcomer cannot choose its seat',
+        'Add --replace-keys, or leave out --seat.',
+      );
+    return withSeats(values, context, (ground) =>
+      replaces ? replaceKeys(ground, seat) : askForSeat(ground, bond),
+    );
+  },
 });
+
+async function askForSeat(ground: SeatGround, staked: string | undefined): Promise<void> {
+  const { client, context, seat, consent, owner, epoch } = ground;
+  const key = hex(seat.publicKey);
+  const bond = staked === undefined ? BigInt(epoch.leastBond) : parseTokens(staked, '--bond');
+  const known = seatWith(epoch, key);
+  if (known !== undefined) throw catalogued('SEAT_KEY_USED', seatedText(known));
+  if (bond < BigInt(epoch.leastBond)) {
+    const short = `a bond of ${bond} tokens is too low: this network asks for ${epoch.leastBond}`;
+    throw catalogued('SEAT_BOND_TOO_LOW', short);
+  }
+  const { tokens } = await client.account(owner.publicKey, { signal: context.signal });
+  // What the transaction itself costs rises with the load, and is judged with it.
+  if (BigInt(tokens) <= bond) {
+    const account = hex(owner.publicKey);
+    throw catalogued(
+      'TRANSACTION_TOKENS',
+      `account ${account} has ${tokens} tokens, and needs ${bond} for the bond and 1 or more for the transaction`,
+      `Send it some: anwansi account send --to ${account} --tokens ${bond + 100n - BigInt(tokens)}\nOr let another account own the seat: --key-file FILE.`,
+    );
+  }
+  const action = { kind: 'join', seat, consent, bond } as const;
+  const { document, cost, epoch: after } = await order(ground, action);
+  const { joins = null } = seatWith(after, key) ?? {};
+  const text = `seat ${shortened(key)} votes ${joins === null ? 'now' : turnText(joins)}; ${cost}`;
+  context.output.result({ ...document, key, bond: String(bond), joins }, text);
+  tellKey(after, key, context);
+}
 
 /** What a key has already. */
 function seatedText({ key, seat, joins }: EpochSeat): string {
@@ -209,24 +232,25 @@ export const nodeRekey = defineCommand({
   ],
   options: { ...seatOptions, seat: seatOption('the only one that the account owns') },
   run: (context, values) =>
-    withSeats(values, context, async (ground) => {
-      const { seat, owner, epoch } = ground;
-      const key = hex(seat.publicKey);
-      const known = seatWith(epoch, key);
-      if (known !== undefined) throw catalogued('SEAT_KEY_USED', seatedText(known));
-      const old =
-        values.seat === undefined
-          ? onlySeat(hex(owner.publicKey), epoch)
-          : chosenSeat(values.seat, epoch);
-      const action = { kind: 'rekey', key: unhex(old.key)!, seat } as const;
-      const { document, cost, epoch: after } = await order(ground, action);
-      const { joins = null } = seatWith(after, key) ?? {};
-      const when = joins === null ? 'now' : turnText(joins);
-      const text = `seat ${shortened(old.key)} has the key ${shortened(key)} ${when}; ${cost}`;
-      context.output.result({ ...document, key, replaced: old.key, joins }, text);
-      tellKey(after, key, context);
-    }),
+    withSeats(values, context, (ground) => replaceKeys(ground, values.seat)),
 });
+
+/** Gives a seat of the owner the keys of this machine. */
+async function replaceKeys(ground: SeatGround, named: string | undefined): Promise<void> {
+  const { context, seat, consent, owner, epoch } = ground;
+  const key = hex(seat.publicKey);
+  const known = seatWith(epoch, key);
+  if (known !== undefined) throw catalogued('SEAT_KEY_USED', seatedText(known));
+  const old =
+    named === undefined ? onlySeat(hex(owner.publicKey), epoch) : chosenSeat(named, epoch);
+  const action = { kind: 'rekey', key: unhex(old.key)!, seat, consent } as const;
+  const { document, cost, epoch: after } = await order(ground, action);
+  const { joins = null } = seatWith(after, key) ?? {};
+  const when = joins === null ? 'now' : turnText(joins);
+  const text = `seat ${shortened(old.key)} has the key ${shortened(key)} ${when}; ${cost}`;
+  context.output.result({ ...document, key, replaced: old.key, joins }, text);
+  tellKey(after, key, context);
+}
 
 export const nodeEntrust = defineCommand({
   name: 'node entrust',
