@@ -33,6 +33,7 @@ export { type ProofKind, proofKindOf } from './receipt/kind.ts';
 export type { LaneReport } from './receipt/lane.ts';
 export { parseReceipt, type Receipt, receiptBytesMax, receiptCodec } from './receipt/receipt.ts';
 export type { ReexecutedSubtask, ReexecutionTask, ReexecutionWish } from './receipt/reexecution.ts';
+export { renewTrust } from './receipt/renewal.ts';
 export {
   auditStateProof,
   type ProvedEntry,
@@ -55,5 +56,6 @@ export {
   formatTrust,
   type Policy,
   parseTrust,
+  type Renewal,
   type Trust,
 } from './receipt/trust.ts';

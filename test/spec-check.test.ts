@@ -40,6 +40,7 @@ import { devWorld, smallProgram } from './support/ledger-world.ts';
 import { forge, mutations } from './support/receipt-forger.ts';
 import { lateLies, lies } from './support/receipt-lies.ts';
 import { rendered, scene } from './support/receipt-scene.ts';
+import { renewalScene } from './support/renewal-scene.ts';
 import { proofOf } from './support/state-proof-scene.ts';
 
 const checker = fileURLToPath(new URL('../spec/check.py', import.meta.url));
@@ -79,7 +80,7 @@ function checked(cases: readonly Case[], trust: string | null): readonly string[
 
 /** The same of our own auditor, with a sandbox that would render anything. */
 function audited(bytes: Uint8Array, trust: Trust | null): string {
-  const options = { suite: nativeSuite };
+  const options = { suite: nativeSuite, nowMs: Date.now() };
   const proof = auditStateProof(bytes, trust, options);
   const { verdict, findings } =
     proof.code === 'STATE_PROOF_NOT_A_PROOF'
@@ -257,6 +258,21 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
       (wire, at): Case => [`mutation ${at}`, dagCbor.encode(wire)],
     );
     expect(compare(changed.filter((_, at) => at % 5 === 0))).not.toContain('VERIFIED');
+  });
+
+  test('a renewed trust file, with files from before it, after it, and of other histories', () => {
+    const { renewed, honest, forged } = renewalScene();
+    const file = join(folder, 'renewed.json');
+    const verdicts = (trust: typeof renewed, cases: Record<string, Uint8Array>) => {
+      writeFileSync(file, formatTrust(trust));
+      return [...new Set(compare(Object.entries(cases), file))];
+    };
+    expect(verdicts(renewed, honest)).toEqual(['VERIFIED']);
+    expect(verdicts(renewed, forged)).toEqual(['REFUTED finality']);
+    const old = { ...renewed, policy: { ...devPolicy, recent: true } };
+    expect(verdicts(old, honest)).toEqual(['CANNOT TELL']);
+    const fresh = { ...old, renewed: { ...old.renewed!, timeMs: Date.now() + 3_600_000 } };
+    expect(verdicts(fresh, honest)).toEqual(['CANNOT TELL', 'VERIFIED']);
   });
 
   test('lies that a quorum signed', () => {

@@ -168,7 +168,10 @@ export async function receiptFailure(
 ): Promise<(FailureWords & JobFailure) | null> {
   const trust = parseTrust(await client.trust({ signal }));
   const receipt = await client.receipt(job, { signal });
-  const { failure, job: terms } = auditReceipt(receipt, trust, { suite: nativeSuite });
+  const { failure, job: terms } = auditReceipt(receipt, trust, {
+    suite: nativeSuite,
+    nowMs: Date.now(),
+  });
   if (failure === null || terms === null) return null;
   return { ...failure, ...failureWords(failure, terms, null) };
 }

@@ -40,6 +40,7 @@ import { makeFolder, type OperatorPaths, readKey, writeWhole } from './files.ts'
 import { adoptGenesis, type GenesisFile, genesisOf } from './genesis.ts';
 import { lockKey } from './key-lock.ts';
 import { type Log, networkLines, noticeLines, report } from './log.ts';
+import { keepTrustRenewed } from './trust-renewal.ts';
 
 /** Timeout for stopping a node, in milliseconds. */
 export const stopMsMax = 20_000;
@@ -140,6 +141,7 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
   const { peers: connected, unreachable } = network;
   const followed = report({ log, node, peers: connected, unreachable, ended: reject });
   opened.add('the log of the node', followed);
+  opened.add('the renewal of the trust file', keepTrustRenewed(node, paths.trust, log));
 
   const servers: RunningServer[] = [];
   const parts = { node, network, executor, scratch, genesis, config, paths, log };

@@ -28,7 +28,7 @@ export async function settleReceipt(
     readonly signal: AbortSignal;
   },
 ): Promise<SettledReceipt> {
-  const audit = auditReceipt(bytes, trust, { suite: parts.suite });
+  const audit = auditReceipt(bytes, trust, { suite: parts.suite, nowMs: Date.now() });
   const fold = await foldWork(audit, parts);
   return { audit, fold, conclusion: concludeAudit(audit, { fold }) };
 }

@@ -60,8 +60,8 @@ async function verify(args: readonly string[], output: Output): Promise<number> 
   const trust = await readTrust(values.trust ?? null, { output, resolvePath: resolve });
   const suite = nativeSuite;
   if (proofKindOf(bytes) === 'state-proof')
-    return tellStateProof(auditStateProof(bytes, trust, { suite }), output);
-  const audit = auditReceipt(bytes, trust, { suite });
+    return tellStateProof(auditStateProof(bytes, trust, { suite, nowMs: Date.now() }), output);
+  const audit = auditReceipt(bytes, trust, { suite, nowMs: Date.now() });
   const fold = await foldAndRender(audit.work, { workerSource, startWorker: startThread });
   const conclusion = concludeAudit(audit, { fold });
   const out = values.out ?? null;

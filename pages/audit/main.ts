@@ -101,8 +101,10 @@ async function audit(): Promise<void> {
 async function reportOf(name: string, bytes: Uint8Array): Promise<Report> {
   if (!computesRight()) throw new Error('this browser computes a wrong SHA-256; try another one');
   const believed = trust?.trust ?? null;
-  if (proofKindOf(bytes) === 'state-proof') return stateReport(auditStateProof(bytes, believed));
-  const found = auditReceipt(bytes, believed);
+  const clock = { nowMs: Date.now() };
+  if (proofKindOf(bytes) === 'state-proof')
+    return stateReport(auditStateProof(bytes, believed, clock));
+  const found = auditReceipt(bytes, believed, clock);
   const fold = await foldAndRender(found.work, { workerSource });
   return receiptReport(found, concludeAudit(found, { fold }), name);
 }
@@ -116,9 +118,10 @@ function showTrust(): void {
 
 function trustWords({ name, trust: believed }: NonNullable<typeof trust>): string {
   if (believed.kind === 'dev') return 'Every development network, whose keys are public.';
-  const { network, seats, policy } = believed;
+  const { network, seats, policy, renewed } = believed;
+  const since = renewed === undefined ? '' : ` at its start, known up to epoch ${renewed.epoch}`;
   return (
-    `${visible(name)}: network ${hex(network).slice(0, 12)} of ${count(seats.length, 'validator')}. ` +
+    `${visible(name)}: network ${hex(network).slice(0, 12)} of ${count(seats.length, 'validator')}${since}. ` +
     `A job must allow for at most ${policy.loss} as the probability of a wrong result.`
   );
 }

@@ -40,7 +40,12 @@ const remedies: Readonly<Record<string, string>> = {
 /** What the verdict means, whichever check failed. */
 const refutedWords =
   'Do not rely on this file: it was changed, or no honest node issued it. Get another one from a node.';
-const trustCodes = ['AUDIT_NO_TRUST', 'AUDIT_OTHER_NETWORK', 'AUDIT_TRUST_CONTRADICTION'];
+const trustCodes = [
+  'AUDIT_NO_TRUST',
+  'AUDIT_OTHER_NETWORK',
+  'AUDIT_TRUST_CONTRADICTION',
+  'AUDIT_TRUST_STALE',
+];
 
 export function receiptReport(audit: Audit, conclusion: Conclusion, file: string): Report {
   const { verdict, code, result, findings } = conclusion;

@@ -70,6 +70,8 @@ import type { Trust } from './trust.ts';
 export type AuditOptions = {
   /** Signature checks; {@link portableSuite} where nothing faster is at hand. */
   readonly suite?: CryptoSuite;
+  /** The reader's clock, `Date.now()`. Only a policy with `recent` needs it. */
+  readonly nowMs?: number;
   /** Subtasks that the reader wants to execute again. */
   readonly reexecute?: ReexecutionWish;
 };
@@ -161,7 +163,7 @@ export function auditReceipt(
     findings.push(findingOf(check, ruling, lane));
     return ruling.value;
   };
-  const evidence = gatherEvidence(bytes, trust, options.suite ?? portableSuite, tell);
+  const evidence = gatherEvidence(bytes, trust, options, tell);
   const { receipt, proved, job } = evidence;
   const sound =
     evidence.lanes === null || trust === null
@@ -203,14 +205,14 @@ type Evidence = {
 function gatherEvidence(
   bytes: Uint8Array,
   trust: Trust | null,
-  suite: CryptoSuite,
+  { suite = portableSuite, nowMs }: AuditOptions,
   tell: Tell,
 ): Evidence {
   const receipt = tell('receipt', readReceipt(bytes));
   const nothing: Evidence = { receipt, proved: null, job: null, lanes: null };
   if (receipt === null) return nothing;
   const start = tell('network', checkNetwork(receipt, trust, suite));
-  const finality = start && tell('finality', checkFinality(receipt, start));
+  const finality = start && tell('finality', checkFinality(receipt, start, trust, nowMs));
   const proved = finality && tell('record', checkRecord(receipt, finality.final));
   if (start === null || proved === null) return nothing;
   const { sets } = finality!;

@@ -24,6 +24,7 @@ import { followHandovers, type SeatSet } from './handover.ts';
 import { neededHeights } from './heights.ts';
 import { genesisHeader } from './network.ts';
 import type { Receipt } from './receipt.ts';
+import { otherSuccession, staleSeats } from './renewal.ts';
 import { isDevGenesis, sameSeats, type Trust } from './trust.ts';
 import { finalVotesFault } from './votes.ts';
 
@@ -102,6 +103,8 @@ export type Finality = { readonly final: Header; readonly sets: readonly SeatSet
 export function checkFinality(
   { final, votes, handovers = [] }: Pick<Receipt, 'final' | 'votes' | 'handovers'>,
   network: Network,
+  trust: Trust | null,
+  nowMs: number | undefined,
 ): Ruling<Finality> {
   const first = { digest: network.seatSet, seats: network.seats };
   const sets = followHandovers(first, handovers, network);
@@ -116,6 +119,12 @@ export function checkFinality(
   if (wrong !== null) {
     mark('V16');
     return fails('AUDIT_CERTIFICATE', `the Final votes for height ${final.height}: ${wrong}`);
+  }
+  if (trust?.kind === 'checkpoint' && network.known) {
+    const other = otherSuccession(trust, { final, handovers });
+    if (other !== null) return fails('AUDIT_OTHER_SUCCESSION', other);
+    const stale = staleSeats(trust, { final, handovers }, network.genesis, nowMs);
+    if (stale !== null) return untold(stale.code, stale.because, { final, sets });
   }
   mark('V17');
   const { epoch, height } = final;

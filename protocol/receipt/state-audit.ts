@@ -61,18 +61,20 @@ export type StateAudit = {
 export type StateAuditOptions = {
   /** Signature checks; {@link portableSuite} where nothing faster is at hand. */
   readonly suite?: CryptoSuite;
+  /** The reader's clock, `Date.now()`. Only a policy with `recent` needs it. */
+  readonly nowMs?: number;
 };
 
 /**
  * Audits the bytes of a state proof. Any bytes give an audit.
- * @param trust - Null if the reader has none; then nothing can be verified. Its policy does not
- * apply, because a state proof is not about a job.
+ * @param trust - Null if the reader has none; then nothing can be verified. Of its policy only
+ * `recent` applies, because a state proof is not about a job.
  * @see spec/protocol/receipt.md V59 to V68
  */
 export function auditStateProof(
   bytes: Uint8Array,
   trust: Trust | null,
-  { suite = portableSuite }: StateAuditOptions = {},
+  { suite = portableSuite, nowMs }: StateAuditOptions = {},
 ): StateAudit {
   const findings: StateFinding[] = [];
   const tell = <T>(check: StateCheck, { status, code, because, value }: Ruling<T>): T | null => {
@@ -81,7 +83,7 @@ export function auditStateProof(
   };
   const proof = tell('proof', readProof(bytes));
   const network = proof && tell('network', checkNetwork(proof, trust, suite));
-  const finality = network && tell('finality', checkFinality(proof!, network));
+  const finality = network && tell('finality', checkFinality(proof!, network, trust, nowMs));
   const final = finality?.final ?? null;
   const rooted = final && tell('history', checkOrigin(proof!, network!, final));
   if (rooted !== null) tell('state', checkEntry(proof!, final!));

@@ -31,6 +31,17 @@ export type Policy = {
   readonly loss: string;
   /** Least share of seats that must have been assumed adversarial. */
   readonly adversary: AdversaryWord;
+  /** Where seats change: believe only those whose bonds are still held. */
+  readonly recent?: boolean;
+};
+
+/** The latest epoch that a reader has verified, and how the seats changed up to it. */
+export type Renewal = {
+  readonly epoch: number;
+  /** Chain time of a final header of that epoch. */
+  readonly timeMs: number;
+  /** For each change, the last epoch of the seats before it and the hash of the next ones. */
+  readonly changes: readonly { readonly after: number; readonly seats: Uint8Array }[];
 };
 
 /** A network that the reader believes in, by the one header that he knows of it. */
@@ -41,6 +52,7 @@ export type Checkpoint = {
   readonly headerHash: Digest;
   readonly seats: readonly Seat[];
   readonly policy: Policy;
+  readonly renewed?: Renewal;
 };
 
 /** What an auditor believes before he reads a receipt. */
@@ -110,6 +122,7 @@ export function formatTrust({
   headerHash: hash,
   seats,
   policy,
+  renewed,
 }: Checkpoint): string {
   const written = {
     schema: trustSchema,
@@ -122,6 +135,10 @@ export function formatTrust({
       possession: hex(possession),
     })),
     policy,
+    renewed: renewed && {
+      ...renewed,
+      changes: renewed.changes.map((change) => ({ ...change, seats: hex(change.seats) })),
+    },
   };
   return `${JSON.stringify(written, null, 2)}\n`;
 }
@@ -132,18 +149,14 @@ export function formatTrust({
  * @see spec/protocol/receipt.md V8, V9
  */
 export function parseTrust(text: string): Checkpoint {
-  const file = fields(parseJson(text), 'file', [
-    'schema',
-    'network',
-    'height',
-    'headerHash',
-    'seats',
-    'policy',
-  ]);
+  const file = fields(
+    parseJson(text),
+    'file',
+    ['schema', 'network', 'height', 'headerHash', 'seats', 'policy'],
+    'renewed',
+  );
   if (file.schema !== trustSchema) refuse('schema', `"${trustSchema}"`);
-  const height = file.height;
-  if (typeof height !== 'number' || !Number.isSafeInteger(height) || height < 0)
-    refuse('height', 'a count of blocks');
+  const height = count(file.height, 'height', 'a count of blocks');
   if (height !== 0) {
     mark('V8');
     throw new TrustError({ code: 'TRUST_HEIGHT_UNSUPPORTED', height });
@@ -158,6 +171,7 @@ export function parseTrust(text: string): Checkpoint {
     headerHash: bytes(file.headerHash, 'headerHash', digestBytes) as Digest,
     seats: (seats as unknown[]).map((seat, index) => parseSeat(seat, `seats[${index}]`)),
     policy: parsePolicy(file.policy),
+    ...(file.renewed === undefined ? {} : { renewed: parseRenewal(file.renewed) }),
   };
   mark('V9');
   return trust;
@@ -172,8 +186,25 @@ function parseSeat(value: unknown, at: string): Seat {
   };
 }
 
+function parseRenewal(value: unknown): Renewal {
+  const { epoch, timeMs, changes } = fields(value, 'renewed', ['epoch', 'timeMs', 'changes']);
+  if (!Array.isArray(changes)) refuse('renewed.changes', 'a list');
+  return {
+    epoch: count(epoch, 'renewed.epoch', 'the number of an epoch'),
+    timeMs: count(timeMs, 'renewed.timeMs', 'milliseconds since 1970'),
+    changes: changes.map((change: unknown, index) => {
+      const at = `renewed.changes[${index}]`;
+      const { after, seats } = fields(change, at, ['after', 'seats']);
+      return {
+        after: count(after, `${at}.after`, 'the number of an epoch'),
+        seats: bytes(seats, `${at}.seats`, digestBytes),
+      };
+    }),
+  };
+}
+
 function parsePolicy(value: unknown): Policy {
-  const policy = fields(value, 'policy', ['tiers', 'loss', 'adversary']);
+  const policy = fields(value, 'policy', ['tiers', 'loss', 'adversary'], 'recent');
   const {
     tiers: allowed,
     loss,
@@ -186,10 +217,13 @@ function parsePolicy(value: unknown): Policy {
     refuse('policy.loss', 'a decimal text from 0 to 1, such as "1e-9"');
   if (!adversaryWords.includes(adversary as AdversaryWord))
     refuse('policy.adversary', `one of ${adversaryWords.join(', ')}`);
+  const { recent } = policy;
+  if (recent !== undefined && typeof recent !== 'boolean') refuse('policy.recent', 'true or false');
   return {
     tiers: allowed as Tier[],
     loss: loss as string,
     adversary: adversary as AdversaryWord,
+    ...(recent === undefined ? {} : { recent }),
   };
 }
 
@@ -202,12 +236,27 @@ function parseJson(text: string): unknown {
   }
 }
 
-function fields(value: unknown, at: string, names: readonly string[]): Record<string, unknown> {
+function fields(
+  value: unknown,
+  at: string,
+  names: readonly string[],
+  optional?: string,
+): Record<string, unknown> {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) refuse(at, 'an object');
-  const present = Object.keys(value as object).sort();
+  const present = Object.keys(value as object)
+    .filter((name) => name !== optional)
+    .sort();
   if (present.join() !== [...names].sort().join())
-    refuse(at, `exactly the fields ${names.join(', ')}`);
+    refuse(
+      at,
+      `exactly the fields ${names.join(', ')}${optional ? `, and optionally ${optional}` : ''}`,
+    );
   return value as Record<string, unknown>;
+}
+
+function count(value: unknown, at: string, expected: string): number {
+  const isCount = typeof value === 'number' && Number.isSafeInteger(value) && value >= 0;
+  return isCount ? value : refuse(at, expected);
 }
 
 function bytes(value: unknown, at: string, length: number): Uint8Array {

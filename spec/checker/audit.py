@@ -5,6 +5,7 @@ Each check gives a sentence, or raises Refused (it failed) or Untold (it cannot 
 import json
 import re
 from fractions import Fraction
+from time import time as clock
 
 from .hidden import HiddenLane, replay_hidden
 from .lanes import Lane, Table, adversarial, draws, items_of, lane_size, permutation, replay
@@ -135,9 +136,26 @@ class Proof:
         for handover in handovers:
             self.hand_over(handover)
         self.signed(final, votes, 'V16')
+        if self.known and self.trust != 'dev':
+            self.renewal(final, handovers)
         crossed = f'; epochs 0 to {final.epoch}, {len(handovers)} changes' if final.epoch else ''
         return (f'{len(votes)} of {self.n} seats signed height {final.height}, '
                 f'{id_of(final).hex()[:12]}{crossed}')
+
+    def renewal(self, final, handovers):
+        """V76 to V78"""
+        told = [(one.header.epoch, types['epoch'].read(one.epoch).next) for one in handovers]
+        epoch, since, known = self.trust['renewed'] or (0, self.genesis.timeMs, [])
+        early, late = (known, told) if epoch <= final.epoch else (told, known)
+        need(late[:len(early)] == early
+             and all(after >= min(epoch, final.epoch) for after, _ in late[len(early):]),
+             'V76: the seats did not change as the trust file says')
+        length = getattr(self.genesis, 'epochMs', 0)
+        if length and self.trust['policy'].get('recent'):
+            if clock() * 1_000 > since + 2 * length:
+                raise Untold('V77: the trust file is more than two epochs old')
+            if len(told) < len(known):
+                raise Untold('V78: signed by former seats')
 
     def in_history(self, height, header, proof):
         final = self.carried.final
@@ -404,8 +422,9 @@ DEV_POLICY = {'tiers': ['exact'], 'loss': '1e-1', 'adversary': '1/20'}
 
 def read_trust(text):
     """V8, V9. A seat becomes what a genesis has in its place."""
-    def fields(value, *names):
-        need(type(value) is dict and set(value) == set(names), f'V8: not exactly {names}')
+    def fields(value, *names, optional=None):
+        need(type(value) is dict and set(value) - {optional} == set(names),
+             f'V8: not exactly {names}')
         return [value[name] for name in names]
 
     def raw(value, length):
@@ -418,16 +437,26 @@ def read_trust(text):
     except ValueError:
         raise Refused('V8: not JSON') from None
     schema, network, height, header, seats, policy = fields(
-        trust, 'schema', 'network', 'height', 'headerHash', 'seats', 'policy')
+        trust, 'schema', 'network', 'height', 'headerHash', 'seats', 'policy', optional='renewed')
     need(schema == 'anwansi/trust/1' and height == 0, 'V8: another schema or height')
     need(type(seats) is list and 4 <= len(seats) <= 4_096, 'V8: not 4 to 4,096 seats')
     seats = [fields(seat, 'publicKey', 'vrfPublicKey', 'possession') for seat in seats]
-    tiers, loss, share = fields(policy, 'tiers', 'loss', 'adversary')
+    tiers, loss, share = fields(policy, 'tiers', 'loss', 'adversary', optional='recent')
+    need(type(policy.get('recent', False)) is bool, 'V8: recent is neither true nor false')
     need(type(tiers) is list and set(map(str, tiers)) <= {'none', 'exact', 'proved', 'rational'}
          and share in ('max', '1/20', '1/10', '1/5') and type(loss) is str
          and re.fullmatch(r'\d{1,40}(\.\d{1,40})?([eE][+-]?\d{1,3})?', loss)
          and Fraction(loss) <= 1, 'V8: the policy')
+    renewed = None
+    if 'renewed' in trust:
+        epoch, since, changes = fields(trust['renewed'], 'epoch', 'timeMs', 'changes')
+        need(type(changes) is list, 'V8: the changes are no list')
+        changes = [fields(change, 'after', 'seats') for change in changes]
+        need(all(type(number) is int and 0 <= number < 2**53
+                 for number in (epoch, since, *(after for after, _ in changes))), 'V8: the renewal')
+        renewed = epoch, since, [(after, raw(digest, 32)) for after, digest in changes]
     return {'network': raw(network, 32), 'headerHash': raw(header, 32), 'policy': policy,
+            'renewed': renewed,
             'seats': [[raw(key, 32), raw(vrf, 32), raw(proof, 80)] for key, vrf, proof in seats]}
 
 

@@ -17,12 +17,14 @@ import { pageRoutes } from '../../node/api/pages.ts';
 import { json, route } from '../../node/api/route.ts';
 import { type Listening, startApi } from '../../node/api/server.ts';
 import { auditPageText } from '../../packaging/bundle.ts';
+import { formatTrust } from '../../protocol/receipt/trust.ts';
 import { type Browser, chromiumPath, startChromium } from '../fixtures/browser/chromium.ts';
 import { flipped } from '../fixtures/browser/mutants.ts';
 import { ask } from '../support/api.ts';
 import { devWorld } from '../support/ledger-world.ts';
 import { scene } from '../support/receipt-scene.ts';
 import { fixtures } from '../support/released.ts';
+import { renewalScene } from '../support/renewal-scene.ts';
 
 /** Bytes of the page, compressed. */
 const pageBytesMax = 100 * 1000;
@@ -137,6 +139,18 @@ describe('the page', () => {
     const refuted = await report(page, { name: 'flipped.receipt', bytes });
     expect(refuted).toMatch(/^REFUTED\nDo not rely on this file: .*\n.*\.\nFindings/);
     expect(refuted).not.toContain('78498');
+    await page.close();
+  });
+
+  browse('crosses epochs in both directions from a renewed trust file', async () => {
+    const { renewed, honest, forged } = renewalScene();
+    const trust = { name: 'trust.json', bytes: Buffer.from(formatTrust(renewed)) };
+    const page = await openPage();
+    const told = (bytes: Uint8Array) => report(page, trust, { name: 'a.proof', bytes });
+    expect(await told(honest.earlyProof)).toMatch(/^VERIFIED\n/);
+    expect(await told(honest.lateProof)).toMatch(/^VERIFIED\n/);
+    expect(await page.locator('#trusted').innerText()).toContain('known up to epoch 4');
+    expect(await told(forged.nobodyLeft)).toMatch(/^REFUTED\n/);
     await page.close();
   });
 

@@ -87,7 +87,10 @@ export function listInput(count: number): {
 
 /** Lines of the receipt page that one of the test files reaches and the others need not. */
 export const receiptLines: Readonly<
-  Record<'audit' | 'reading' | 'forgery' | 'state' | 'hidden' | 'epochs', readonly string[]>
+  Record<
+    'audit' | 'reading' | 'forgery' | 'state' | 'hidden' | 'epochs' | 'renewal',
+    readonly string[]
+  >
 > = {
   audit: lines(
     19,
@@ -117,6 +120,7 @@ export const receiptLines: Readonly<
   forgery: lines(13, 16, 18, 20, 22, 23, 25, 27, 28, 30, 31, 32, 33, 34, 35, 49, 58),
   hidden: lines(70, 71, 72),
   epochs: lines(73, 74),
+  renewal: lines(75, 76, 77, 78),
   state: lines(59, 60, 61, 62, 63, 64, 65, 66, 67, 68),
 };
 

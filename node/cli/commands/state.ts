@@ -112,7 +112,7 @@ async function proved(
   const { output, signal } = context;
   const trust = await chosenTrust(client, trustName, context);
   const bytes = await client.stateProof(key, { signal });
-  const audit = auditStateProof(bytes, trust, { suite: nativeSuite });
+  const audit = auditStateProof(bytes, trust, { suite: nativeSuite, nowMs: Date.now() });
   const entry = audit.proved;
   if (entry === null) {
     const deciding = audit.findings.find(({ code }) => code === audit.code);

@@ -7,7 +7,9 @@ import {
   concludeAudit,
 } from '../../../protocol/receipt/audit.ts';
 import { proofKindOf } from '../../../protocol/receipt/kind.ts';
+import { renewTrust, type SignedHistory } from '../../../protocol/receipt/renewal.ts';
 import { auditStateProof } from '../../../protocol/receipt/state-audit.ts';
+import { type Checkpoint, formatTrust, type Trust } from '../../../protocol/receipt/trust.ts';
 import { reexecute } from '../../client/reexecute.ts';
 import { nativeSuite } from '../../crypto.ts';
 import { createExecutor } from '../../executor/pool.ts';
@@ -35,6 +37,10 @@ export const verify = defineCommand({
       'Write the proved result to a file.',
     ],
     ['anwansi verify account.proof --trust trust.json', 'Verify a state entry.'],
+    [
+      'anwansi verify job.receipt --trust trust.json --renew',
+      'Also remember how the validators have changed.',
+    ],
   ],
   arguments: {
     file: {
@@ -49,6 +55,10 @@ export const verify = defineCommand({
       orSource: true,
       describe: 'Trust file with the network and your policy.',
     },
+    renew: {
+      kind: 'flag',
+      describe: 'If the file is verified, move the trust file forward to its epoch.',
+    },
     reexecute: {
       kind: 'integer',
       placeholder: 'K',
@@ -59,11 +69,20 @@ export const verify = defineCommand({
     input: { kind: 'source', placeholder: 'FILE', describe: 'The input, for --reexecute.' },
     out: { kind: 'target', placeholder: 'FILE', describe: 'Output file for the verified result.' },
   },
-  run: async (context, { file, trust, reexecute: count, input, out = null }) => {
+  run: async (
+    context,
+    { file, trust: trustName = null, renew, reexecute: count, input, out = null },
+  ) => {
     const { output } = context;
+    if (renew && (trustName === null || trustName === 'dev'))
+      throw usageError('--renew needs a trust file', 'Name one with --trust FILE.');
     if (out !== null) await checkTarget(out);
     const bytes = await readProof(file);
     const again = { count: count ?? 0, inputPath: input ?? null };
+    const remember = async (trust: Trust | null, verified: SignedHistory): Promise<void> => {
+      if (renew && trust?.kind === 'checkpoint')
+        await writeRenewed(context.resolvePath(trustName!), trust, verified, context);
+    };
     if (proofKindOf(bytes) === 'state-proof') {
       if (again.count > 0 || again.inputPath !== null)
         throw usageError(
@@ -72,18 +91,34 @@ export const verify = defineCommand({
         );
       if (out !== null)
         throw usageError(`${file} is a state proof: it has no result`, 'Leave out --out.');
-      const audit = auditStateProof(bytes, await readTrust(trust ?? null, context), {
-        suite: nativeSuite,
-      });
+      const trust = await readTrust(trustName, context);
+      const audit = auditStateProof(bytes, trust, { suite: nativeSuite, nowMs: Date.now() });
+      if (audit.verdict === 'verified') await remember(trust, audit.proof!);
       return tellStateProof(audit, output);
     }
-    const audited = await verifyReceipt(bytes, trust ?? null, context, again);
-    const { result } = audited.conclusion;
+    const trust = await readTrust(trustName, context);
+    const audited = await verifyReceipt(bytes, trust, context, again);
+    const { result, verdict } = audited.conclusion;
+    if (verdict === 'verified') await remember(trust, audited.audit.receipt!);
     if (out !== null && result !== null) await writeTarget(out, result);
     if (out !== null && result === null) output.warn(`${out} was not written: there is no result`);
     return tellReceipt(audited, out, output);
   },
 });
+
+async function writeRenewed(
+  file: string,
+  trust: Checkpoint,
+  verified: SignedHistory,
+  { output }: Context,
+): Promise<void> {
+  const later = renewTrust(trust, verified);
+  const epoch = later.renewed?.epoch ?? 0;
+  if (later === trust) return output.note(`${file} stays at epoch ${epoch}: this is no later one`);
+  const { writeWhole } = await import('../../operator/files.ts');
+  await writeWhole(file, formatTrust(later));
+  output.note(`${file} now knows the seats up to epoch ${epoch}`);
+}
 
 /** What a reader wants run again: how many subtasks, and where their input is. */
 export type Again = { readonly count: number; readonly inputPath: string | null };
@@ -95,22 +130,27 @@ export async function verifyFile(
   context: Context,
 ): Promise<Audited> {
   const nothing = { count: 0, inputPath: null };
-  return verifyReceipt(await readProof(file), trustName, context, nothing);
+  return verifyReceipt(
+    await readProof(file),
+    await readTrust(trustName, context),
+    context,
+    nothing,
+  );
 }
 
 async function verifyReceipt(
   bytes: Uint8Array,
-  trustName: string | null,
+  trust: Trust | null,
   context: Context,
   again: Again,
 ): Promise<Audited> {
-  const trust = await readTrust(trustName, context);
   const seed = randomBytes(32);
   const scratch = scratchFolder(context);
   const { cids, sources, refusal } = await reexecute.input(again, bytes, scratch);
   if (refusal !== undefined) context.output.warn(`the input was not read: ${refusal}`);
   const audit = auditReceipt(bytes, trust, {
     suite: nativeSuite,
+    nowMs: Date.now(),
     ...(again.count > 0 ? { reexecute: { count: again.count, seed, cids } } : {}),
   });
   if (audit.work === null && audit.reexecution === null)

@@ -1,0 +1,40 @@
+/** Keeps the trust file of a data directory at the epoch that its node has verified. */
+import { readFile } from 'node:fs/promises';
+import { sameBytes } from '../../protocol/brand.ts';
+import { stateKeys } from '../../protocol/ledger/state.ts';
+import { otherSuccession, renewTrust } from '../../protocol/receipt/renewal.ts';
+import { parseStateProof } from '../../protocol/receipt/state-proof.ts';
+import { formatTrust, parseTrust } from '../../protocol/receipt/trust.ts';
+import type { AnwansiNode } from '../runtime/types.ts';
+import { isMissing } from '../system-error.ts';
+import { writeWhole } from './files.ts';
+import type { Log } from './log.ts';
+
+/** Renews the file once in each epoch and keeps its policy. Returns a function that stops this. */
+export function keepTrustRenewed(node: AnwansiNode, file: string, log: Log): () => Promise<void> {
+  let known = 0;
+  let writing: Promise<void> | null = null;
+  const unwatch = node.watch((event) => {
+    if (event.kind !== 'final' || writing !== null || event.chain.header.epoch <= known) return;
+    known = event.chain.header.epoch;
+    writing = renew(node, file)
+      .catch((reason: unknown) => {
+        if (!isMissing(reason)) log.warn({ reason, file }, 'the trust file was not renewed');
+      })
+      .finally(() => (writing = null));
+  });
+  return async () => {
+    unwatch();
+    await writing;
+  };
+}
+
+async function renew(node: AnwansiNode, file: string): Promise<void> {
+  const proof = parseStateProof(await node.stateProof(stateKeys.epoch()));
+  const trust = parseTrust(await readFile(file, 'utf8'));
+  if (!sameBytes(trust.network, node.rules.network)) throw new Error('it is of another network');
+  const other = otherSuccession(trust, proof);
+  if (other !== null) throw new Error(`this node follows another chain: ${other}`);
+  const later = renewTrust(trust, proof);
+  if (later !== trust) await writeWhole(file, formatTrust(later));
+}

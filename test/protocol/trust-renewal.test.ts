@@ -1,0 +1,93 @@
+// Goal: a renewed checkpoint verifies files from before and after it, and none of another succession.
+// Method: one genesis with several histories, all truly signed; the library and the command.
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { verify } from '../../node/cli/commands/verify.ts';
+import { nativeSuite } from '../../node/crypto.ts';
+import {
+  auditReceipt,
+  auditStateProof,
+  type Checkpoint,
+  concludeAudit,
+  formatTrust,
+  parseStateProof,
+  parseTrust,
+  proofKindOf,
+  renewTrust,
+} from '../../protocol/verify.ts';
+import { runWords } from '../support/command-line.ts';
+import { linesElsewhere } from '../support/line-shares.ts';
+import { reachEveryLine } from '../support/lines.ts';
+import { rendered } from '../support/receipt-scene.ts';
+import { renewalScene } from '../support/renewal-scene.ts';
+
+reachEveryLine('receipt', linesElsewhere('receipt', [[75, 78]]));
+
+const { first, renewed, honest, forged } = renewalScene();
+
+function told(bytes: Uint8Array, trust: Checkpoint, nowMs?: number): string {
+  const options = { suite: nativeSuite, ...(nowMs === undefined ? {} : { nowMs }) };
+  const { verdict, code } =
+    proofKindOf(bytes) === 'state-proof'
+      ? auditStateProof(bytes, trust, options)
+      : concludeAudit(auditReceipt(bytes, trust, options), rendered);
+  return code === null ? verdict : `${verdict} ${code}`;
+}
+
+test.each(Object.entries(honest))('%s is verified with either checkpoint', (_, bytes) => {
+  expect([told(bytes, first), told(bytes, renewed)]).toEqual(['verified', 'verified']);
+});
+
+test.each(Object.entries(forged))('%s fools only a reader of the genesis', (_, bytes) => {
+  expect(told(bytes, first)).toBe('verified');
+  expect(told(bytes, renewed)).toBe('refuted AUDIT_OTHER_SUCCESSION');
+});
+
+test('a checkpoint moves only forward', () => {
+  expect(renewTrust(renewed, parseStateProof(honest.earlyProof))).toBe(renewed);
+  const later = renewTrust(renewed, parseStateProof(honest.lateProof));
+  expect(later.renewed).toMatchObject({ epoch: 6, changes: [{ after: 1 }, { after: 5 }] });
+});
+
+const strict = { ...renewed, policy: { ...renewed.policy, recent: true } };
+
+test('a policy with `recent` believes only seats whose bonds are held', () => {
+  const lastMs = renewed.renewed!.timeMs + 20_000;
+  expect(told(honest.earlyReceipt, strict, lastMs)).toBe('cannot-tell AUDIT_FORMER_SEATS');
+  // The same job, under a later header.
+  expect(told(honest.lateReceipt, strict, lastMs)).toBe('verified');
+  for (const nowMs of [lastMs + 1, undefined])
+    expect(told(honest.lateProof, strict, nowMs)).toBe('cannot-tell AUDIT_TRUST_STALE');
+});
+
+test('a trust file keeps both, and a wrong field is refused by name', () => {
+  const text = formatTrust(strict);
+  expect(parseTrust(text)).toEqual(strict);
+  expect(formatTrust(first)).not.toMatch(/renewed|recent/);
+  for (const [right, wrong, at] of [
+    ['"recent": true', '"recent": "yes"', 'policy.recent'],
+    ['"epoch": 4', '"epoch": -4', 'renewed.epoch'],
+    ['"after": 1', '"after": 1.5', 'renewed.changes[0].after'],
+  ] as const)
+    expect(() => parseTrust(text.replace(right, wrong))).toThrow(at);
+});
+
+test('`verify --renew` writes the trust file only for what it has verified', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'anwansi-renewal-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const file = join(directory, 'trust.json');
+  const run = async (bytes: Uint8Array, words: string) => {
+    writeFileSync(join(directory, 'a'), bytes);
+    const { exitCode } = await runWords([verify], `verify a ${words}`.split(' '), { directory });
+    return [exitCode, parseTrust(readFileSync(file, 'utf8')).renewed?.epoch];
+  };
+  writeFileSync(file, formatTrust(strict));
+  expect(await run(honest.lateProof, '--trust trust.json --renew')).toEqual([5, 4]);
+  writeFileSync(file, formatTrust(renewed));
+  expect(await run(forged.cameLater, '--trust trust.json --renew')).toEqual([4, 4]);
+  expect(await run(honest.lateProof, '--trust dev --renew')).toEqual([2, 4]);
+  expect(await run(honest.lateProof, '--trust trust.json')).toEqual([0, 4]);
+  expect(await run(honest.lateProof, '--trust trust.json --renew')).toEqual([0, 6]);
+});

@@ -1,0 +1,47 @@
+/** A network whose seats change twice, and other histories that its former seats could sign. */
+import { stateKeys } from '../../protocol/ledger/state.ts';
+import { issueReceipt } from '../../protocol/receipt/issue.ts';
+import { receiptCodec } from '../../protocol/receipt/receipt.ts';
+import { renewTrust } from '../../protocol/receipt/renewal.ts';
+import { stateProofCodec } from '../../protocol/receipt/state-proof.ts';
+import { checkpointOf, devPolicy } from '../../protocol/receipt/trust.ts';
+import { acts, changingGenesis, nextEpoch, order, rekey } from './changing-world.ts';
+import { devWorld, type LedgerWorld, smallProgram } from './ledger-world.ts';
+import { proofOf } from './state-proof-scene.ts';
+
+const begin = (): LedgerWorld => devWorld(4, 2, changingGenesis(devWorld(4, 2)));
+const proof = (world: LedgerWorld) => proofOf(world, stateKeys.epoch());
+
+/** Lets two epochs pass, after which a seat has other keys if some are named. */
+function pass(world: LedgerWorld, ...keys: [from: number, to: number] | []): LedgerWorld {
+  if (keys.length === 2) order(world, acts(world, keys[0], rekey(world, ...keys)));
+  nextEpoch(world, 4_000);
+  nextEpoch(world, 4_000);
+  return world;
+}
+
+function build() {
+  const world = begin();
+  const [id] = world.run([world.job(smallProgram)]);
+  const receipt = (): Uint8Array => receiptCodec.encode(issueReceipt(world.pieces(id!)));
+  const encoded = (one: LedgerWorld): Uint8Array => stateProofCodec.encode(proof(one));
+  const first = checkpointOf(world.genesis, devPolicy);
+  const [earlyReceipt, earlyProof] = [receipt(), encoded(world)];
+  const renewed = renewTrust(first, proof(pass(pass(world, 1, 8))));
+  pass(world, 2, 9);
+  return {
+    first,
+    /** At epoch 4, between the two changes. */
+    renewed,
+    honest: { earlyReceipt, earlyProof, lateReceipt: receipt(), lateProof: encoded(world) },
+    forged: {
+      nobodyLeft: encoded(pass(begin())),
+      anotherCame: encoded(pass(begin(), 1, 20)),
+      cameLater: encoded(pass(pass(begin()), 1, 8)),
+      oneMoreChange: encoded(pass(pass(begin(), 1, 8), 2, 20)),
+    },
+  };
+}
+
+let built: ReturnType<typeof build> | undefined;
+export const renewalScene = (): ReturnType<typeof build> => (built ??= build());
