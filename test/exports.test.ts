@@ -28,7 +28,8 @@ const coreValues = [
   ...['hash', 'headerCodec', 'headerHash', 'hex', 'inclusionProof', 'installSha256', 'instrument'],
   ...['issueReceipt', 'issueStateProof', 'itemsRoot', 'jobCodec', 'jobId', 'judgeGossip'],
   ...['laneSubtasks', 'ledgerRules', 'listBlob', 'listRoot', 'mapGet', 'mapRoot', 'networkId'],
-  ...['nothingKept', 'packProgram', 'parseCid', 'parseDecimal', 'portableKeys', 'portableSuite'],
+  ...['nothingKept', 'offerSeat'],
+  ...['packProgram', 'parseCid', 'parseDecimal', 'portableKeys', 'portableSuite'],
   ...['programManifest', 'protocolLimits', 'protocolName', 'protocolVersion', 'proveKey', 'ratio'],
   ...['readStateEntry', 'receiptCodec', 'recordCodec', 'runOutcome', 'serveFromMemory', 'sha256'],
   ...[
@@ -94,7 +95,8 @@ const verifyValues = [
   ...['failureSentence', 'formatCid', 'formatRatio', 'formatStateKey', 'formatTrust', 'hex'],
   ...['installSha256', 'nothingRun', 'parseCid', 'parseReceipt'],
   ...['parseStateProof', 'parseTrust', 'portableSuite', 'proofKindOf', 'readStateEntry'],
-  ...['receiptBytesMax', 'receiptCodec', 'stateChecks', 'stateProofBytesMax', 'stateProofCodec'],
+  ...['receiptBytesMax', 'receiptCodec', 'renewTrust'],
+  ...['stateChecks', 'stateProofBytesMax', 'stateProofCodec'],
   ...['unhex'],
 ];
 
