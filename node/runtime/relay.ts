@@ -1,10 +1,11 @@
 /** Judges jobs and transactions from gossip: who can pay for them, and how many a peer sends. */
+import type { Transaction } from '../../protocol/account/transaction.ts';
 import { mark } from '../../protocol/assert.ts';
 import { ignore, type Verdict } from '../../protocol/errors.ts';
 import { blockBytesMax } from '../../protocol/params.ts';
 import type { Topic } from '../../protocol/replica/input.ts';
 import { readGossip } from '../../protocol/replica/judge.ts';
-import { jobFault } from '../../protocol/replica/offer.ts';
+import { paymentFault } from '../../protocol/replica/offer.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
 import { transactionFault } from '../../protocol/replica/transactions.ts';
 
@@ -16,22 +17,25 @@ const jobBytesAtOnceMax = 2 * blockBytesMax;
 /** Statements that no known seat has signed: each costs a check, and nobody can be blamed for it. */
 const strangersPerSecondMax = 64;
 const strangersAtOnceMax = 512;
+/** Signature checks that a peer may cause with jobs and transactions that the chain would not take. */
+const unpaidPerSecondMax = 128;
+const unpaidAtOnceMax = 1_024;
+/** The proof of a seat's VRF key takes as long as about so many signatures. */
+const possessionChecks = 64;
 /** Peers that are remembered; the one that was heard longest ago is forgotten first. */
 const peerCountMax = 1_024;
-
-/** Why a job is not passed on by a node that has heard of no tokens for it. */
-const unpaid = new Set(['JOB_ESCROW', 'JOB_FEE_TOO_LOW', 'JOB_SUBMITTER_UNKNOWN']);
 
 /**
  * Passes on nothing that nobody can pay, and no flood of a single peer. All of it is ignored and not
  * refused: the peer may know a later block, or pass on what others flood.
  * @param judge - What can be said of a message by itself.
  * @param now - A clock in milliseconds that only goes forward.
- * @see spec/protocol/network.md W52 to W54
+ * @see spec/protocol/network.md W52 to W55
  */
 export function judgeByChain(judge: Judge, state: () => ReplicaState, now: () => number): Judge {
   const jobs = budgetOfPeers(jobBytesPerSecondMax, jobBytesAtOnceMax, now);
   const strangers = budgetOfPeers(strangersPerSecondMax, strangersAtOnceMax, now);
+  const wasted = budgetOfPeers(unpaidPerSecondMax, unpaidAtOnceMax, now);
   return (topic, bytes, from) => {
     if (topic === 'statements') {
       if (!strangers(from, 0)) {
@@ -47,6 +51,10 @@ export function judgeByChain(judge: Judge, state: () => ReplicaState, now: () =>
       mark('W53');
       return ignore('PEER_TOO_MANY_JOBS');
     }
+    if (!wasted(from, 0)) {
+      mark('W55');
+      return ignore('PEER_TOO_MANY_JOBS');
+    }
     const verdict = judge(topic, bytes, from);
     const message = verdict.verdict === 'accept' ? readGossip(topic, bytes) : null;
     if (message?.topic !== 'jobs') return verdict;
@@ -54,12 +62,21 @@ export function judgeByChain(judge: Judge, state: () => ReplicaState, now: () =>
     const { final, rules } = state();
     const fault =
       item.kind === 'job'
-        ? jobFault(state(), item.signed, false)
+        ? paymentFault(state(), item.signed.job)
         : transactionFault(final, item.signed, rules.ledger);
-    if (fault === null || (item.kind === 'job' && !unpaid.has(fault))) return verdict;
+    if (fault === null) return verdict;
     mark('W52');
+    wasted(from, item.kind === 'job' ? 1 : checksOf(item.signed.transaction));
     return ignore(fault);
   };
+}
+
+/** What it costs at most to judge a transaction, in signature checks. */
+function checksOf({ actions }: Transaction): number {
+  const each = actions.map((one) =>
+    'seat' in one ? possessionChecks : one.kind === 'accuse' ? 2 : 0,
+  );
+  return each.reduce<number>((sum, checks) => sum + checks, 1);
 }
 
 /** Takes something out of a peer's budget, which fills again with time; false if it is empty. */
@@ -73,9 +90,11 @@ function budgetOfPeers(
     const at = now();
     const known = budgets.get(from) ?? { left: atOnce, at };
     budgets.delete(from);
-    const left = Math.min(known.left + ((at - known.at) * perSecond) / 1_000, atOnce) - amount;
-    budgets.set(from, { left: Math.max(left, 0), at });
+    const had = Math.min(known.left + ((at - known.at) * perSecond) / 1_000, atOnce);
+    // The last amount stays as a debt: if it were forgiven, each millisecond would pay for another.
+    const left = had > 0 ? had - amount : had;
+    budgets.set(from, { left, at });
     if (budgets.size > peerCountMax) budgets.delete(budgets.keys().next().value!);
-    return left > 0;
+    return had > 0;
   };
 }

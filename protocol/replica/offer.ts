@@ -34,9 +34,12 @@ export function jobFault(state: ReplicaState, { job }: SignedJob, own: boolean):
   if (anchorMs === null) return 'JOB_ANCHOR_UNKNOWN';
   if (!lifeFits(job.includeByMs, anchorMs)) return 'JOB_LIVES_TOO_LONG';
   // A submitter's own node waits with it for an escrow that is still out.
-  if (own) return null;
-  const { ledger } = state.rules;
-  const tokens = cursor.tokens(job.submitter);
+  return own ? null : paymentFault(state, job);
+}
+
+/** Why the submitter of a job cannot pay for it by the final state, or null. */
+export function paymentFault({ final, rules: { ledger } }: ReplicaState, job: Job): string | null {
+  const tokens = new StateCursor(final.map).tokens(job.submitter);
   const entry = entryOf(job, openJobs(final).size, tokens, ledger);
   if (typeof entry === 'string') return entry;
   return tokens < jobEscrow(job, ledger) + entry.tokens ? 'JOB_ESCROW' : null;

@@ -35,7 +35,7 @@ const searchLines = [38, 39, 40, 41].map((line) => [`W${line}`, search]);
 const judgeLines = [
   ['W42', 'test/node/judging.test.ts'],
   ...['W48', 'W49'].map((line) => [line, 'test/node/blob-batch.test.ts']),
-  ...['W52', 'W53', 'W54'].map((line) => [line, 'test/node/relay.test.ts']),
+  ...['W52', 'W53', 'W54', 'W55'].map((line) => [line, 'test/node/relay.test.ts']),
 ];
 const repairs = 'test/node/gossip-repairs.test.ts';
 const repairLines = [43, 44, 45].map((line) => [`W${line}`, repairs]);

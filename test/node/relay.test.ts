@@ -15,7 +15,7 @@ import { linesElsewhere } from '../support/line-shares.ts';
 import { reachEveryLine } from '../support/lines.ts';
 
 installSha256(nativeSha256);
-reachEveryLine('network', linesElsewhere('network', [[52, 54]]));
+reachEveryLine('network', linesElsewhere('network', [[52, 55]]));
 
 const network = simulatedNetwork(4, 1);
 const { header } = genesisChain(network.rules);
@@ -40,6 +40,8 @@ const told = (make: typeof simulatedJob, changes: Partial<Job>, from = 'a'): str
 test('a job that its submitter can pay is passed on, another one is ignored', () => {
   expect(told(simulatedJob, {})).toBe('accept');
   expect(told(strangerJob, {})).toBe('ignore JOB_ESCROW');
+  // Another fault of the job does not hide that.
+  expect(told(strangerJob, { anchorHash: new Uint8Array(32) })).toBe('ignore JOB_ESCROW');
   expect(told(simulatedJob, { subtasks: 9 })).toBe('reject JOB_MORE_SUBTASKS_THAN_ITEMS');
 });
 
@@ -78,4 +80,17 @@ test('a peer that brings many statements of strangers is ignored for a while, an
   expect(tell(known, 'b')).toBe('accept');
   now += 1_000;
   expect(tell(known, 'stranger')).toBe('accept');
+});
+
+test('jobs without tokens get few checks, also while the clock moves between any two', () => {
+  const flood = Array.from({ length: 3_000 }, () => {
+    now += 1;
+    return told(strangerJob, {}, 'poor');
+  });
+  const checked = flood.filter((one) => one === 'ignore JOB_ESCROW').length;
+  expect(checked).toBeGreaterThan(1_024);
+  expect(checked).toBeLessThanOrEqual(1_024 + 3 * 128 + 1);
+  expect(told(simulatedJob, {}, 'b')).toBe('accept');
+  now += 1_000;
+  expect(told(simulatedJob, {}, 'poor')).toBe('accept');
 });
