@@ -47,7 +47,7 @@ import {
   readSubmissionsSince,
 } from '../storage/jobs.ts';
 import { hasVote } from '../storage/records.ts';
-import { readKept } from '../storage/recovery.ts';
+import { readKept, refuseOtherKey } from '../storage/recovery.ts';
 import { prune, pruneStep } from '../storage/retention.ts';
 import { createSeatClocks } from './clocks.ts';
 import { createKeeper, type Driver, drive, systemClock } from './driver.ts';
@@ -92,11 +92,14 @@ export async function startNode(options: NodeOptions): Promise<AnwansiNode> {
 
 async function startParts(parts: Parts): Promise<AnwansiNode> {
   const { options, rules, store, blobs, network, pins } = parts;
-  const { seat } = options;
+  const { seat, keys } = options;
+  const directory = storeDirectoryOf(options.directory);
   // Where seats change, a seat has another number in another epoch: its key tells.
   const expected = hasEpochs(rules) ? undefined : seat;
-  const kept = await readKept(store, storeDirectoryOf(options.directory), expected);
+  const kept = await readKept(store, directory, expected);
   const genesis = genesisChain(rules);
+  if (hasEpochs(rules))
+    await refuseOtherKey(store, directory, keys?.publicKey ?? null, kept.final ?? genesis, rules);
   const duties = startDuties({
     lane: (duty) => laneParts(parts, duty),
     finished: (key, outcome) => driver.take({ kind: 'executed', key, outcome }),

@@ -14,7 +14,14 @@ export type StorageErrorDetail = Readonly<
     }
   | { code: 'STORE_NO_SPACE'; directory: string }
   | { code: 'STORE_FAILED'; directory: string; action: 'open' | 'read' | 'write' | 'close' }
-  | { code: 'STORE_OTHER_SEAT'; directory: string; found: number; expected: number | null }
+  | {
+      code: 'STORE_OTHER_SEAT';
+      directory: string;
+      found: number;
+      expected: number | null;
+      /** Where seats change, their keys tell them apart. */
+      keys?: { found: string; expected: string | null };
+    }
   | { code: 'STORE_CLOSED' }
   | { code: 'BLOB_CORRUPT'; cid: string; path: string }
   | { code: 'BLOB_MISMATCH'; cid: string }
@@ -74,9 +81,11 @@ function describe(detail: StorageErrorDetail, said: string): string {
     case 'STORE_FAILED':
       return `could not ${detail.action} ${detail.directory}${said}; check the disk and its permissions`;
     case 'STORE_OTHER_SEAT': {
-      const who = detail.expected === null ? 'an observer' : `seat ${detail.expected}`;
+      const { found, expected } = detail.keys ?? detail;
+      const what = detail.keys === undefined ? 'seat' : 'key';
+      const who = expected === null ? 'an observer' : `${what} ${expected}`;
       return (
-        `${detail.directory} holds votes of seat ${detail.found} and is started as ${who}; ` +
+        `${detail.directory} holds votes of ${what} ${found} and is started as ${who}; ` +
         'use the data directory of this key, and never another one’s'
       );
     }

@@ -1,12 +1,17 @@
 /** Reads what a node stored, so that it continues where it stopped. */
 import { mark } from '../../protocol/assert.ts';
-import { concatBytes, sameBytes } from '../../protocol/brand.ts';
-import type { Codec } from '../../protocol/codec/codec.ts';
-import { type Certificate, certificateCodec, voteCodec } from '../../protocol/consensus/message.ts';
+import { concatBytes, hex, sameBytes } from '../../protocol/brand.ts';
+import { type Codec, tryDecode } from '../../protocol/codec/codec.ts';
+import {
+  type Certificate,
+  certificateCodec,
+  voteCodec,
+  voteMessage,
+} from '../../protocol/consensus/message.ts';
 import { uint64 } from '../../protocol/crypto/hash.ts';
 import { type SignedJob, signedJobCodec } from '../../protocol/job/job.ts';
 import { type SignedStatement, signedStatementCodec } from '../../protocol/job/statement.ts';
-import type { ChainState } from '../../protocol/ledger/chain.ts';
+import type { ChainState, LedgerRules } from '../../protocol/ledger/chain.ts';
 import { headerHash } from '../../protocol/ledger/header.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { frontierRoot } from '../../protocol/merkle/list.ts';
@@ -72,6 +77,39 @@ async function refuseOtherSeat(
   const found = last === undefined ? expected : voteCodec.decode(last[1]).seat;
   if (found !== null && found !== expected)
     throw new StorageError({ code: 'STORE_OTHER_SEAT', directory, found, expected });
+}
+
+/**
+ * The same where seats change their numbers: the last vote must not be that of another key which the
+ * state still knows. Of a key that it has forgotten, nothing is open any more.
+ * @param key - The one that the node is started with; null for an observer.
+ * @throws StorageError STORE_OTHER_SEAT
+ */
+export async function refuseOtherKey(
+  store: Store,
+  directory: string,
+  key: Uint8Array | null,
+  { map }: ChainState,
+  { network, suite }: LedgerRules,
+): Promise<void> {
+  const [last] = await store.range('vote', { reverse: true, limit: 1 });
+  const vote = last === undefined ? null : tryDecode(voteCodec, last[1]);
+  if (vote === null) return;
+  const cursor = new StateCursor(map);
+  const message = voteMessage(network, vote, vote.seat);
+  const signer = cursor
+    .sets()
+    .flatMap(({ seats }) => cursor.seats(seats)![vote.seat] ?? [])
+    .find(({ publicKey }) => suite.verify(publicKey, message, vote.signature));
+  if (signer === undefined || (key !== null && sameBytes(key, signer.publicKey))) return;
+  const keys = { found: hex(signer.publicKey), expected: key && hex(key) };
+  throw new StorageError({
+    code: 'STORE_OTHER_SEAT',
+    directory,
+    found: vote.seat,
+    expected: null,
+    keys,
+  });
 }
 
 type Final = { readonly final: ChainState; readonly finalCertificate: Certificate };

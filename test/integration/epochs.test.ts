@@ -2,9 +2,11 @@
 // were there when the seats changed or have caught up since.
 // Method: five nodes with real disks, of which one is away while its seat leaves; then it comes back.
 // Runs with `npm run test:whole`.
+import { rename, rm } from 'node:fs/promises';
 import { afterAll, expect, test } from 'vitest';
 import { nativeKeys, nativeSuite } from '../../node/crypto.ts';
 import type { AnwansiNode } from '../../node/runtime/node.ts';
+import { hex } from '../../protocol/brand.ts';
 import { jobId } from '../../protocol/job/job.ts';
 import { StateCursor, stateKeys } from '../../protocol/ledger/state.ts';
 import { auditReceipt, concludeAudit } from '../../protocol/receipt/audit.ts';
@@ -65,6 +67,15 @@ test(
     const { epoch } = others[0]!.state().final.header;
     await until('it has caught up', () => epochOf(again!) > epoch);
     await prove(again!);
+
+    // The data of one seat with the key of another is refused, and both keys are named.
+    await machines.stop();
+    await rm(machines.directoryOf(1), { recursive: true });
+    await rename(machines.directoryOf(0), machines.directoryOf(1));
+    const [found, given] = machines.genesis.seats.map(({ publicKey }) => hex(publicKey));
+    await expect(machines.start([1])).rejects.toThrow(
+      `votes of key ${found} and is started as key ${given}`,
+    );
   },
   patienceMs,
 );
