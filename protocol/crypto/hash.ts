@@ -36,6 +36,9 @@ export function hmacSha256(key: Uint8Array, bytes: Uint8Array): Digest {
 /** Parts of a hash: bytes, texts, and integers below 2^53. */
 export type HashPart = Uint8Array | string | number;
 
+/** Holds short inputs while they are hashed: a new buffer costs more than their hash. */
+const scratch = new Uint8Array(1_024);
+
 const prefixes = new Map<HashDomain, Uint8Array>();
 
 /** The prefix of everything that is hashed under a domain. */
@@ -63,7 +66,7 @@ export function hash(domain: HashDomain, ...parts: readonly HashPart[]): Digest 
     pieces.push(piece);
     length += 4 + (typeof piece === 'number' ? 8 : piece.length);
   }
-  const bytes = new Uint8Array(length);
+  const bytes = length <= scratch.length ? scratch.subarray(0, length) : new Uint8Array(length);
   bytes.set(head);
   let at = head.length;
   for (const piece of pieces) {

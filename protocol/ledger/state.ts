@@ -144,7 +144,7 @@ export class StateCursor {
   }
 
   #get<T>(format: Codec<T>, key: Uint8Array): T | null {
-    const changed = this.#changes.get(hex(key));
+    const changed = this.#changes.size === 0 ? undefined : this.#changes.get(hex(key));
     if (changed !== undefined) return changed === null ? null : (changed.value as T);
     const bytes = mapGet(this.#base, key);
     return bytes === null ? null : read(format, bytes);
