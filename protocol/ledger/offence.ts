@@ -88,7 +88,8 @@ const readers: { readonly [K in Accusation['about']]: ReadEvidence } = {
     const isSigned = both.every((signed) =>
       suite.verify(key, statementMessage(signed!.statement, network), signed!.signature),
     );
-    return isSigned ? { key, lastEpoch: kept.epoch } : null;
+    // A job keeps its seats, so they can commit in any epoch that still knows them.
+    return isSigned ? { key, lastEpoch: cursor.epoch()!.number } : null;
   },
 };
 

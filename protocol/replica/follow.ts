@@ -5,7 +5,7 @@ import { type Certificate, certificateId } from '../consensus/message.ts';
 import { type EngineEffect, ownVotes } from '../consensus/state.ts';
 import type { Digest } from '../crypto/hash.ts';
 import { gossipBytesMax } from '../params.ts';
-import { accuse } from './accuse.ts';
+import { accuseVoter } from './accuse.ts';
 import { certify, seekAncestors } from './finality.ts';
 import { announce, takeLead } from './lead.ts';
 import type { ReplicaState, TreeEntry } from './state.ts';
@@ -49,7 +49,7 @@ export function follow(state: ReplicaState, effect: EngineEffect): void {
     case 'equivocation': {
       const { seat, view } = effect.first;
       state.effects.push({ kind: 'notice', notice: { kind: 'equivocation', seat, view } });
-      accuse(state, effect.first, effect.second);
+      accuseVoter(state, effect.first, effect.second);
       return;
     }
     case 'wake':

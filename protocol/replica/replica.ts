@@ -26,6 +26,7 @@ import type { ItemOf } from '../ledger/block.ts';
 import type { Seat } from '../ledger/genesis.ts';
 import type { Proposal } from '../ledger/header.ts';
 import { StateCursor } from '../ledger/state.ts';
+import { checkCommitter, checkProposer } from './accuse.ts';
 import { followDuties } from './duty.ts';
 import type { Effect } from './effect.ts';
 import { finalizeReady, learn } from './finality.ts';
@@ -190,6 +191,7 @@ function hearStatement(state: ReplicaState, signed: SignedStatement): void {
   else if (!isOfItsSeat(state, cursor, signed)) mark('G47');
   else if (insertStatement(state.pool, signed) === 'new') {
     mark('R37');
+    checkCommitter(state, signed);
     // What others have said can be all that our own next statement waited for.
     if (state.rules.ledger.genesis.version > 1) followDuties(state, signed.statement);
   }
@@ -231,6 +233,7 @@ function hearProposal(
 ): void {
   const { header, rests } = proposal;
   const { view } = header;
+  checkProposer(state, proposal);
   arrive(state, [{ ...proposal, items, from: state.source, sure: false }]);
   const id = blockId(header);
   const entry = state.tree.get(id);

@@ -436,6 +436,21 @@ describe('evidence', () => {
     expect(seated(world)).toEqual([0, 1, 2, 3, 4]);
   });
 
+  test('of two commits counts while their job is open, however long ago its seats changed', () => {
+    const world = changing(5);
+    world.block([{ kind: 'job', signed: world.job(smallProgram, { slowItemMs: 10_000 }) }]);
+    world.block();
+    const [commit] = world.due();
+    if (commit?.statement.kind !== 'commit') throw new Error('a drawn seat commits first');
+    const other = world.sign({ ...commit.statement, digest: hash('dev', 'another commit') });
+    const [first, second] = [commit, other].map((one) => signedStatementCodec.encode(one));
+    order(world, acts(world, 7, join(world, 7)));
+    for (let epoch = 0; epoch < 5; epoch++) nextEpoch(world);
+    expect([seated(world).length, cursorOf(world).open().length]).toEqual([6, 1]);
+    const accuse: Action = { kind: 'accuse', about: 'commits', first: first!, second: second! };
+    expect(order(world, acts(world, 60, accuse))).toEqual([]);
+  });
+
   test('of two proposals or commits counts as well; of one message, or too late, nothing does', () => {
     const world = changing(5);
     const sealed = [1, 2].map((timeMs) => {

@@ -54,7 +54,9 @@ export function checker(network: SimulatedNetwork, faulty: ReadonlySet<number>):
   const { finals, finalize } = chainWatch(network, certifies, violate);
   const notices = new Map<string, number>();
   const noticed = (notice: Notice): void => {
-    if (notice.kind === 'equivocation' && !faulty.has(notice.seat))
+    // Where seats change their numbers, epoch-laws.ts looks at keys.
+    const isFixed = (network.rules.genesis.epochMs ?? 0) === 0;
+    if (notice.kind === 'equivocation' && isFixed && !faulty.has(notice.seat))
       violate('I8 accusation', `seat ${notice.seat} is honest and was accused`);
     if (notice.kind === 'block-refused')
       notices.set(notice.code, (notices.get(notice.code) ?? 0) + 1);

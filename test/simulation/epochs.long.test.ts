@@ -1,39 +1,141 @@
-// Goal: as in epochs.test.ts, for 4 to 13 seats over 20 epochs.
-// Method: the same worlds, as many as fit into MINUTES; SEED is the first.
+// Goal: as in epochs.test.ts, for 4 to 13 seats over 20 epochs; each rule of epochs is needed.
+// Method: the same worlds from SEED on: 20,000, or as many as fit into MINUTES. Then each rule is cut
+// out of the source, and some world must tell.
 import { expect, test } from 'vitest';
-import { isClosed } from '../../protocol/ledger/succession.ts';
-import { chainAt } from '../../protocol/replica/tree.ts';
-import { epochCaseOf, replaceDying, runEpochs } from './epochs.ts';
-import { type Machine, realMachine } from './machine.ts';
+import {
+  crashAtBoundary,
+  type EpochCase,
+  epochCaseOf,
+  epochWorld,
+  replaceDying,
+  runEpochs,
+} from './epochs.ts';
+import { type Cut, loadMachine } from './mutant.ts';
 
-const minutes = Number(process.env.MINUTES ?? 10);
+const worldCount = 20_000;
+const msMax = Number(process.env.MINUTES ?? 10) * 60_000;
 const first = Number(process.env.SEED ?? 1_000);
 
-test('worlds of 4 to 13 seats over 20 epochs', () => {
-  const until = performance.now() + minutes * 60_000;
-  let seed = first;
-  for (; performance.now() < until; seed++) {
-    const one = epochCaseOf(seed);
-    expect(runEpochs(one).violations, JSON.stringify(one)).toEqual([]);
-  }
-  console.info({ worlds: seed - first });
-  expect(seed - first).toBeGreaterThan(10);
-});
+test(
+  'worlds of 4 to 13 seats over 20 epochs',
+  () => {
+    const until = performance.now() + msMax;
+    const sum = { worlds: 0, jobs: 0, changes: 0, convictions: 0 };
+    for (; sum.worlds < worldCount && performance.now() < until; sum.worlds++) {
+      const one = epochCaseOf(first + sum.worlds);
+      const outcome = runEpochs(one);
+      expect(outcome.violations, JSON.stringify(one)).toEqual([]);
+      for (const name of ['jobs', 'changes', 'convictions'] as const) sum[name] += outcome[name];
+    }
+    console.info(sum);
+    expect(sum.changes).toBeGreaterThan(sum.worlds);
+  },
+  msMax + 600_000,
+);
 
 test('nine of thirteen seats die for good, one after another', () => {
   expect(replaceDying(13, 9)).toEqual([]);
 });
 
-test('without blocks above the end of an epoch four honest seats can stand still', () => {
-  const step: Machine['step'] = (state, input) => {
-    const above = state.leadership === null ? null : chainAt(state, state.leadership.parent.id);
-    if (above !== null && isClosed(above)) state.leadership = null;
-    return realMachine.step(state, input);
-  };
-  const found = [0, 1, 2, 3].flatMap((seed) => {
-    const quiet = { seats: 4, role: 'none', weather: 'stormy', crashes: false } as const;
-    const machine = { ...realMachine, step };
-    return runEpochs({ ...epochCaseOf(seed, 4), ...quiet }, { machine }).violations;
-  });
-  expect(found.join()).toMatch(/a job has not ended/);
+test.each(['one', 'all'] as const)('a crash of %s after each effect between two epochs', (who) => {
+  let effects = 0;
+  for (; effects < 2_000; effects++) {
+    const violations = crashAtBoundary(effects, who);
+    if (violations === null) break;
+    expect(violations, `effect ${effects}`).toEqual([]);
+  }
+  console.info({ who, effects });
+  expect(effects).toBeGreaterThan(60);
+});
+
+type PlantedBug = Cut & {
+  readonly bug: string;
+  readonly told: RegExp;
+  readonly world?: Partial<EpochCase>;
+};
+
+const bugs: readonly PlantedBug[] = [
+  {
+    bug: 'the next seats are announced, and the old ones go on',
+    file: 'ledger/succession.ts',
+    text: 'number, epoch.next, parent',
+    by: 'number, epoch.seats, parent',
+    told: /notice: /,
+  },
+  {
+    bug: 'nobody proposes above the end of an epoch',
+    file: 'replica/lead.ts',
+    text: '  const due = isClosed(chain)',
+    by: '  if (isClosed(chain)) return null;\n  const due = isClosed(chain)',
+    told: /does not end/,
+    world: { seats: 4, weather: 'stormy' },
+  },
+  {
+    bug: 'a job does not keep the seats that drew it',
+    file: 'ledger/succession.ts',
+    text: 'if (sameBytes(digest, rules.seatSet)) return rules.seats;',
+    by: 'if (digest) return rules.seats;',
+    told: /lanes: /,
+  },
+  {
+    bug: 'any number of seats join at once',
+    file: 'ledger/members.ts',
+    text: 'Math.max(1, Math.floor(seats / 10))',
+    by: 'seats',
+    told: /churn: /,
+  },
+  {
+    bug: 'a bond is free at once',
+    file: 'ledger/succession.ts',
+    text: 'if (until >= number) return true;',
+    by: '',
+    told: /stake: /,
+  },
+  {
+    bug: 'a bond never comes back',
+    file: 'ledger/succession.ts',
+    text: 'cursor.setTokens(owner, cursor.tokens(owner) + tokens);',
+    by: '',
+    told: /wealth: /,
+  },
+  {
+    bug: 'nobody brings evidence',
+    file: 'replica/accuse.ts',
+    text: 'insertTransaction(transactions, signed, true);',
+    by: '',
+    told: /evidence: /,
+    world: { role: 'equivocating' },
+  },
+  {
+    bug: 'evidence convicts whoever brings it',
+    file: 'ledger/seat-actions.ts',
+    text: 'heirOf(cursor, offender.key)',
+    by: 'account',
+    told: /justice: /,
+    world: { role: 'equivocating' },
+  },
+];
+
+test.each(bugs)('a planted bug is caught: $bug', async ({ told, world, ...cut }) => {
+  const machine = await loadMachine([cut]);
+  let found = '';
+  for (let seed = 0; seed < 40 && !told.test(found); seed += 2) {
+    const one: EpochCase = {
+      seed,
+      epochs: 20,
+      seats: 6,
+      role: 'none',
+      weather: 'calm',
+      crashes: false,
+      ...world,
+    };
+    found += runEpochs(one, epochWorld(one, { machine })).violations.join();
+  }
+  expect(found).toMatch(told);
+});
+
+test('a planted bug is caught: a silent seat keeps its place', async () => {
+  const cut = { file: 'ledger/succession.ts', text: 'missedViews >= missedViewsMax', by: 'false' };
+  const machine = await loadMachine([cut]);
+  expect(replaceDying(4, 1, { machine }).join()).toMatch(/has not taken the place/);
 });

@@ -4,7 +4,10 @@ import { expect, test } from 'vitest';
 import { linesElsewhere } from '../support/line-shares.ts';
 import { reachEveryLine } from '../support/lines.ts';
 import {
+  convictionsFor,
+  crashAtBoundary,
   epochCaseOf,
+  epochWorld,
   joinInAbsence,
   repeatedAccusations,
   replaceDying,
@@ -14,13 +17,26 @@ import { type Machine, realMachine } from './machine.ts';
 
 reachEveryLine('epochs', linesElsewhere('epochs', [[40, 45]]));
 
-const seeds = Array.from({ length: 5 }, (_, seed) => seed);
+const seeds = Array.from({ length: 24 }, (_, seed) => seed);
 
-test.each(seeds)('seed %i over six epochs', (seed) => {
-  const { violations, world } = runEpochs({ ...epochCaseOf(seed, 6), seats: 4 + (seed % 4) });
-  expect(violations).toEqual([]);
-  const [node] = world.honest();
-  expect(node!.state!.rules.ledger.epoch).toBeGreaterThan(1);
+test('two dozen worlds of four to seven seats over four epochs', () => {
+  const outcomes = seeds.map((seed) => {
+    const one = { ...epochCaseOf(seed, 4), seats: 4 + (Math.floor(seed / 2) % 4) };
+    const outcome = runEpochs(one, epochWorld(one, { newcomers: 2 }));
+    expect(outcome.violations, JSON.stringify(one)).toEqual([]);
+    return outcome;
+  });
+  expect(outcomes.filter(({ changes }) => changes > 0).length).toBeGreaterThan(12);
+  expect(outcomes.some(({ convictions }) => convictions > 0)).toBe(true);
+}, 180_000);
+
+test('two votes, two proposals or two commits each convict by themselves', () => {
+  const topics = ['votes', 'proposals', 'statements', null] as const;
+  expect(topics.map(convictionsFor)).toEqual([1, 1, 1, 0]);
+});
+
+test.each([0, 30, 60])('all machines crash %i effects into the end of an epoch', (effects) => {
+  expect(crashAtBoundary(effects, 'all')).toEqual([]);
 });
 
 test('three of four seats die for good, each after a newcomer has taken the place of the last', () => {
@@ -47,7 +63,7 @@ test('a disk that forgets votes is caught: its seat signs twice', () => {
   const chaos = { untilMs: 12_000, crashPerEffects: 80, triggerPercent: 60 };
   const found = [0, 1, 2].flatMap((seed) => {
     const one = { ...epochCaseOf(seed, 4), seats: 4, role: 'none', weather: 'lossy' } as const;
-    return runEpochs(one, { forgets, chaos, skewMs: 300 }).violations;
+    return runEpochs(one, epochWorld(one, { forgets, chaos, skewMs: 300 })).violations;
   });
   expect(found.join('\n')).toMatch(/I10 equivocation/);
 });

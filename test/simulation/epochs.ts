@@ -6,7 +6,9 @@ import { transactionMessage } from '../../protocol/account/transaction.ts';
 import { hex } from '../../protocol/brand.ts';
 import { jobId } from '../../protocol/job/job.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
+import type { Topic } from '../../protocol/replica/input.ts';
 import type { Role } from './adversaries.ts';
+import { type EpochLaws, epochLaws } from './epoch-laws.ts';
 import { simulatedJob, simulatedNetwork } from './network.ts';
 import { type Chance, chance } from './random.ts';
 import { type WeatherName, weathers } from './weather.ts';
@@ -32,85 +34,126 @@ const roles = ['none', 'silent', 'equivocating', 'none', 'lying'] as const;
 const skies = ['calm', 'delayed', 'lossy', 'shuffled', 'stormy'] as const;
 
 export function epochCaseOf(seed: number, epochs = 20): EpochCase {
+  const { below } = chance(seed, 'case');
   return {
     epochs,
     seed,
-    seats: 4 + (seed % 10),
-    weather: skies[seed % skies.length]!,
-    role: roles[Math.floor(seed / skies.length) % roles.length]!,
-    crashes: seed % 3 === 0,
+    seats: 4 + below(10),
+    weather: skies[below(skies.length)]!,
+    role: roles[below(roles.length)]!,
+    crashes: below(3) === 0,
   };
 }
 
-/** Runs a case. Returns what was violated, and the world. */
-export function runEpochs(
-  one: EpochCase,
-  plan: Partial<Plan> = {},
-): { readonly violations: readonly string[]; readonly world: World } {
+/** A world with f faulty seats, if it has any, and four more machines. */
+export function epochWorld(one: EpochCase, plan: Partial<Plan> = {}): World {
   const { seed, seats, weather, role, crashes, epochs } = one;
-  const crashChaos = { untilMs: epochs * epochMs, crashPerEffects: 4, triggerPercent: 10 };
-  // One less than consensus bears, as soon as honest seats can leave.
-  const faulty = role === 'none' ? 0 : Math.max(1, Math.floor((seats - 1) / 3) - 1);
-  const newcomers = 4;
+  const chaos = { untilMs: epochs * epochMs, crashPerEffects: 4, triggerPercent: 10 };
+  const faulty = role === 'none' ? 0 : Math.floor((seats - 1) / 3);
+  const { newcomers = 4 } = plan;
   const { keys } = simulatedNetwork(seats, seed, 2);
   const machines = Array.from({ length: seats + newcomers }, (_, index) => index);
-  const world = new World({
+  const accounts = [submitter, ...machines].map((index) => ({
+    key: keys(index).publicKey,
+    tokens: 10n ** 9n,
+  }));
+  const groups = [0, 1].map((half) => machines.filter((index) => index % 2 === half));
+  return new World({
     ...{ seed, seats, newcomers, weather: weathers[weather], version: 2 },
     roles: new Map(machines.slice(seats - faulty, seats).map((seat) => [seat, role as Role])),
-    genesis: {
-      ...{ epochMs, leastFee: 0n, leastBond: bond },
-      accounts: [submitter, ...machines].map((index) => ({
-        key: keys(index).publicKey,
-        tokens: 10n ** 9n,
-      })),
-    },
-    ...(crashes ? { chaos: crashChaos, skewMs: 200 } : {}),
-    // Two halves of the network, over the ends of two epochs.
-    ...(seed % 4 === 1
-      ? {
-          partition: {
-            groups: [
-              machines.filter((one) => one % 2 === 0),
-              machines.filter((one) => one % 2 === 1),
-            ],
-            untilMs: 2 * epochMs + 1_500,
-          },
-        }
-      : {}),
+    genesis: { epochMs, leastFee: 0n, leastBond: bond, accounts },
+    ...(crashes ? { chaos, skewMs: 200 } : {}),
+    // Two halves of the network, for the time of two epochs.
+    ...(seed % 4 === 1 ? { partition: { groups, untilMs: 2 * epochMs + 1_500 } } : {}),
     ...plan,
   });
+}
+
+export type EpochOutcome = ReturnType<EpochLaws['counts']> & {
+  readonly violations: readonly string[];
+  readonly jobs: number;
+};
+
+/** Runs a case: in each of its epochs an owner wants something, and a job is submitted. */
+export function runEpochs(one: EpochCase, world = epochWorld(one)): EpochOutcome {
+  const { seed, epochs } = one;
+  const { violate } = world.checker;
+  const laws = epochLaws(world, BigInt(2 * epochs));
   const pick = chance(seed, 'epochs');
-  const honest = machines.filter((index) => world.nodes[index]!.role === null);
+  const wish = wishes(world, pick);
   const ids: Uint8Array[] = [];
   let nonce = 1n;
   for (let epoch = 0; epoch < epochs; epoch++) {
-    const node = world.nodes[honest[pick.below(honest.length)]!]!;
-    const final = node.state?.final;
-    if (final !== undefined) {
-      const action = wishOf(world, honest, pick);
-      const transaction: Transaction = {
-        ...{ network: world.network.rules.network, account: keys(action.who).publicKey },
-        ...{ nonce: nonce++, latestMs: final.header.timeMs + 50_000 },
-        ...{ price: 1n, actions: [action.what] },
-      };
-      const signature = keys(action.who).sign(transactionMessage(transaction));
-      world.transact(node.seat, { transaction, signature });
-      const signed = simulatedJob(world.network, final.header, {
+    const up = world.honest().filter(({ state }) => state !== null);
+    const node = up[pick.below(Math.max(up.length, 1))];
+    if (node !== undefined) {
+      const signed = simulatedJob(world.network, node.state!.final.header, {
         ...{ nonce: nonce++, subtasks: 2, input: { kind: 'generated', items: 4 } },
       });
       world.submit(node.seat, signed, { runMs: pick.below(4_000) });
       ids.push(jobId(signed.job));
+      for (let count = 1 + pick.below(2); count > 0 && node.state !== null; count--) {
+        const wanted = wish(new StateCursor(laws.top().map));
+        if (wanted !== null) order(world, node.seat, wanted.who, wanted.what, nonce++);
+      }
     }
-    world.run(epochMs, () => false);
+    // Some machines are cut off while the others may pass the ends of epochs.
+    if (seed % 2 === 1 && pick.percent(25))
+      for (const other of up)
+        if (pick.percent(25))
+          other.isolatedUntil = world.elapsedMs + epochMs + pick.below(2 * epochMs);
+    if (world.run(limitMs, () => laws.top().header.epoch > epoch)) continue;
+    violate('progress', `epoch ${epoch} does not end`);
+    break;
   }
-  const known = (): readonly Uint8Array[] =>
-    // A job that a crash took from its only node before anybody heard of it was acknowledged to nobody.
-    ids.filter((id) => world.honest().some((node) => world.jobState(node, id) !== null));
-  const done = world.run(limitMs, () => world.ended(known()));
+  // A job can run out of time before anybody hears of it.
+  const ordered = () => ids.filter((id) => new StateCursor(laws.top().map).job(id) !== null);
+  if (world.checker.violations.length === 0) {
+    if (!world.run(limitMs, () => world.ended(ordered())))
+      violate('progress', 'a job has not ended');
+    if (!world.run(60_000, () => laws.unpaid().length === 0))
+      violate('evidence', 'an equivocation was not paid for');
+    if (!world.run(60_000, () => 2 * ordered().length >= ids.length))
+      violate('progress', 'most jobs were never ordered');
+  }
+  for (const id of ordered()) {
+    const { state } = new StateCursor(laws.top().map).job(id)!;
+    if (state !== 'settled' && state !== 'running' && state !== 'ordered')
+      violate('lanes', `a job is ${state}`);
+  }
   const violations = world.checker.violations.map(({ name, detail }) => `${name}: ${detail}`);
-  if (!done) violations.push('progress: a job has not ended');
-  if (known().length < ids.length / 2) violations.push('progress: most jobs were never ordered');
-  return { violations: [...violations, ...unjust(world, honest)], world };
+  return { violations, jobs: ordered().length, ...laws.counts() };
+}
+
+/**
+ * Crashes machines at one effect after the proposal that ends an epoch whose seats change.
+ * @returns What was violated; null if all machines are in the next epoch before that effect.
+ */
+export function crashAtBoundary(effects: number, who: 'one' | 'all'): readonly string[] | null {
+  const one = {
+    seed: 2,
+    seats: 4,
+    weather: 'calm',
+    role: 'none',
+    crashes: false,
+    epochs: 3,
+  } as const;
+  const world = epochWorld(one, { newcomers: 1 });
+  const key = world.network.keys(3).publicKey;
+  order(world, 0, 3, { kind: 'rekey', key, ...offer(world, 4, 3) }, 99n);
+  let count: number | null = null;
+  world.watchers.push((node, effect) => {
+    if (world.crashes > 0 || effect.kind === 'wake') return;
+    const { number, endMs } = new StateCursor(node.state!.final.map).epoch()!;
+    if (effect.kind === 'log-proposal' && number === 1 && effect.block.header.timeMs >= endMs)
+      count ??= 0;
+    if (count === null || world.nodes.every(({ state }) => state!.final.header.epoch > 1)) return;
+    if (count++ === effects)
+      for (const victim of who === 'all' ? world.nodes : [node]) world.crash(victim);
+  });
+  const { violations, changes } = runEpochs(one, world);
+  if (world.crashes === 0) return null;
+  return changes > 0 ? violations : [...violations, 'the seats never changed'];
 }
 
 /**
@@ -196,45 +239,63 @@ function offer({ network: { keys, rules } }: World, index: number, owner = index
   return offerSeat(keys(index), keys(owner).publicKey, rules.network);
 }
 
-/** Gives a node the first transaction of an account. */
-function order(world: World, node: number, who: number, action: Action): void {
+/** Gives a node a transaction of an account. */
+function order(world: World, node: number, who: number, action: Action, nonce = 1n): void {
   const { rules, keys } = world.network;
   const { timeMs } = world.nodes[node]!.state!.final.header;
   const transaction: Transaction = {
-    ...{ network: rules.network, account: keys(who).publicKey, nonce: 1n },
+    ...{ network: rules.network, account: keys(who).publicKey, nonce },
     ...{ latestMs: timeMs + 50_000, price: 1n, actions: [action] },
   };
   const signature = keys(who).sign(transactionMessage(transaction));
   world.transact(node, { transaction, signature });
 }
 
-/** Something that an owner may want. */
-function wishOf(
-  world: World,
-  honest: readonly number[],
-  pick: Chance,
-): { readonly who: number; readonly what: Action } {
-  const { keys } = world.network;
-  const who = honest[pick.below(honest.length)]!;
-  const key = keys(who).publicKey;
-  const other = honest[pick.below(honest.length)]!;
-  const kind = pick.below(5);
-  if (kind < 3) return { who, what: { kind: 'join', ...offer(world, who), bond } };
-  return kind === 3
-    ? { who, what: { kind: 'leave', key } }
-    : { who, what: { kind: 'rekey', key, ...offer(world, other, who) } };
+type OwnerWish = { readonly who: number; readonly what: Action };
+
+/** What honest owners may want of a state. None leaves if more than f of the rest could be faulty. */
+function wishes(world: World, pick: Chance): (cursor: StateCursor) => OwnerWish | null {
+  const machineOf = new Map(
+    world.honest().map(({ seat }) => [hex(world.network.keys(seat).publicKey), seat]),
+  );
+  const leaving = new Set<string>();
+  const any = <T>(some: readonly T[]): T | undefined => some[pick.below(Math.max(some.length, 1))];
+  return (cursor) => {
+    const members = cursor.members().map((one) => ({ ...one, key: hex(one.seat.publicKey) }));
+    const honest = members.filter(({ key }) => machineOf.has(key));
+    const [, free] =
+      any([...machineOf].filter(([key]) => honest.every((one) => one.key !== key))) ?? [];
+    const member = any(honest)!;
+    const [who, key] = [machineOf.get(hex(member.owner))!, member.seat.publicKey];
+    const kind = pick.below(3);
+    if (kind === 0) {
+      const staying = honest.filter((one) => !leaving.has(one.key) && one.standsUntil === 0);
+      const faulty = members.length - honest.length;
+      if (faulty > 0 && staying.length - 1 <= 2 * faulty) return null;
+      leaving.add(member.key);
+      return { who, what: { kind: 'leave', key } };
+    }
+    if (free === undefined) return null;
+    if (kind === 1) return { who: free, what: { kind: 'join', ...offer(world, free), bond } };
+    return { who, what: { kind: 'rekey', key, ...offer(world, free, who) } };
+  };
 }
 
-/** Honest seats that were convicted, and liars that an honest seat has seen and that kept their bonds. */
-function unjust(world: World, honest: readonly number[]): readonly string[] {
-  const { keys } = world.network;
-  const [node] = world.honest();
-  if (node?.state == null) return ['no honest machine is up at the end'];
-  const cursor = new StateCursor(node.state.final.map);
-  const own = new Set(honest.map((index) => hex(keys(index).publicKey)));
-  return cursor
-    .changes()
-    .flatMap((change) =>
-      change.kind === 'convict' && own.has(hex(change.key)) ? ['an honest seat was convicted'] : [],
-    );
+/** Convictions in a world whose one liar says two things on one topic, or on none. */
+export function convictionsFor(topic: Topic | null): number {
+  const one = {
+    seed: 4,
+    seats: 4,
+    weather: 'calm',
+    role: 'equivocating',
+    crashes: false,
+    epochs: 3,
+  } as const;
+  const world = epochWorld(one, { newcomers: 0 });
+  const { tongue } = world.nodes[3]!;
+  const { speak } = tongue!;
+  const narrow: typeof speak = (about, bytes, to) =>
+    about === topic ? speak(about, bytes, to) : [bytes];
+  Object.assign(tongue!, { speak: narrow });
+  return runEpochs(one, world).convictions;
 }

@@ -8,39 +8,19 @@ import { jobId } from '../../protocol/job/job.ts';
 import { genesisChain } from '../../protocol/ledger/chain.ts';
 import { reachEveryLine } from '../support/lines.ts';
 import { linesBut } from './lone.ts';
-import { type Machine, realMachine } from './machine.ts';
 import { loadMachine } from './mutant.ts';
 import { simulatedJob } from './network.ts';
+import { endOf } from './outage.ts';
 import { weathers } from './weather.ts';
 import { World } from './world.ts';
 
 reachEveryLine('replica', linesBut(72, 73));
 
-type Outage = { readonly seats: number; readonly seconds: number; readonly drawn: boolean };
-
-/** How a job of 1.5 s a lane ends, and how long after an outage that came before or after its draw. */
-function endOf({ seats, seconds, drawn }: Outage, machine: Machine = realMachine) {
-  const world = new World({ seed: 1, seats, weather: weathers.calm, machine });
-  const signed = simulatedJob(world.network, genesisChain(world.network.rules).header);
-  const id = jobId(signed.job);
-  const node = world.nodes[0]!;
-  const record = () => world.jobState(node, id);
-  world.submit(0, signed, { runMs: 1_500 });
-  const isThere = () => record() !== null && (!drawn || record()!.plan !== null);
-  expect(world.run(60_000, isThere)).toBe(true);
-  for (const one of world.nodes) one.isolatedUntil = world.elapsedMs + seconds * 1_000;
-  world.run(seconds * 1_000, () => false);
-  const healedMs = world.elapsedMs;
-  expect(world.run(900_000, () => world.ended([id]))).toBe(true);
-  const { state, lanes } = record()!;
-  const waves = Math.max(...lanes.map((lane) => lane.waves.length));
-  return { state, waves, afterMs: world.elapsedMs - healedMs };
-}
-
 test.each([
   { seats: 4, seconds: 28, drawn: true },
   { seats: 4, seconds: 400, drawn: false },
   { seats: 7, seconds: 400, drawn: true },
+  { seats: 4, seconds: 1_800, drawn: true, version: 2 },
 ])('$seats seats settle an open job in its first wave after $seconds s', (outage) => {
   const { afterMs, ...end } = endOf(outage);
   expect(end).toEqual({ state: 'settled', waves: 1 });

@@ -6,9 +6,11 @@ import { installSha256 } from '../../protocol/crypto/hash.ts';
 import { jobId, type SignedJob } from '../../protocol/job/job.ts';
 import type { Genesis } from '../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
+import { hasEpochs } from '../../protocol/ledger/succession.ts';
 import type { Effect } from '../../protocol/replica/effect.ts';
 import type { Input, Topic } from '../../protocol/replica/input.ts';
-import { judgeGossip } from '../../protocol/replica/judge.ts';
+import { judgeGossip, judgeRules } from '../../protocol/replica/judge.ts';
+import type { ReplicaState } from '../../protocol/replica/state.ts';
 import { adversary, type Role } from './adversaries.ts';
 import { type Checker, checker } from './checker.ts';
 import { emptyDisk, type Forgets, keptOn, store } from './disk.ts';
@@ -65,6 +67,8 @@ export class World {
   readonly network: SimulatedNetwork;
   readonly nodes: SimNode[];
   readonly checker: Checker;
+  /** Told of each effect of an honest machine, after it was performed. They may crash machines. */
+  readonly watchers: ((node: SimNode, effect: Effect) => void)[] = [];
   readonly behaviours = new Map<Hex, Behaviour>();
   readonly #queue = queue();
   readonly #transport: Transport;
@@ -272,6 +276,7 @@ export class World {
       if (!whole) store(node.disk, effect);
       if (honest) this.checker.performed(node.seat, effect);
       this.#act(node, effect);
+      if (honest) for (const watch of this.watchers) watch(node, effect);
       if (node.life !== life) {
         if (whole && honest)
           for (const late of effects.slice(place + 1)) this.checker.durable(node.seat, late);
@@ -367,30 +372,28 @@ export class World {
     }
   }
 
-  // Judges are pure: one verdict serves all listeners.
-  readonly #verdicts = new WeakMap<Uint8Array, boolean>();
+  // Judges are pure: one verdict serves all listeners that are in the same epoch.
+  readonly #verdicts = new WeakMap<Uint8Array, Map<string, boolean>>();
 
-  /** What a machine judges for itself, where each may be in another epoch. */
-  #admits(node: SimNode, topic: Topic, bytes: Uint8Array, from: SimNode): boolean {
-    if (node.state === null) return false;
-    const { rules, otherSeats } = node.state;
-    const verdict = this.#machine.judgeGossip(topic, bytes, { ...rules.ledger, otherSeats });
-    if (verdict.verdict === 'reject' && from.role === null)
-      this.checker.refused(from.seat, verdict.code);
-    return verdict.verdict === 'accept';
+  #admits(state: ReplicaState, topic: Topic, bytes: Uint8Array, from: SimNode): boolean {
+    const place = `${state.rules.ledger.epoch}/${state.final.header.epoch}`;
+    const verdicts = this.#verdicts.get(bytes) ?? new Map<string, boolean>();
+    const known = verdicts.get(place);
+    if (known !== undefined) return known;
+    const told = this.#machine.judgeGossip(topic, bytes, judgeRules(state));
+    const mayIgnore = hasEpochs(this.network.rules);
+    if (
+      from.role === null &&
+      told.verdict !== 'accept' &&
+      (told.verdict === 'reject' || !mayIgnore)
+    )
+      this.checker.refused(from.seat, told.code);
+    this.#verdicts.set(bytes, verdicts.set(place, told.verdict === 'accept'));
+    return told.verdict === 'accept';
   }
 
   #hear(node: SimNode, topic: Topic, bytes: Uint8Array, from: SimNode): void {
-    const hasEpochs = (this.network.rules.genesis.epochMs ?? 0) > 0;
-    let admitted = hasEpochs ? this.#admits(node, topic, bytes, from) : this.#verdicts.get(bytes);
-    if (admitted === undefined) {
-      const verdict = this.#machine.judgeGossip(topic, bytes, this.network.rules);
-      admitted = verdict.verdict === 'accept';
-      this.#verdicts.set(bytes, admitted);
-      if (verdict.verdict !== 'accept' && from.role === null)
-        this.checker.refused(from.seat, verdict.code);
-    }
-    if (!admitted) return;
+    if (node.state === null || !this.#admits(node.state, topic, bytes, from)) return;
     const now = this.#clock(node);
     this.#step(node, { kind: 'heard', now, topic, bytes, from: String(from.seat) });
   }

@@ -1,0 +1,109 @@
+/** Watches every final state of a world for what the rules of epochs forbid. */
+import { hex, sameBytes } from '../../protocol/brand.ts';
+import type { ChainState } from '../../protocol/ledger/chain.ts';
+import type { Seat } from '../../protocol/ledger/genesis.ts';
+import { StateCursor } from '../../protocol/ledger/state.ts';
+import type { World } from './world.ts';
+
+export type EpochLaws = {
+  /** The highest final block of any honest machine. */
+  readonly top: () => ChainState;
+  /** Keys that an honest machine saw equivocate, and that are members without a conviction. */
+  readonly unpaid: () => readonly string[];
+  /** What happened, so that a test can tell a world in which nothing did. */
+  readonly counts: () => { readonly changes: number; readonly convictions: number };
+};
+
+const keyOf = ({ publicKey }: Pick<Seat, 'publicKey'>): string => hex(publicKey);
+
+/** @param spent - Tokens that an account may have paid for its transactions. */
+export function epochLaws(world: World, spent: bigint): EpochLaws {
+  const { violate } = world.checker;
+  const { keys, book } = world.network;
+  const honest = new Set(world.honest().map(({ seat }) => keyOf(keys(seat))));
+  const first = world.nodes[0]!.state!.final;
+  const [seen, convicted] = [new Set<string>(), new Set<string>()];
+  /** The hash of each epoch's seats, as it was first announced. */
+  const announced = new Map<number, string>();
+  /** The last epoch in which each honest key with a bond had a seat. */
+  const bonded = new Map<string, number>();
+  let top = first;
+
+  const checkSeats = (cursor: StateCursor, { header }: ChainState): void => {
+    const { number, seats, next } = cursor.epoch()!;
+    for (const [epoch, digest] of [
+      [number, header.seatSetHash],
+      [number + 1, next],
+    ] as const) {
+      if (!announced.has(epoch)) announced.set(epoch, hex(digest));
+      if (announced.get(epoch) !== hex(digest))
+        violate('notice', `epoch ${epoch} has other seats than were announced`);
+    }
+    const [now, then] = [cursor.seats(seats)!.length, cursor.seats(next)!.length];
+    const most = Math.max(1, Math.floor(now / 10));
+    // As many silent seats can give way as others leave.
+    if (then < 4 || then > now + most || then < now - 2 * most)
+      violate('churn', `${now} seats become ${then}`);
+  };
+  const checkBonds = (cursor: StateCursor, { header: { epoch } }: ChainState): void => {
+    for (const change of cursor.changes())
+      if (change.kind === 'convict') convicted.add(hex(change.key));
+    for (const key of convicted)
+      if (honest.has(key)) violate('justice', 'an honest seat was convicted');
+    const held = new Set<string>(cursor.bonds().map(({ key }) => hex(key)));
+    for (const { seat, bond } of cursor.members()) {
+      held.add(keyOf(seat));
+      if (bond > 0n && honest.has(keyOf(seat))) bonded.set(keyOf(seat), epoch + 1);
+    }
+    for (const [key, last] of bonded)
+      if (epoch <= last + 2 && !held.has(key))
+        violate('stake', 'a bond is free while evidence can come');
+    for (const { seat } of world.honest()) {
+      const owner = keys(seat).publicKey;
+      if (wealth(cursor, owner) + spent < new StateCursor(first.map).tokens(owner))
+        violate('wealth', `machine ${seat} has lost a bond`);
+    }
+  };
+  world.watchers.push(({ state }, effect) => {
+    if (effect.kind === 'notice' && effect.notice.kind === 'equivocation' && state !== null) {
+      const { view, seat } = effect.notice;
+      // The same step may have ended the epoch of these votes.
+      const epoch =
+        view <= state.finalRef.view ? state.final.header.epoch : state.rules.ledger.epoch;
+      const liar = book.seats(epoch)?.[seat];
+      if (liar !== undefined) seen.add(keyOf(liar));
+    }
+    if (effect.kind !== 'finalize' || effect.chain.header.height <= top.header.height) return;
+    top = effect.chain;
+    const cursor = new StateCursor(top.map);
+    checkSeats(cursor, top);
+    checkBonds(cursor, top);
+  });
+  return {
+    top: () => top,
+    unpaid: () =>
+      new StateCursor(top.map)
+        .members()
+        .map(({ seat }) => keyOf(seat))
+        .filter((key) => seen.has(key) && !convicted.has(key)),
+    counts: () => ({
+      changes: [...announced].filter(
+        ([epoch, seats]) => (announced.get(epoch - 1) ?? seats) !== seats,
+      ).length,
+      convictions: convicted.size,
+    }),
+  };
+}
+
+/** The tokens of an account, with those that it has staked. */
+function wealth(cursor: StateCursor, account: Uint8Array): bigint {
+  const stakes = [
+    ...cursor.members(),
+    ...cursor.changes().flatMap((change) => (change.kind === 'join' ? [change.member] : [])),
+    ...cursor.bonds().map(({ owner, tokens: bond }) => ({ owner, bond })),
+  ];
+  return stakes.reduce(
+    (sum, { owner, bond }) => (sameBytes(owner, account) ? sum + bond : sum),
+    cursor.tokens(account),
+  );
+}
