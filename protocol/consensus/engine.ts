@@ -135,6 +135,10 @@ function route(draft: EngineDraft, input: EngineInput): void {
     case 'busy':
       onBusy(draft, input.busy);
       break;
+    case 'absent':
+      follow(draft, 'C27');
+      draft.state = { ...draft.state, absentView: draft.state.view };
+      break;
     case 'tick':
       break;
     default:
@@ -247,6 +251,7 @@ function rootState(rules: EngineRules, boot: Boot): EngineState {
     enteredAt: now,
     entry: finalCertificate,
     busySince: null,
+    absentView: null,
     root: { id: root.id, view: root.view },
     finalCertificate,
     repeatAt: now + rules.standstillMs,

@@ -38,6 +38,8 @@ export type EngineInput = { readonly now: number } & (
   | { readonly kind: 'vote'; readonly vote: Vote }
   | { readonly kind: 'certificate'; readonly certificate: Certificate }
   | { readonly kind: 'busy'; readonly busy: boolean }
+  /** The leader of the current view is probably down. */
+  | { readonly kind: 'absent' }
   | { readonly kind: 'proposed'; readonly block: BlockRef }
   | { readonly kind: 'tick' }
 );
@@ -99,6 +101,8 @@ export type EngineState = {
   readonly entry: Certificate | null;
   /** Since when there is work waiting. */
   readonly busySince: number | null;
+  /** The last view whose leader was said to be absent. */
+  readonly absentView: number | null;
   /** The last final block; its header may still be unseen. */
   readonly root: { readonly id: Hex; readonly view: number };
   readonly finalCertificate: Certificate | null;

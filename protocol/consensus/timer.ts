@@ -3,6 +3,9 @@ import { parentOf } from './chain.ts';
 import { faultyMax } from './seats.ts';
 import { type EngineRules, type EngineState, ownVotes } from './state.ts';
 
+/** An absent leader gets one of so many parts of the timeout: it may just have come back. */
+const absentTimeoutParts = 8;
+
 /**
  * The timeout of the current view, in milliseconds. Constant for the first 2f + 1 views after the
  * last final one, enough for an honest leader; then doubled view by view, up to the cap.
@@ -33,9 +36,10 @@ export function timerStart(state: EngineState, { heartbeatMs }: EngineRules): nu
  * it.
  */
 export function skipDueAt(state: EngineState, rules: EngineRules): number | null {
-  const { skip, final } = ownVotes(state, state.view);
+  const { notar, skip, final } = ownVotes(state, state.view);
   if (rules.self === null || skip !== null || final !== null) return null;
-  return timerStart(state, rules) + viewTimeout(state, rules);
+  const parts = state.absentView === state.view && notar === null ? absentTimeoutParts : 1;
+  return timerStart(state, rules) + Math.floor(viewTimeout(state, rules) / parts);
 }
 
 /** The next time at which the engine has to act without other input. */

@@ -27,7 +27,9 @@ export function lookAt(cursor: StateCursor, ref: LaneRef, tick: number): void {
 
 /** The next time after `fromMs` at which a lane is to be looked at; `toMs` if none is before that. */
 export function nextLookMs(cursor: StateCursor, fromMs: number, toMs: number): number {
+  // A lane that has ended leaves its deadlines behind.
+  const isOpen = ({ job, lane }: LaneRef): boolean => cursor.hidden(job, lane)?.outcome === 'open';
   for (let tick = Math.floor(fromMs / tickMs) + 1; tick * tickMs < toMs; tick++)
-    if (cursor.due(tick).length > 0) return tick * tickMs;
+    if (cursor.due(tick).some(isOpen)) return tick * tickMs;
   return toMs;
 }

@@ -132,25 +132,30 @@ export function endHiddenJobs(
   const closed = new Map<string, Uint8Array>();
   const undrawn: LaneRef[] = [];
   const looked = new Set<string>();
-  for (const [place, ref] of [...due, ...cursor.touched.values()].entries()) {
+  for (const ref of [...due, ...cursor.touched.values()]) {
     const name = `${hex(ref.job)}/${ref.lane}`;
     const before = cursor.hidden(ref.job, ref.lane);
     if (looked.has(name) || before === null || before.outcome !== 'open') continue;
     looked.add(name);
     mark('L45');
+    let isOverdue = block.timeMs >= lastWave(before).dueMs;
     const after = endHidden(
       before,
       hiddenRules(ref.job, cursor.job(ref.job)!, rules.genesis.parameters, ref.lane),
       {
         height: block.height,
         timeMs: block.timeMs,
-        isOver: ({ dueMs, since, leaders }) =>
-          block.timeMs >= dueMs && leadersSince(cursor, block, since, leaders) >= leaders,
+        isOver: ({ dueMs, since, leaders }) => {
+          if (block.timeMs < dueMs) return false;
+          const hasLeaders = leadersSince(cursor, block, since, leaders) >= leaders;
+          isOverdue ||= !hasLeaders;
+          return hasLeaders;
+        },
       },
     );
     if (after !== before) keepLane(cursor, ref, before, after);
     // Its time has come, but not yet what it waits for beside that.
-    else if (place < due.length) lookAt(cursor, ref, now + 1);
+    else if (isOverdue) lookAt(cursor, ref, now + 1);
     if (awaitsDraw(after)) undrawn.push(ref);
     if (after.outcome !== 'open') closed.set(hex(ref.job), ref.job);
   }

@@ -121,6 +121,7 @@ export function boot(setup: ReplicaSetup, kept: Kept, now: number): Stepped {
     repeatAt: now,
     viewSaidAt: now,
     busy: false,
+    voted: { since: null, seats: new Map() },
     nextId: 1,
     source: null,
     effects: [],

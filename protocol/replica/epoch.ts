@@ -111,6 +111,7 @@ export function enterEpoch(state: ReplicaState): boolean {
   state.stretch = null;
   state.leadership = null;
   state.busy = false;
+  state.voted = { since: null, seats: new Map() };
   state.reachedView = 0;
   return true;
 }

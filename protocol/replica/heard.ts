@@ -1,8 +1,8 @@
 /** Hidden lanes as they will be once all that was heard of them is ordered. */
-import { hex } from '../brand.ts';
+import { hex, unhex } from '../brand.ts';
 import type { HiddenLane, HiddenRules } from '../hidden/lane.ts';
 import { type OrderedAt, orderHidden } from '../hidden/order.ts';
-import { awaitsDraw, endHidden } from '../hidden/phases.ts';
+import { awaitsDraw, endHidden, isComplete } from '../hidden/phases.ts';
 import { messageHash, type SignedStatement } from '../job/statement.ts';
 import type { ChainState } from '../ledger/chain.ts';
 import type { NetworkParameters } from '../ledger/genesis.ts';
@@ -44,15 +44,19 @@ export function withHeard(
 /** Lanes with statements that are looked at one by one: where there are more, one always moves. */
 const lookedCountMax = 64;
 
+/** What a block would do to a lane: nothing yet, accept it, or something that others wait for. */
+type LaneMove = 'none' | 'accepts' | 'urgent';
+
 /** Of each chain, the lanes that were looked at, by what had been heard of them. */
 const looked = new WeakMap<
   ChainState,
-  Map<string, { readonly heard: number; readonly moves: boolean }>
+  Map<string, { readonly heard: number; readonly move: LaneMove }>
 >();
 
 /**
- * Whether a block on a chain would bring anything on: order a job or a transaction, end a lane, or let
- * it draw more seats. Statements of which others must still follow can wait.
+ * Whether a block on a chain would bring anything on: order a job or a transaction, end a job, let a lane
+ * draw more seats, or close its commits without a silent one.
+ * Statements of which others must still follow can wait.
  */
 export function bringsOn({ pool, rules }: ReplicaState, chain: ChainState): boolean {
   for (const { signed } of pool.jobs.values()) if (isOrderable(chain, signed.job)) return true;
@@ -60,33 +64,47 @@ export function bringsOn({ pool, rules }: ReplicaState, chain: ChainState): bool
   if (pool.ofLane.size > lookedCountMax) return true;
   let known = looked.get(chain);
   if (known === undefined) looked.set(chain, (known = new Map()));
+  const accepted = new Set<string>();
   for (const [about, { size: heard }] of pool.ofLane) {
     let seen = known.get(about);
     if (seen?.heard !== heard) {
-      seen = { heard, moves: moves(pool, about, chain, rules.ledger.genesis.parameters) };
+      seen = { heard, move: moveOf(pool, about, chain, rules.ledger.genesis.parameters) };
       known.set(about, seen);
     }
-    if (seen.moves) return true;
+    if (seen.move === 'urgent') return true;
+    if (seen.move === 'accepts') accepted.add(about);
   }
-  return false;
+  const cursor = new StateCursor(chain.map);
+  const jobs = new Set([...accepted].map((about) => about.split('/')[0]!));
+  return [...jobs].some((name) => {
+    const job = unhex(name)!;
+    for (let lane = 0; lane < cursor.job(job)!.plan!.lanes; lane++)
+      if (!accepted.has(`${name}/${lane}`) && cursor.hidden(job, lane)!.outcome === 'open')
+        return false;
+    return true;
+  });
 }
 
-function moves(
+function moveOf(
   pool: Pool,
   about: string,
   chain: ChainState,
   parameters: NetworkParameters,
-): boolean {
+): LaneMove {
   const [id] = pool.ofLane.get(about)!;
   const { job, lane: number } = pool.statements.get(id!)!.signed.statement;
   const cursor = new StateCursor(chain.map);
   const record = cursor.job(job);
   const lane = record === null ? null : cursor.hidden(job, number);
-  if (lane === null || lane.outcome !== 'open') return false;
+  if (lane === null || lane.outcome !== 'open') return 'none';
   const rules = hiddenRules(job, record!, parameters, number);
   const { height, timeMs } = chain.header;
   const at = { height: height + 1, timeMs };
-  // What ends by time has its deadline in the agenda.
-  const after = endHidden(withHeard(pool, lane, rules, at), rules, { ...at, isOver: () => false });
-  return after.outcome !== 'open' || awaitsDraw(after);
+  const heard = withHeard(pool, lane, rules, at);
+  // Deadlines that are still to come are in the agenda.
+  const after = endHidden(heard, rules, { ...at, isOver: ({ dueMs }) => timeMs >= dueMs });
+  if (after.outcome === 'accepted') return 'accepts';
+  if (after.outcome !== 'open' || awaitsDraw(after)) return 'urgent';
+  // Beside a silent seat, nobody gives a name before a block has closed the commits.
+  return after !== heard && !isComplete(heard, rules) ? 'urgent' : 'none';
 }

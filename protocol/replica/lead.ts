@@ -7,6 +7,7 @@ import type { Digest } from '../crypto/hash.ts';
 import { messageHash } from '../job/statement.ts';
 import { nextLookMs } from '../ledger/agenda.ts';
 import { itemsOfKind } from '../ledger/block.ts';
+import type { ChainState } from '../ledger/chain.ts';
 import { proposalCodec, proposalMessage } from '../ledger/header.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { isClosed } from '../ledger/succession.ts';
@@ -72,7 +73,7 @@ export function proposalDueAt(state: ReplicaState): number | null {
  * lanes could use, so that one which would bring nothing on waits for a deadline.
  * @see spec/protocol/replica.md R77
  */
-function busyDueAt(state: ReplicaState, parent: BlockRef): number {
+export function busyDueAt(state: ReplicaState, parent: BlockRef): number {
   const { genesis } = state.rules.ledger;
   const { stepMinMs, heartbeatMs } = genesis.parameters;
   const least = parent.time + stepMinMs;
@@ -80,9 +81,15 @@ function busyDueAt(state: ReplicaState, parent: BlockRef): number {
   if (genesis.version === 1 || chain === null || awaitsDraw(chain)) return least;
   if (bringsOn(state, chain)) return least;
   mark('R77');
-  const latest = parent.time + heartbeatMs;
-  return Math.max(least, nextLookMs(new StateCursor(chain.map), parent.time, latest));
+  const look =
+    nextLooks.get(chain) ??
+    nextLookMs(new StateCursor(chain.map), parent.time, parent.time + heartbeatMs);
+  nextLooks.set(chain, look);
+  return Math.max(least, look);
 }
+
+// Every step asks for it.
+const nextLooks = new WeakMap<ChainState, number>();
 
 function hasOpenJobs(state: ReplicaState, { id }: BlockRef): boolean {
   const chain = chainAt(state, id);
@@ -110,7 +117,11 @@ function latestMs(state: ReplicaState, { view, parent }: Leadership): number {
   if (!hasOpenJobs(state, parent)) return parent.time + stepMaxMs;
   mark('R72');
   const leastMs = 2 * stepMinMs;
-  const viewsMs = (view - parent.view) * viewTimeoutMs;
+  // From version 2 on, a view can also take as long as its leader has to wait.
+  const viewsMs = Math.max(
+    (view - parent.view) * viewTimeoutMs,
+    busyDueAt(state, parent) - parent.time,
+  );
   const passedMs = Math.min(state.now - arrivedMs(state, parent), viewsMs);
   return parent.time + Math.min(Math.max(passedMs, leastMs), stepMaxMs);
 }

@@ -35,6 +35,7 @@ import type { Input } from './input.ts';
 import { readGossip } from './judge.ts';
 import { announce, isBusy, proposalDueAt, proposeDue } from './lead.ts';
 import { isOrdered, jobFault } from './offer.ts';
+import { isLeaderAbsent, noteVoter, workDueAt } from './pace.ts';
 import { insertJob, insertStatement, removeJob, sayInTurn } from './pool.ts';
 import { repeatStatements } from './said.ts';
 import type { ReplicaState, Wanted } from './state.ts';
@@ -221,8 +222,10 @@ function isOfItsSeat(
 
 function hearBallot(state: ReplicaState, ballot: Ballot): void {
   const { now } = state;
-  if (ballot.kind === 'vote') runEngine(state, { kind: 'vote', now, vote: ballot.vote });
-  else runEngine(state, { kind: 'certificate', now, certificate: ballot.certificate });
+  if (ballot.kind === 'vote') {
+    noteVoter(state, ballot.vote.seat);
+    runEngine(state, { kind: 'vote', now, vote: ballot.vote });
+  } else runEngine(state, { kind: 'certificate', now, certificate: ballot.certificate });
 }
 
 /** @see spec/protocol/replica.md R23 */
@@ -285,6 +288,7 @@ const settleRoundMax = 65_536;
 /** Repeats all follow-up work until nothing changes. */
 export function settle(state: ReplicaState): void {
   runEngine(state, { kind: 'tick', now: state.now });
+  let workAt: number | null = null;
   for (let round = 0, progress = true; progress; round++) {
     assert(round < settleRoundMax, 'an input is dealt with at some time');
     recall(state);
@@ -295,7 +299,7 @@ export function settle(state: ReplicaState): void {
       runEngine(state, { kind: 'validated', now: state.now, id: entry.ref.id });
     const advanced = finalizeReady(state);
     for (const effect of state.begun.splice(0)) follow(state, effect);
-    tellBusy(state);
+    workAt = tellPace(state);
     const proposed = propose(state);
     progress = valid.length > 0 || advanced || proposed || state.recalled.length > 0;
   }
@@ -303,7 +307,7 @@ export function settle(state: ReplicaState): void {
   if (state.now >= state.repeatAt) repeatAll(state);
   repeatView(state);
   askDue(state);
-  state.effects.push({ kind: 'wake', at: nextWakeAt(state) });
+  state.effects.push({ kind: 'wake', at: nextWakeAt(state, workAt) });
 }
 
 function propose(state: ReplicaState): boolean {
@@ -321,12 +325,19 @@ function propose(state: ReplicaState): boolean {
   return true;
 }
 
-function tellBusy(state: ReplicaState): void {
-  const busy = isBusy(state);
-  if (busy === state.busy) return;
-  mark('R55');
-  state.busy = busy;
-  runEngine(state, { kind: 'busy', now: state.now, busy });
+/** Tells consensus how long to wait for the leader. Returns from when on that has work, if it has any. */
+function tellPace(state: ReplicaState): number | null {
+  const { now, engine } = state;
+  state.busy = isBusy(state);
+  const dueAt = workDueAt(state);
+  const busy = dueAt !== null && dueAt <= now;
+  if (busy !== (engine.busySince !== null)) {
+    mark('R55');
+    runEngine(state, { kind: 'busy', now, busy });
+  }
+  if (state.engine.absentView !== state.engine.view && isLeaderAbsent(state))
+    runEngine(state, { kind: 'absent', now });
+  return dueAt;
 }
 
 /**
@@ -387,9 +398,10 @@ function repeatView(state: ReplicaState): void {
   if (proposal !== undefined && isOwnVote(state, view, proposal.ref.id)) announce(state, proposal);
 }
 
-function nextWakeAt(state: ReplicaState): number {
+function nextWakeAt(state: ReplicaState, workAt: number | null): number {
   const times = [
     state.engine.wakeAt,
+    workAt !== null && workAt > state.now ? workAt : null,
     proposalDueAt(state),
     nextHeldAt(state),
     nextAskAt(state),

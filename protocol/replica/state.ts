@@ -165,6 +165,8 @@ export type ReplicaState = {
   repeatAt: number;
   viewSaidAt: number;
   busy: boolean;
+  /** Our view and clock at the first vote that we heard in this epoch, and at each seat's last one. */
+  voted: { since: Moment | null; readonly seats: Map<number, Moment> };
   nextId: number;
   /** The peer that sent the current input, or null. */
   source: string | null;
@@ -222,3 +224,5 @@ export function dropFirst({ heap }: Agenda): void {
   }
   heap[hole] = last;
 }
+
+type Moment = { readonly view: number; readonly ms: number };

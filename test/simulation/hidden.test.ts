@@ -10,7 +10,13 @@ import { simulatedJob } from './network.ts';
 import { weathers } from './weather.ts';
 import { World } from './world.ts';
 
-reachEveryLine('replica', linesElsewhere('replica', [[74, 78]]));
+reachEveryLine(
+  'replica',
+  linesElsewhere('replica', [
+    [74, 78],
+    [80, 80],
+  ]),
+);
 
 const hiddenCases = (seats: number, seeds: readonly number[], crashes: boolean): readonly Case[] =>
   seeds.map((seed) => ({ ...caseOf(seed, seats), crashes, version: 2 }));
@@ -48,5 +54,37 @@ describe('from submit to settled', () => {
 
   test('one silent seat of seven costs no more than two seconds', () => {
     expect(medianMs(2, 7, true)).toBeLessThan(2_000);
+  });
+});
+
+describe('a second wave', () => {
+  /** Long enough to tell that a seat is absent. */
+  const warmMs = 11_000;
+  const settled = (role: 'silent' | 'lying', runMs: number): World => {
+    const world = new World({
+      seed: 0,
+      seats: 7,
+      weather: weathers.calm,
+      version: 2,
+      roles: new Map([[6, role]]),
+    });
+    const node = world.nodes[0]!;
+    world.run(warmMs, () => false);
+    const signed = simulatedJob(world.network, node.state!.final.header, { slowItemMs: runMs / 3 });
+    const id = jobId(signed.job);
+    world.submit(0, signed, { runMs });
+    expect(world.run(60_000, () => world.ended([id]))).toBe(true);
+    expect(world.jobState(node, id)!.lanes.some(({ waves }) => waves.length > 1)).toBe(true);
+    return world;
+  };
+
+  test('ends with its commits, and waits for no heartbeat and no absent leader', () => {
+    expect(settled('silent', 30).elapsedMs - warmMs).toBeLessThan(2_400);
+  });
+
+  test('causes no blocks but heartbeats while its seats work', () => {
+    const { height, view } = settled('lying', 18_000).nodes[0]!.state!.final.header;
+    expect(height).toBeLessThan(40);
+    expect(view, 'and no leader is skipped for waiting').toBe(height);
   });
 });
