@@ -68,7 +68,9 @@ function foresee(
     const keys = new Set(heard.map(({ seat }) => hex(seat.publicKey)));
     const before = later
       .at(-1)!
-      .map((one) => (keys.has(hex(one.seat.publicKey)) ? { ...one, missedViews: 0 } : one));
+      .map((one) =>
+        keys.has(hex(one.seat.publicKey)) ? { ...one, missedViews: 0, rekeyed: false } : one,
+      );
     const changed = changeMembers(before, waiting, () => false, 0);
     const isStill = before.every(({ missedViews }) => missedViews === 0);
     if (changed.left.length === waiting.length && isStill) break;

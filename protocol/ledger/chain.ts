@@ -106,6 +106,7 @@ function foundEpochs(cursor: StateCursor, { genesis, seatSet, leaderSeed }: Ledg
       bond: 0n,
       missedViews: 0,
       standsUntil: 0,
+      rekeyed: false,
     })),
   );
   cursor.setEpoch({

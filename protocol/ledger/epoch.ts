@@ -15,6 +15,7 @@ import { seatShape } from '../account/seat.ts';
 import { type Codec, codec } from '../codec/codec.ts';
 import {
   bigUint,
+  bool,
   fixedBytes,
   list,
   nullable,
@@ -67,6 +68,8 @@ const memberShape = struct({
   missedViews: uint(viewMax),
   /** Up to this epoch it stands for a member that falls silent; 0 if for none. */
   standsUntil: uint(epochMax),
+  /** Its keys were replaced, and it has had no block since. */
+  rekeyed: bool,
 });
 
 /** A seat with its owner and what it has at stake. */

@@ -18,6 +18,8 @@ export type Changed = {
 
 /** The missedViews of a seat whose keys have had no block yet: it is neither silent nor heard. */
 export const unheard = 1;
+/** Views that a seat may lead without a block before it counts as silent. */
+export const missedViewsMax = 3;
 
 /** Seats that may join, and that may leave, in one epoch. */
 export function changeCountMax(seats: number): number {
@@ -113,5 +115,7 @@ function rekeyed(member: Member, keys: ReadonlyMap<Hex, Seat>): Member {
   const seat = keys.get(hex(member.seat.publicKey));
   if (seat === undefined) return member;
   mark('G10');
-  return { ...member, seat, missedViews: unheard };
+  // Ever new keys must not keep a seat between heard and silent, where it holds up all newcomers.
+  const missedViews = member.rekeyed ? missedViewsMax : Math.min(member.missedViews, unheard);
+  return { ...member, seat, missedViews, rekeyed: true };
 }

@@ -38,7 +38,7 @@ export function joinSeats(
   } else cursor.setTokens(owner, tokens - bond);
   const join: SeatChange = {
     kind: 'join',
-    member: { seat, owner, bond, missedViews: unheard, standsUntil: 0 },
+    member: { seat, owner, bond, missedViews: unheard, standsUntil: 0, rekeyed: false },
   };
   cursor.setChanges([...changes.filter((change) => change !== dropped), join]);
   return null;
@@ -172,9 +172,10 @@ export function accuseSeat(
   const members = cursor.members();
   const member = members.find(({ seat }) => sameBytes(seat.publicKey, key));
   const held = cursor.bonds().find((bond) => sameBytes(bond.key, key));
-  if (member === undefined && held === undefined) return code('G34', 'EVIDENCE_KNOWN');
   let lost = held?.tokens ?? 0n;
-  if (held !== undefined) cursor.setBonds(cursor.bonds().filter((bond) => bond !== held));
+  if (member === undefined && lost === 0n) return code('G34', 'EVIDENCE_KNOWN');
+  if (held !== undefined)
+    cursor.setBonds(cursor.bonds().map((bond) => (bond === held ? { ...bond, tokens: 0n } : bond)));
   if (member !== undefined) {
     mark('G35');
     lost += member.bond;

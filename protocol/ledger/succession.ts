@@ -6,8 +6,8 @@ import type { Digest } from '../crypto/hash.ts';
 import type { ChainState, LedgerRules } from './chain.ts';
 import type { BlockContext } from './context.ts';
 import { type Epoch, heldEpochCount, type Member } from './epoch.ts';
-import { type Seat, seatSetHash } from './genesis.ts';
-import { type Changed, changeMembers } from './members.ts';
+import { type Seat, seatSetCodec, seatSetHash } from './genesis.ts';
+import { type Changed, changeMembers, missedViewsMax } from './members.ts';
 import type { JobPlan } from './record.ts';
 import { StateCursor } from './state.ts';
 
@@ -16,8 +16,6 @@ export function hasEpochs({ genesis }: Pick<LedgerRules, 'genesis'>): boolean {
   return (genesis.epochMs ?? 0) > 0;
 }
 
-/** Views that a seat may lead without a block before it counts as silent. */
-const missedViewsMax = 3;
 /** Rounds of an epoch's last views that are looked through: more than it takes to tell. */
 const countedRounds = 8;
 
@@ -101,7 +99,9 @@ export function beginEpoch(cursor: StateCursor, block: BlockContext, rules: Ledg
     number + 1,
   );
   const seats = members.map(({ seat }) => seat);
-  const next = seatSetHash(0, seats);
+  // Seats that come back get another hash: else a proof could leave out what was between.
+  const stay = sameBytes(seatSetCodec.encode(seats), seatSetCodec.encode(rules.seats));
+  const next = stay ? rules.seatSet : seatSetHash(number + 1, seats);
   cursor.setMembers(members);
   cursor.setChanges(left);
   cursor.setSeats(next, seats);
@@ -148,8 +148,8 @@ function listened(
   return cursor.members().map((member) => {
     const place = places.get(hex(member.seat.publicKey));
     if (place === undefined) return member;
-    const missedViews = heard.has(place) ? 0 : member.missedViews + (led.get(place) ?? 0);
-    return { ...member, missedViews };
+    if (heard.has(place)) return { ...member, missedViews: 0, rekeyed: false };
+    return { ...member, missedViews: member.missedViews + (led.get(place) ?? 0) };
   });
 }
 
@@ -167,7 +167,6 @@ function holdBonds(
     return false;
   });
   for (const { seat, owner, bond: tokens } of gone) {
-    if (tokens === 0n) continue;
     mark('G8');
     held.push({ key: seat.publicKey, owner, tokens, until: number + heldEpochCount, heir: null });
   }

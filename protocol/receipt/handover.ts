@@ -143,7 +143,7 @@ function nextSeats(
   if (sameBytes(epoch.next, digest)) return 'the seats stay';
   const after = changed(seats, change);
   const isList = after.length >= seatCountMin && after.length <= seatCountMax;
-  if (!isList || !sameBytes(seatSetHash(0, after), epoch.next))
+  if (!isList || !sameBytes(seatSetHash(header.epoch + 1, after), epoch.next))
     return 'these are not the seats that the state names';
   if (!sameBytes(changeCodec.encode(changeBetween(seats, after)), changeCodec.encode(change)))
     return 'the change is written in another way than the shortest';

@@ -35,7 +35,7 @@ def first_header(genesis, network, seat_set):
         state |= {
             b'seats/' + seat_set: encode(seats),
             b'sets': encode([[seat_set, 1]]),
-            b'members': encode([[seat, seat[0], 0, 0, 0] for seat in seats]),
+            b'members': encode([[seat, seat[0], 0, 0, 0, False] for seat in seats]),
             b'epoch': encode([0, 0, 0, end, None, tagged('beacon', network), seat_set, seat_set])}
     none = list_root([])
     return encode([network, 0, 0, 0, bytes(32), 0, genesis.timeMs, tagged('beacon', network),
@@ -77,7 +77,7 @@ class Proof:
             raise Untold(f'V13: protocol version {self.version}')
         seats = [seat.wire for seat in genesis.seats]
         self.id, self.sets = tagged('genesis', 1, self.carried.genesis), {}
-        self.take_seats(seats)
+        self.take_seats(0, seats)
         self.first = first_header(genesis, self.id, self.seat_set)
         name = f'network {self.id.hex()[:12]} of {self.n} seats'
         if self.trust is None:
@@ -91,10 +91,10 @@ class Proof:
         self.known = True
         return name
 
-    def take_seats(self, seats):
+    def take_seats(self, since, seats):
         """From here on these are the seats that draws and signatures are looked at with."""
-        self.seats, self.seat_set = seats, tagged('seat-set', 0, encode(seats))
-        self.sets[self.seat_set] = seats
+        self.seats, self.seat_set = seats, tagged('seat-set', since, encode(seats))
+        self.sets[self.seat_set] = since, seats
         self.n, self.f = len(seats), (len(seats) - 1) // 3
 
     def of_network(self, header):
@@ -125,9 +125,9 @@ class Proof:
         for place, seat in came:
             after.insert(place, seat)
         need(4 <= len(after) <= 4_096 and difference(before, after) == [left, came]
-             and told.next == tagged('seat-set', 0, encode(after)) != self.seat_set,
+             and told.next == tagged('seat-set', header.epoch + 1, encode(after)) != self.seat_set,
              'V73: other seats than the state names')
-        self.take_seats(after)
+        self.take_seats(header.epoch + 1, after)
 
     def finality(self):
         """V16, V17"""
@@ -234,7 +234,7 @@ class Receipt(Proof):
                  f'V20: header {header.height}')
         self.headers = {one.header.height: one.header for one in c.headers}
         self.headers |= {0: types['header'].read(self.first), final.height: final}
-        self.take_seats(self.sets[self.headers[self.told.includedHeight].seatSetHash])
+        self.take_seats(*self.sets[self.headers[self.told.includedHeight].seatSetHash])
         return f'{len(c.headers) + 1} headers lie under the history root'
 
     def job(self):

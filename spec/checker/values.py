@@ -285,7 +285,8 @@ def genesis(wire):
 an_epoch = struct(
     number=epoch, height=height, view=view, endMs=time, closed=maybe(height), leaderSeed=digest,
     seats=digest, next=digest)
-member = struct(seat=a_seat, owner=key, bond=tokens, missedViews=view, standsUntil=epoch)
+member = struct(seat=a_seat, owner=key, bond=tokens, missedViews=view, standsUntil=epoch,
+                rekeyed=flag)
 seat_change = union(join=struct(member=member), leave=struct(key=key),
                     rekey=struct(key=key, seat=a_seat), convict=struct(key=key))
 held_bond = struct(key=key, owner=key, tokens=tokens, until=epoch, heir=maybe(key))

@@ -138,6 +138,19 @@ describe('a seat', () => {
     expect(seated(world)).toEqual([0, 1, 9, 3]);
   });
 
+  test.each([1, 2])('that has new keys every %i epochs keeps no newcomer out', (every) => {
+    const world = changing();
+    for (let [epoch, key] = [0, 2]; epoch < 6; epoch++) {
+      if (epoch % every === 0) {
+        order(world, acts(world, 2, rekey(world, key, 20 + epoch, 2)));
+        key = 20 + epoch;
+      }
+      if (epoch === 1) order(world, acts(world, 9, join(world, 9)));
+      nextEpoch(world, 300);
+    }
+    expect(seated(world)).toContain(9);
+  });
+
   test('that was silent keeps its place if its owner replaces the keys', () => {
     const world = changing();
     const block = (...signed: ReturnType<typeof acts>[]): void => {
@@ -209,6 +222,7 @@ describe('whatever owners ask for', () => {
         bond,
         missedViews: 0,
         standsUntil: 0,
+        rekeyed: false,
       };
     };
     const before = Array.from({ length: 20 }, (_, index) => member(index, 1n));
@@ -231,7 +245,7 @@ test('no more seats than those that are heard can carry: newcomers and leavers w
   const member = (index: number, missedViews: number): Member => {
     const key = hash('dev', 'member', index);
     const seat = { publicKey: key, vrfPublicKey: key, possession: key };
-    return { seat, owner: key, bond: 1n, missedViews, standsUntil: 0 };
+    return { seat, owner: key, bond: 1n, missedViews, standsUntil: 0, rekeyed: false };
   };
   const newcomer = { kind: 'join', member: member(9, 1) } as const;
   const countAfter = (missed: readonly number[], change: SeatChange): number =>
@@ -415,6 +429,19 @@ describe('evidence', () => {
     nextEpoch(world);
     expect(seated(world)).toEqual([0, 1, 2, 3, 4]);
     expect(order(world, acts(world, 61, own))).toEqual(['EVIDENCE_KNOWN']);
+  });
+
+  test('cannot take a second bond: the key stays taken until it is too old', () => {
+    const world = changing(5);
+    const accuse = () => order(world, acts(world, 60, votesOf(world, 4)));
+    expect(accuse()).toEqual([]);
+    const told = [1, 2, 3, 4].map(() => {
+      nextEpoch(world);
+      return order(world, acts(world, 4, join(world, 4)))[0];
+    });
+    expect(told).toEqual(['SEAT_KEY_USED', 'SEAT_KEY_USED', 'SEAT_KEY_USED', undefined]);
+    nextEpoch(world);
+    expect(accuse()).toHaveLength(1);
   });
 
   test('follows a seat that has changed its keys, twice, and one that has left', () => {

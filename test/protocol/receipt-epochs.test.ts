@@ -129,6 +129,26 @@ test('a job that is drawn again after its epoch has ended keeps the seats that d
   expect(verdict).toBe('verified');
 });
 
+test('where the first seats have come back, the changes between cannot be left out or doubled', () => {
+  const world = changing(5);
+  for (const action of [join(world, 7), { kind: 'leave', key: keyOf(world, 7) } as const]) {
+    order(world, acts(world, 7, action));
+    for (let epoch = 0; epoch < 3; epoch++) nextEpoch(world);
+  }
+  expect(world.nextRules().seats).toEqual(world.genesis.seats);
+  const { handovers = [], ...bare } = proofOf(world, stateKeys.epoch());
+  const proofs = [
+    { ...bare, handovers },
+    bare,
+    { ...bare, handovers: [...handovers, ...handovers] },
+  ];
+  expect(proofs.map((proof) => auditOf(world, proof).code)).toEqual([
+    null,
+    'AUDIT_FINAL_HEADER',
+    'AUDIT_HANDOVER',
+  ]);
+});
+
 describe('a receipt is refuted', () => {
   const world = changing(5);
   const change = (joins: number, leaves: number): void => {

@@ -359,6 +359,7 @@ const member = (d: Draw) => ({
   bond: d.big(tokens),
   missedViews: d.int(view),
   standsUntil: d.int(2 ** 32),
+  rekeyed: d.flag(),
 });
 
 const action = (d: Draw): Action => {
