@@ -57,9 +57,10 @@ export function createApi(parts: ApiParts, options: ApiOptions = {}): App {
     ...pageRoutes(),
   ];
   const app = guardedApp(parts, parts.log, routes);
-  const document = `${JSON.stringify(documentOf(app, parts.software), null, 2)}\n`;
+  let document: string | undefined;
   app.get('/openapi.json', (context) => {
     context.set('route', '/openapi.json');
+    document ??= `${JSON.stringify(documentOf(app, parts.software), null, 2)}\n`;
     return new Response(document, { headers: { 'content-type': 'application/json' } });
   });
   return app;

@@ -30,8 +30,16 @@ export function localNode({
     ...{ peers: () => [], addresses: () => [], findings: async () => [], log: () => undefined },
     ...{ duties: node.duties, stateProof: node.stateProof },
   });
-  const fetch = async (url: string, init: RequestInit) => app.request(url, init);
+  const fetch = async (url: string, init: RequestInit) => app.request(url, uncopied(init));
   return { node: createClient({ url: 'http://localhost', fetch }), failed: failure.signal };
+}
+
+/** A request copies a body of bytes twice, and takes a stream as it is. */
+function uncopied(init: RequestInit): RequestInit {
+  const { body } = init;
+  return body instanceof Uint8Array
+    ? { ...init, body: ReadableStream.from([body]), duplex: 'half' }
+    : init;
 }
 
 /** What the seats of this process have executed of a job. */

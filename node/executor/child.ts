@@ -3,6 +3,7 @@ import { hash } from 'node:crypto';
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
 import { limitBytes } from '../../protocol/execution/admit.ts';
+import { recent } from '../../protocol/lru.ts';
 import { itemBytesMax } from '../../protocol/params.ts';
 import { engine, type Module } from './engine.ts';
 import { examineEngine } from './examine.ts';
@@ -24,34 +25,32 @@ closeInheritedFiles();
 
 /** Maximum number of programs that stay open. */
 const programCountMax = 8;
+/** Paths that are remembered: some for each program and embedded node. */
+const pathCountMax = 1_024;
 /** Minimum interval between two progress messages to the parent, in ms. */
 const stepIntervalMs = 5;
 
-/** Open programs by path. Files are named by content id, so a path always has the same program. */
-const programs = new Map<string, OpenedProgram>();
+/** Open programs by their hash: a client and each embedded node have a file of their own. */
+const programs = recent<OpenedProgram>(programCountMax);
+/** Hashes by path. A path always has the same program. */
+const digests = recent<string>(pathCountMax);
 let lastStepMs = 0;
 
 const unreadable = (reason: string): HostFailure => new HostFailure('killed', reason);
 
 /** The program at a path. The most recently used programs stay open. */
 function programAt(path: string): OpenedProgram {
-  const known = programs.get(path);
-  if (known !== undefined) {
-    programs.delete(path);
-    programs.set(path, known);
-    return known;
-  }
+  const known = programs.get(digests.get(path) ?? '');
+  if (known !== undefined) return known;
   const bytes = read(path, limitBytes, (size, readInto) => {
     const target = new Uint8Array(size);
     readInto(target);
     return target;
   });
-  const opened = openProgram(bytes, compileBaseline);
-  programs.set(path, opened);
-  for (const oldest of programs.keys()) {
-    if (programs.size <= programCountMax) break;
-    programs.delete(oldest);
-  }
+  const digest = hash('sha256', bytes);
+  const opened = programs.get(digest) ?? openProgram(bytes, compileBaseline);
+  programs.set(digest, opened);
+  digests.set(path, digest);
   step();
   return opened;
 }

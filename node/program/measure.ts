@@ -87,6 +87,8 @@ export const measureFuel = 2n ** 33n;
 export const measuredCountMax = 16;
 const measuredFuelMax = 2n ** 31n;
 const measuredBytesMax = 8 * 1024 * 1024;
+/** A first guess, so that large items do not run out of fuel and start again. */
+const guessedFuelPerByte = 16n;
 /** Items that run side by side. */
 const measuredAtOnce = 2;
 /** Milliseconds after which no more are started once one has failed: each may take as long. */
@@ -110,7 +112,8 @@ export async function measureJob(
   const [item, value] = [measureFuel, valueFuelMin];
   const limits = { item, combine: value, fold: value, render: value, ...wished };
   // A failing item is charged its whole limit, so one that suffices for the others is tried first.
-  let usual = itemFuelMin;
+  const largestBytes = items.largest === null ? 0 : (items.size?.(items.largest) ?? 0);
+  let usual = nextLimit(itemFuelMin, BigInt(largestBytes) * guessedFuelPerByte);
   const steps = () => (wished.item === undefined ? [usual, limits.item] : [limits.item]);
   const measured: MeasuredItem[] = [];
   const values: IndexedValue[] = [];

@@ -224,11 +224,11 @@ async function storeStream(
   }
 }
 
-/** The same bytes in full blocks, the last one shorter. */
-export async function* blocksOf(
+/** The same bytes in full blocks, the last one shorter. Each is valid until the next is asked for. */
+async function* blocksOf(
   chunks: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  let block = new Uint8Array(blobBlockBytes);
+  const block = new Uint8Array(blobBlockBytes);
   let filled = 0;
   for await (const chunk of chunks) {
     for (let at = 0; at < chunk.length; ) {
@@ -238,7 +238,6 @@ export async function* blocksOf(
       at += piece.length;
       if (filled < blobBlockBytes) continue;
       yield block;
-      block = new Uint8Array(blobBlockBytes);
       filled = 0;
     }
   }
