@@ -18,7 +18,7 @@ const jobMsMax = 120_000;
 async function run(effort: Effort): Promise<readonly Row[]> {
   const rows: Row[] = [];
   for (const seats of sizes) {
-    const fleet = await startFleet(seats);
+    const fleet = await startFleet(seats, { rules: 1 });
     try {
       await settle(fleet, 0);
       rows.push(await memoryRow(fleet, `n = ${seats}: memory of a process, idle`));

@@ -5,7 +5,11 @@ import { installSha256 } from '../protocol/crypto/hash.ts';
 import { portableSuite } from '../protocol/crypto/signature.ts';
 import type { CryptoSuite } from '../protocol/crypto/suite.ts';
 import { auditReceipt } from '../protocol/receipt/audit.ts';
+import { issueReceipt } from '../protocol/receipt/issue.ts';
+import { receiptCodec } from '../protocol/receipt/receipt.ts';
 import { devTrust } from '../protocol/receipt/trust.ts';
+import { acts, changingGenesis, nextEpoch, order, rekey } from '../test/support/changing-world.ts';
+import { devWorld, smallProgram } from '../test/support/ledger-world.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { finishJob, primesWish, putJob } from './job.ts';
 import {
@@ -48,7 +52,7 @@ async function run(effort: Effort): Promise<readonly Row[]> {
       figure: exactly(bytes.length),
       note: `${signatures} signatures and proofs are checked`,
     });
-    const taken = await audits(one, effort.runs(9));
+    const taken = await audits(`M = ${subtasks}`, bytes, effort.runs(9));
     rows.push(...taken);
     native.push([subtasks, taken[0]!.figure.median]);
   }
@@ -66,7 +70,28 @@ async function run(effort: Effort): Promise<readonly Row[]> {
     figure: exactly((issued[2]!.bytes.length - issued[1]!.bytes.length) / 240),
     note: `exponent of the audit from 16 to 256: ${exponent([native[1]!, last]).toFixed(2)}`,
   });
-  return rows;
+  return [...rows, ...(await epochRows(effort.runs(9)))];
+}
+
+/** A receipt 100 epochs after the genesis; in each tenth, two of the seats got other keys. */
+async function epochRows(runs: number): Promise<readonly Row[]> {
+  const world = devWorld(seats, 2, changingGenesis(devWorld(seats, 2)));
+  const keys = [0, 1];
+  for (let epoch = 0; epoch < 100; epoch++) {
+    if (epoch % 10 === 0)
+      for (const [owner, key] of keys.entries()) {
+        keys[owner] = seats + epoch / 5 + owner;
+        order(world, acts(world, owner, rekey(world, key, keys[owner], owner)));
+      }
+    nextEpoch(world, 4_000);
+  }
+  const receipt = issueReceipt(world.pieces(world.run([world.job(smallProgram)])[0]!));
+  const bytes = receiptCodec.encode(receipt);
+  const what = `epoch ${receipt.final.epoch}, ${receipt.handovers?.length} changes of two seats`;
+  return [
+    { what: `${what}: bytes`, unit: 'bytes', figure: exactly(bytes.length) },
+    ...(await audits(what, bytes, runs)),
+  ];
 }
 
 async function issueAll(network: MeasuredNetwork): Promise<readonly Issued[]> {
@@ -97,7 +122,7 @@ function countChecks(bytes: Uint8Array): number {
   return checks;
 }
 
-async function audits({ subtasks, bytes }: Issued, runs: number): Promise<Row[]> {
+async function audits(what: string, bytes: Uint8Array, runs: number): Promise<Row[]> {
   const taken = await interleave(runs, {
     native: () => {
       installSha256(nativeSha256);
@@ -117,9 +142,9 @@ async function audits({ subtasks, bytes }: Issued, runs: number): Promise<Row[]>
   const nativeMs = { name: 'native', values: processor(taken.native) };
   const wallMs = spread(wall(taken.native));
   return [
-    { ...paired(`M = ${subtasks}: audit, native`, 'ms', processor(taken.native), alone), wallMs },
+    { ...paired(`${what}: audit, native`, 'ms', processor(taken.native), alone), wallMs },
     {
-      ...paired(`M = ${subtasks}: audit, portable`, 'ms', processor(taken.portable), nativeMs),
+      ...paired(`${what}: audit, portable`, 'ms', processor(taken.portable), nativeMs),
       wallMs: spread(wall(taken.portable)),
     },
   ];

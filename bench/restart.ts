@@ -94,7 +94,7 @@ async function startOf(keys: number, runs: number): Promise<number[]> {
 async function catchUpRows(): Promise<readonly Row[]> {
   // A seat is away: its views must not take long.
   const parameters = { stepMinMs: 1, heartbeatMs: 10, viewTimeoutMs: 100 };
-  const fleet = await startFleet(4, { parameters, started: [0, 1, 2] });
+  const fleet = await startFleet(4, { rules: 1, parameters, started: [0, 1, 2] });
   try {
     const deadline = Date.now() + awayMsMax;
     while ((await heightOf(fleet, 0)) < missedBlocks) {

@@ -4,12 +4,19 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { nativeSha256 } from '../node/crypto.ts';
 import { installSha256 } from '../protocol/crypto/hash.ts';
+import { StateCursor } from '../protocol/ledger/state.ts';
 import { applyBlock } from '../protocol/ledger/transition.ts';
 import { blockJobCountMax, openJobCountMax } from '../protocol/params.ts';
-import { fakeWorld, type LedgerWorld, smallProgram } from '../test/support/ledger-world.ts';
+import { endOf } from '../test/simulation/outage.ts';
+import {
+  fakeWorld,
+  hiddenWorld,
+  type LedgerWorld,
+  smallProgram,
+} from '../test/support/ledger-world.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { orLate, primesWish, putJob, wavesText } from './job.ts';
-import { interleave, paired, processor, take, wall } from './measure.ts';
+import { interleave, paired, processor, spread, take, wall } from './measure.ts';
 import { type MeasuredNetwork, type MeasuredOptions, startMeasured } from './network.ts';
 import { countAsJob, words } from './wordcount.ts';
 
@@ -21,10 +28,12 @@ async function run(effort: Effort): Promise<readonly Row[]> {
   return [
     ...(await settleRows({ seats: 4 }, 'n = 4: submit to settled', effort.runs(9))),
     ...(await settleRows({ seats: 7 }, 'n = 7: submit to settled', effort.runs(9))),
-    ...(await settleRows({ seats: 7, silent: 1 }, 'n = 7, one silent: the same', effort.runs(7))),
+    ...(await settleRows({ seats: 7, silent: 1 }, 'n = 7, one silent: the same', effort.runs(15))),
     await openRow(effort.runs(5)),
-    ...(await wordRows(4, effort.runs(3))),
-    ...(await wordRows(7, effort.runs(3))),
+    outageRow(),
+    floodRow(),
+    ...(await wordRows(4, effort.runs(15))),
+    ...(await wordRows(7, effort.runs(7))),
   ];
 }
 
@@ -87,6 +96,47 @@ async function openRow(runs: number): Promise<Row> {
   });
 }
 
+/** In virtual time: all links are cut before or after the draw of a job. */
+function outageRow(): Row {
+  const outages = [4, 7].flatMap((seats) =>
+    [28, 400, 1_800].flatMap((seconds) =>
+      [false, true].map((drawn) => ({ seats, seconds, drawn })),
+    ),
+  );
+  const waves = (version: number): number[] =>
+    outages.map((outage) => {
+      const end = endOf({ ...outage, version });
+      if (end.state !== 'settled') throw new Error(`after an outage a job is ${end.state}`);
+      return end.waves;
+    });
+  return paired('a job over an outage of 28 s to 30 min', 'waves', waves(2), {
+    name: first,
+    values: waves(1),
+  });
+}
+
+/** One account offers all that a network bears at its least fee; then comes a job that pays more. */
+function floodRow(): Row {
+  const [old, young] = [fakeWorld(4, 1), hiddenWorld(4, 1, { leastFee: 1n })].map((world) => {
+    const offer = (count: number, fee: bigint) => {
+      const jobs = Array.from({ length: count }, () =>
+        world.job(smallProgram, { slowItemMs: 10_000, fee }),
+      );
+      return world.block(
+        jobs.map((signed) => ({ kind: 'job', signed })),
+        { stepMs: 250 },
+      );
+    };
+    for (let jobs = 0; jobs < openJobCountMax; jobs += blockJobCountMax)
+      offer(blockJobCountMax, world.genesis.leastFee ?? 0n);
+    const open = new StateCursor(world.tip.map).open().length;
+    return { open, next: offer(1, 2n)[0]?.code ?? 'ordered' };
+  });
+  const what = `${openJobCountMax} jobs offered at the least fee`;
+  const row = paired(what, 'open', [young!.open], { name: first, values: [old!.open] });
+  return { ...row, note: `the next, at 2 tokens: ${young!.next}; ${first}: ${old!.next}` };
+}
+
 function applyLast({ chains, bodies, rules }: LedgerWorld): () => void {
   return () => {
     const { header } = chains.at(-1)!;
@@ -106,7 +156,14 @@ async function wordRows(seats: number, runs: number): Promise<readonly Row[]> {
         take(() => countAsJob(one, path)),
       );
       const rate = (taken: typeof old): number[] => wall(taken).map((ms) => inputMb / (ms / 1_000));
-      return [paired(what, 'MB/s', rate(young), { name: first, values: rate(old) })];
+      const row = paired(what, 'MB/s', rate(young), { name: first, values: rate(old) });
+      const parts = (taken: typeof old): string =>
+        (['prepareMs', 'settledMs', 'finishMs'] as const)
+          .map((part) => Math.round(spread(taken.map(({ value }) => value[part])).median))
+          .join(' + ');
+      return [
+        { ...row, note: `prepare, settle, verify: ${parts(young)} ms; ${first}: ${parts(old)}` },
+      ];
     });
   } finally {
     await rm(folder, { recursive: true, force: true });

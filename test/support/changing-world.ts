@@ -1,5 +1,4 @@
 /** Grow a ledger whose seats change from epoch to epoch, and ask for such changes. */
-import { expect } from 'vitest';
 import { offerSeat, publicSeat } from '../../protocol/account/seat.ts';
 import type { Action, ActionOf, SignedTransaction } from '../../protocol/account/transaction.ts';
 import type { Genesis, Seat } from '../../protocol/ledger/genesis.ts';
@@ -62,7 +61,7 @@ export const epochOf = (world: LedgerWorld): number => world.nextRules().epoch;
 export function nextEpoch(world: LedgerWorld, stepMs = 1_000): void {
   const before = epochOf(world);
   for (let block = 0; epochOf(world) === before; block++) {
-    expect(block).toBeLessThan(50);
+    if (block >= 50) throw new Error(`epoch ${before} does not end`);
     world.block([], { stepMs });
   }
   world.block();
