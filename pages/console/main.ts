@@ -2,7 +2,8 @@
  * The console: shows a network as one of its nodes sees it, and runs jobs on it.
  *
  * - `network.ts` asks the node again and again, and hands on what changed.
- * - `overview.ts` shows the state, the seats and the blocks; `jobs.ts` lists the jobs.
+ * - `overview.ts` shows the state, the seats and the blocks, `epoch.ts` who comes and goes.
+ * - `jobs.ts` lists the jobs.
  * - `job.ts` shows one job: its lanes, its subtasks (`grid.ts`), a guess of its result, its receipt.
  * - `form.ts` runs one of the example programs (`programs.ts`) with a file of the reader's.
  * - `worker.ts` is what takes long: running a job and auditing a receipt. `tasks.ts` starts it.
@@ -13,6 +14,7 @@
 import './strict.ts';
 
 import { byId } from '../elements.ts';
+import { showEpoch } from './epoch.ts';
 import { openForm } from './form.ts';
 import { openJobPanel } from './job.ts';
 import { openJobList } from './jobs.ts';
@@ -37,6 +39,8 @@ function openConsole(): void {
         byId('run-form').hidden = change.status.readOnly === true;
         byId('run-locked').hidden = change.status.readOnly !== true;
         return showStatus(change.status);
+      case 'epoch':
+        return showEpoch(change.epoch);
       case 'blocks':
         return showBlocks(change.blocks);
       case 'jobs':

@@ -6,6 +6,7 @@ import {
   type BlockView,
   type Client,
   createClient,
+  type EpochView,
   type JobView,
   type Status,
 } from '../../node/client/http.ts';
@@ -15,6 +16,7 @@ import { failureText } from './words.ts';
 /** What is new of a network. */
 export type NetworkChange =
   | { readonly kind: 'status'; readonly status: Status }
+  | { readonly kind: 'epoch'; readonly epoch: EpochView }
   /** The latest final blocks, highest first. */
   | { readonly kind: 'blocks'; readonly blocks: readonly BlockView[] }
   /** The latest jobs, newest first. */
@@ -65,6 +67,7 @@ async function follow(
 ): Promise<never> {
   let height = -1;
   let looks = 0;
+  let hasEpochs = true;
   let isDev: boolean | null = null;
   for (;;) {
     await visible();
@@ -83,6 +86,11 @@ async function follow(
         hasNews ||= blocks.some(({ header, items }) => header.height > height && items.length > 0);
         height = status.final.height;
         tell({ kind: 'blocks', blocks });
+        if (hasEpochs) {
+          const epoch = await node.epoch();
+          hasEpochs = epoch.ends !== null;
+          tell({ kind: 'epoch', epoch });
+        }
       }
       if (hasNews) tell({ kind: 'jobs', jobs: (await node.jobs({ limit: jobCount })).data });
       looks += 1;

@@ -1,0 +1,36 @@
+/** Shows the epoch, and which seats come and go. */
+import type { EpochSeat, EpochView } from '../../node/client/http.ts';
+import { spanText } from '../../node/text.ts';
+import { byId, element } from '../elements.ts';
+import { say } from './overview.ts';
+
+/** Changes that are listed; the others are counted. */
+const changesShownMax = 8;
+
+export function showEpoch({ number, ends, seats }: EpochView): void {
+  byId('epoch').hidden = ends === null;
+  if (ends === null) return;
+  const ms = Date.parse(ends) - Date.now();
+  const when = ms > 1_000 ? `in about ${spanText(ms)}` : 'any moment';
+  const changes = seats.flatMap(changesOf);
+  const stay = changes.length === 0 ? ' The seats stay.' : '';
+  say(byId('epoch-state'), `Epoch ${number} ends ${when}.${stay}`);
+  const more = changes.length - changesShownMax;
+  const lines = more > 1 ? [...changes.slice(0, changesShownMax), `And ${more} more.`] : changes;
+  const list = byId('epoch-changes');
+  if (list.textContent !== lines.join(''))
+    list.replaceChildren(...lines.map((line) => element('li', {}, line)));
+}
+
+function changesOf({ seat, key, joins, leaves }: EpochSeat): readonly string[] {
+  const who = seat === null ? `Key ${key.slice(0, 8)}` : `Seat ${seat}`;
+  const line = (verb: string, turn: EpochSeat['joins']): readonly string[] => {
+    if (turn === null) return [];
+    return [
+      turn.epoch === null
+        ? `${who} waits to ${verb}.`
+        : `${who} ${verb}s with epoch ${turn.epoch}.`,
+    ];
+  };
+  return [...line('join', joins), ...line('leave', leaves)];
+}
