@@ -94,6 +94,7 @@ export const actionCountMax = 16;
 export const openJobCountMax = 4_096;
 /** Versions of the rules that a genesis may name, and the one for new networks. */
 export const rulesVersions: readonly number[] = [1, 2];
+export const usualRules = 2;
 
 /** Whether this program knows the rules of a version. */
 export function isKnownVersion(version: number): boolean {

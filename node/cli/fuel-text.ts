@@ -241,8 +241,8 @@ export function escrowOf(job: Job, genesis: Genesis, seats = genesis.seats.lengt
 }
 
 /** A job's limits in a line. */
-export function limitsText(job: Job, genesis: Genesis): string {
-  const held = `${escrowOf(job, genesis)} tokens are held until it has ended`;
+export function limitsText(job: Job, genesis: Genesis, seats: number): string {
+  const held = `${escrowOf(job, genesis, seats)} tokens are held until it has ended`;
   return `limits: ${limitWords(limitsOf(job))}; ${held}`;
 }
 

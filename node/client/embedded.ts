@@ -1,6 +1,6 @@
 /** Entry of the package `anwansi/embedded`: a development network in this process, for `runJob`. */
 import { randomBytes } from 'node:crypto';
-import { isKnownVersion } from '../../protocol/params.ts';
+import { isKnownVersion, usualRules } from '../../protocol/params.ts';
 import type { FiledExecutor } from '../executor/thread.ts';
 import { folderFiles } from '../program/files.ts';
 import { startEmbedded } from '../runtime/embedded.ts';
@@ -24,11 +24,11 @@ export type EmbeddedNetwork = {
  */
 export async function startNetwork({
   seats = 7,
-  rules = 1,
+  rules = usualRules,
 }: {
   /** Number of validators, 4 to 31 (default: 7). */
   readonly seats?: number;
-  /** Version of the network's rules, 1 or 2. */
+  /** Version of the network's rules, 1 or 2 (default: 2). */
   readonly rules?: number;
 } = {}): Promise<EmbeddedNetwork> {
   if (!Number.isInteger(seats) || seats < 4 || seats > 31)

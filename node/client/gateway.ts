@@ -70,6 +70,8 @@ export type Anchor = {
 export type Gateway = {
   readonly genesis: Genesis;
   readonly network: Uint8Array;
+  /** How many seats it had when this was opened. */
+  readonly seats: number;
   readonly anchor: (signal: AbortSignal) => Promise<Anchor>;
   /** Keeps bytes for the network; the same bytes again change nothing. */
   readonly putBlob: (bytes: Uint8Array, signal: AbortSignal) => Promise<Cid>;
@@ -130,6 +132,7 @@ export async function remoteGateway(
   return {
     genesis,
     network,
+    seats: status.seats,
     anchor: async (signal) => {
       const { final, openJobs } = await client.status({ signal });
       const { height, hash, timeMs } = final;

@@ -1,21 +1,24 @@
 /** Runs development networks: all validators in this process, or each in a process of its own. */
 import { type ChildProcess, spawn } from 'node:child_process';
+import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { concatBytes, hex } from '../../protocol/brand.ts';
+import { concatBytes, hex, sameBytes } from '../../protocol/brand.ts';
 import {
   type Genesis,
   genesisCodec,
   type NetworkParameters,
   networkId,
 } from '../../protocol/ledger/genesis.ts';
+import { usualRules } from '../../protocol/params.ts';
 import { devGenesis, devSeatSeed } from '../../protocol/receipt/dev.ts';
 import {
   checkpointOf,
   devPolicy,
   formatTrust,
   isDevGenesis,
+  parseTrust,
 } from '../../protocol/receipt/trust.ts';
 import { abortable } from '../async.ts';
 import { peerIdOf } from '../network/peers.ts';
@@ -247,7 +250,7 @@ export type DevWish = {
    * own.
    */
   readonly parameters?: Partial<NetworkParameters>;
-  /** Version of the rules of a new network; 1 if it is left out. */
+  /** Version of the rules of a new network; 2 if it is left out. */
   readonly rules?: number;
   /** Length of its epochs, from version 2 on; a minute if it is left out. */
   readonly epochMs?: number;
@@ -266,7 +269,13 @@ export async function layDevNetwork(wish: DevWish): Promise<DevLayout> {
   const genesisFile = join(root, 'genesis.cbor');
   const trustFile = join(root, 'trust.json');
   const genesis = await keptGenesis(genesisFile, wish);
-  await writeWhole(trustFile, formatTrust(checkpointOf(genesis, devPolicy)));
+  const trust = checkpointOf(genesis, devPolicy);
+  // One of this network may have been renewed, or have another policy.
+  const kept = await readFile(trustFile, 'utf8')
+    .then(parseTrust)
+    .catch(() => null);
+  if (kept === null || !sameBytes(kept.network, trust.network))
+    await writeWhole(trustFile, formatTrust(trust));
   const seats: DevSeat[] = [];
   for (const seat of genesis.seats.keys()) {
     const directory = seatDirectory(root, seat);
@@ -291,7 +300,7 @@ async function keptGenesis(file: string, wish: DevWish): Promise<Genesis> {
     throw error;
   });
   if (kept === null) {
-    const version = wish.rules ?? 1;
+    const version = wish.rules ?? usualRules;
     const dev = devGenesis({
       seats: seats ?? usualSeatCount,
       nonce,

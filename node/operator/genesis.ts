@@ -1,7 +1,9 @@
 /** Makes the genesis of a network, and reads that of a node. */
 import { basename } from 'node:path';
+import { publicSeat } from '../../protocol/account/seat.ts';
 import { hex, sameBytes, unhex } from '../../protocol/brand.ts';
-import { possessesVrfKey, vrfPossession } from '../../protocol/crypto/vrf.ts';
+import { faultyMax } from '../../protocol/consensus/seats.ts';
+import { possessesVrfKey } from '../../protocol/crypto/vrf.ts';
 import {
   type contractNames,
   devParameters,
@@ -72,25 +74,33 @@ export function makeGenesis(wish: GenesisWish): Genesis {
       min: seatCountMin,
       max: seatCountMax,
     });
+  const accounts = readAccounts(wish.accounts);
+  const { epochMs = 0 } = wish;
   const genesis: Genesis = {
     version,
     nonce,
     timeMs,
     parameters,
     seats: seats.map(({ seat }) => seat),
-    accounts: readAccounts(wish.accounts),
+    accounts,
     contracts,
     ...(version === 1
       ? {}
       : {
           leastFee: wish.leastFee ?? (contracts === 'none' ? 0n : 1n),
-          epochMs: wish.epochMs ?? 0,
-          leastBond: wish.leastBond ?? 0n,
+          epochMs,
+          leastBond: wish.leastBond ?? (epochMs === 0 ? 0n : safeBond(accounts, seats.length)),
         }),
   };
   // Verifies that the result can be read again before it is written.
   genesisCodec.decode(genesisCodec.encode(genesis));
   return genesis;
+}
+
+/** The least bond at which all tokens together buy no more seats than may be faulty. */
+function safeBond(accounts: Genesis['accounts'], seats: number): bigint {
+  const all = accounts.reduce((sum, { tokens }) => sum + tokens, 0n);
+  return all / BigInt(faultyMax(seats) + 1) + 1n;
 }
 
 /** The trust file of a network, with its genesis as the checkpoint. */
@@ -275,9 +285,7 @@ export type PublicPart = { readonly seat: Seat; readonly peerId: string };
 
 /** The public part of a seat's key. */
 export function seatOf(seed: Uint8Array): Seat {
-  const keys = nativeKeys(seed);
-  const { publicKey, vrfPublicKey } = keys;
-  return { publicKey, vrfPublicKey, possession: vrfPossession(keys) };
+  return publicSeat(nativeKeys(seed));
 }
 
 /** Text of a validator file. */

@@ -27,6 +27,7 @@ import type { SeatKeys } from '../../protocol/crypto/suite.ts';
 import type { Genesis } from '../../protocol/ledger/genesis.ts';
 import { hasEpochs } from '../../protocol/ledger/succession.ts';
 import { isDevGenesis } from '../../protocol/receipt/trust.ts';
+import { epochOf } from '../api/epoch-view.ts';
 import { withTimeout } from '../async.ts';
 import { nativeKeys } from '../crypto.ts';
 import { createExecutor } from '../executor/pool.ts';
@@ -47,7 +48,7 @@ export const stopMsMax = 20_000;
 
 /**
  * `any`: a validator if the key holds a seat, else an observer. `validator`: refuses to start
- * with a key that can never have a seat. `observer`: needs no key, and gets no seat.
+ * with a key that neither has a seat nor waits for one. `observer`: needs no key, and gets no seat.
  */
 export type Role = 'any' | 'validator' | 'observer';
 
@@ -133,6 +134,10 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
     log: noticeLines(log),
   });
   opened.add('the node', () => node.stop());
+  if (holder.keys !== null && holder.seat === null) {
+    const { own, seats } = epochOf(node);
+    if (!seats.some(({ key }) => key === own)) lacksSeat(options, holder.keys, genesis.network);
+  }
   // The store is open and belongs to this network, so the data directory can adopt the genesis.
   await adoptGenesis(paths, genesis);
   await sweep(paths.scratch, scratch);
@@ -165,7 +170,7 @@ type SeatHolder = { readonly seat: number | null; readonly keys: SeatKeys | null
 /** The seat that the genesis gives to this process, and its locked keys; null for an observer. */
 async function seatHolder(
   { paths, role, log }: ValidatorOptions,
-  { genesis, network }: GenesisFile,
+  { genesis, network, adopted }: GenesisFile,
   opened: OpenParts,
 ): Promise<SeatHolder> {
   const observer = { seat: null, keys: null };
@@ -180,10 +185,9 @@ async function seatHolder(
   const seed = await readKey(paths, paths.seatKey);
   const keys = nativeKeys(seed);
   const seat = seatIndex(genesis, keys.publicKey);
-  if (seat === null && !hasEpochs({ genesis })) {
-    const facts = { publicKey: hex(keys.publicKey), network: hex(network) };
-    if (role === 'validator') throw new OperatorError({ code: 'KEY_NOT_SEATED', ...facts });
-    log.warn(facts, 'following as an observer: the key holds no seat in this network');
+  // Where seats change, only a stored chain can tell of a seat that the genesis lacks.
+  if (seat === null && (!hasEpochs({ genesis }) || (role === 'validator' && !adopted))) {
+    lacksSeat({ role, log }, keys, network);
     return observer;
   }
   // The lock covers key and network, because the same key may be used in different networks.
@@ -195,6 +199,17 @@ async function seatHolder(
       'the key folder cannot be locked: another container with the same keys would not be detected',
     );
   return { seat, keys };
+}
+
+/** @throws OperatorError KEY_NOT_SEATED if the operator has asked for a validator */
+function lacksSeat(
+  { role, log }: Pick<ValidatorOptions, 'role' | 'log'>,
+  { publicKey }: SeatKeys,
+  network: Uint8Array,
+): void {
+  const facts = { publicKey: hex(publicKey), network: hex(network) };
+  if (role === 'validator') throw new OperatorError({ code: 'KEY_NOT_SEATED', ...facts });
+  log.warn(facts, 'following as an observer: the key holds no seat in this network');
 }
 
 function seatIndex({ seats }: Genesis, publicKey: Uint8Array): number | null {

@@ -3,6 +3,7 @@ import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hash } from '../../protocol/crypto/hash.ts';
 import { type Genesis, type NetworkParameters, networkId } from '../../protocol/ledger/genesis.ts';
+import { usualRules } from '../../protocol/params.ts';
 import { devGenesis, devSeatSeed } from '../../protocol/receipt/dev.ts';
 import { wait } from '../async.ts';
 import { nativeKeys } from '../crypto.ts';
@@ -26,7 +27,7 @@ export type EmbeddedOptions = {
   readonly unchecked?: boolean;
   /** Overrides for the parameters of development networks. */
   readonly parameters?: Partial<NetworkParameters>;
-  /** Version of its rules; 1 if it is left out. */
+  /** Version of its rules; 2 if it is left out. */
   readonly rules?: number;
   /** Makes the network persistent: its genesis, and the folder that stores its data. */
   readonly kept?: { readonly genesis: Genesis; readonly directory: string };
@@ -96,7 +97,7 @@ export async function startEmbedded(options: EmbeddedOptions): Promise<Embedded>
   }
 }
 
-function freshGenesis({ seats, nonce, parameters, rules = 1 }: EmbeddedOptions): Genesis {
+function freshGenesis({ seats, nonce, parameters, rules = usualRules }: EmbeddedOptions): Genesis {
   const dev = devGenesis({ seats, nonce, timeMs: Date.now(), version: rules });
   return { ...dev, parameters: { ...dev.parameters, ...parameters } };
 }

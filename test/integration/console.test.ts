@@ -10,12 +10,15 @@ import type { App } from '../../node/api/app.ts';
 import type { JobView } from '../../node/api/contract.ts';
 import { type Listening, startApi } from '../../node/api/server.ts';
 import { type Embedded, startEmbedded } from '../../node/runtime/embedded.ts';
+import type { Action } from '../../protocol/account/transaction.ts';
 import { hex } from '../../protocol/brand.ts';
 import { jobId, signedJobCodec } from '../../protocol/job/job.ts';
+import { devAccount, devSeatKeys } from '../../protocol/receipt/dev.ts';
 import { type Browser, chromiumPath, startChromium } from '../fixtures/browser/chromium.ts';
 import { flipped } from '../fixtures/browser/mutants.ts';
 import { ask, testApi } from '../support/api.ts';
 import { primesJob } from '../support/nodes.ts';
+import { signedTransfer } from '../support/transactions.ts';
 
 const patience = { timeout: 100_000 };
 const msMax = 150_000;
@@ -121,6 +124,22 @@ async function fitsPhone(page: Page): Promise<void> {
 }
 
 describe('the page', () => {
+  browse('shows the epoch, and a seat that wants to leave', async () => {
+    const page = await openPage();
+    const shown = () => page.locator('#epoch').innerText();
+    await expect.poll(shown, patience).toMatch(/^Epoch \d+ ends .*\. The seats stay\./);
+    const [node, keys] = [network.nodes[0]!, devSeatKeys(3)];
+    const key = keys.publicKey;
+    const send = (from: typeof keys, action: Action): string =>
+      node.submitTransaction(
+        signedTransfer(from, key, node.state().final, { price: 1n, actions: [action] }),
+      ).verdict;
+    expect(send(devAccount(9), { kind: 'transfer', to: key, tokens: 9n })).toBe('accept');
+    await expect.poll(() => send(keys, { kind: 'leave', key }), patience).toBe('accept');
+    await expect.poll(shown, patience).toContain('Seat 3 waits to leave.');
+    await page.close();
+  });
+
   browse('shows blocks as they come, and who takes part', async () => {
     const page = await openPage();
     await page.locator('#blocks li').first().waitFor();

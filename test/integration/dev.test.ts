@@ -109,10 +109,10 @@ test(
     const ended = await runWords([dev], wish, { directory: place.directory });
     expect(ended.exitCode).toBe(2);
     expect(ended.err).toContain('DEV_OTHER_NETWORK');
-    const newer = ['dev', '--rules', '2', '--data-dir', 'net', '--api-port', '0'];
-    const { exitCode, err } = await runWords([dev], newer, { directory: place.directory });
+    const older = ['dev', '--rules', '1', '--data-dir', 'net', '--api-port', '0'];
+    const { exitCode, err } = await runWords([dev], older, { directory: place.directory });
     expect(exitCode).toBe(2);
-    expect(err).toContain('has rules of version 1, and keeps them');
+    expect(err).toContain('has rules of version 2, and keeps them');
   },
   msMax,
 );

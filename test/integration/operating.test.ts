@@ -4,12 +4,15 @@
 // each with a folder; every shell block of the page is run as it stands there. Commands that only
 // read and write files are run in this process, the others by the real command line.
 // Runs with `npm run test:whole`.
-import { copyFileSync, mkdirSync, readFileSync } from 'node:fs';
+
+import { randomBytes } from 'node:crypto';
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { genesisNew } from '../../node/cli/commands/genesis.ts';
 import { nodeInit } from '../../node/cli/commands/node.ts';
 import { verify } from '../../node/cli/commands/verify.ts';
+import type { EpochView } from '../../node/client/http.ts';
 import {
   anwansi,
   type Ended,
@@ -35,7 +38,7 @@ const steps: readonly Step[] = [
 );
 
 const place = newPlace();
-const cable = layCable(['a', 'b', 'c']);
+const cable = layCable(['a', 'b', 'c', 'd']);
 const nodes: Started[] = [];
 
 function options(machine: string) {
@@ -84,8 +87,10 @@ async function runOn(machine: string, words: readonly string[]): Promise<Shown> 
 
 async function runStep(step: Step): Promise<Shown | null> {
   const words = wordsOf(step);
-  if (words[0] === 'genesis')
+  if (words[0] === 'genesis') {
     for (const name of ['b0', 'b1']) carry(`b/${name}/validator.json`, `a/${name}.json`);
+    words.push('--epoch', '8s', '--least-bond', '1000'); // As in the section on joining, but quicker.
+  }
   if (!step.running) return runOn(step.machine, words);
   const started = startAnwansi(words, options(step.machine));
   nodes.push(started);
@@ -164,6 +169,64 @@ test(
     await joined.says('"msg":"final"');
     // It has heard of all four seats, though one line named one peer.
     await joined.says('"seatsHeard":4');
+    joined.child.kill('SIGTERM');
+    await joined.ended;
   },
   msMax,
+);
+
+test(
+  'an observer becomes a validator, is replaced after a loss, and leaves',
+  async ({ skip }) => {
+    if (!cable.real) skip('network namespaces need root and iproute2; seats.test.ts does without');
+    const unused = new Set(
+      [...page.matchAll(/^```sh seats\n([\s\S]*?)\n```$/gm)].flatMap(([, block]) =>
+        block!.split('\n'),
+      ),
+    );
+    const lines = [...unused];
+    const ofPage = (command: string): string => {
+      const line = lines.find((one) => one.startsWith(`anwansi node ${command}`))!;
+      unused.delete(line);
+      return line;
+    };
+    const on = async (machine: string, line: string) => {
+      const { exitCode, out, err } = await runOn(machine, [
+        ...wordsOf({ line, machine }),
+        '--json',
+      ]);
+      expect(exitCode, `${line}: ${err}${out}`).toBe(0);
+      return JSON.parse(out).data;
+    };
+    const ownerKey = `${randomBytes(32).toString('hex')}\n`;
+    const setUp = async (machine: string): Promise<Started> => {
+      writeFileSync(join(options(machine).directory, 'owner.key'), ownerKey, { mode: 0o600 });
+      carry('a/genesis.cbor', `${machine}/genesis.cbor`);
+      const made = await anwansi(wordsOf({ line: ofPage('init'), machine }), options(machine));
+      expect(made.exitCode, made.err).toBe(0);
+      await runStep({ machine, line: ofPage('start'), running: true });
+      await nodes.at(-1)!.says('no seat yet');
+      return nodes.at(-1)!;
+    };
+    const lost = await setUp('c');
+    const { key: owner } = await on('c', 'anwansi account show --key-file owner.key');
+    await on('a', `anwansi account send --to ${owner} --tokens 1100 --key-file a0/keys/seat.key`);
+    await on('c', ofPage('join --bond'));
+    const spare = await setUp('d');
+    await lost.says('this node votes with its seat');
+    await on('d', ofPage('rekey'));
+    lost.child.kill('SIGKILL');
+    await spare.says('this node votes with its seat');
+    await on('d', ofPage('leave'));
+    await on('a', `${ofPage('entrust').replace('2f…', owner)} --data-dir a0`);
+    await spare.says('the seat has ended');
+    const epoch: EpochView = (await on('d', ofPage('status'))).epoch;
+    expect(epoch.seats.map((seat) => seat.owner === owner)).toEqual([true, false, false, false]);
+    expect([...unused]).toEqual([]);
+    // The first receipt, with the trust file that a node has renewed since.
+    const { renewed } = JSON.parse(readFileSync(join(place.directory, 'a/a0/trust.json'), 'utf8'));
+    expect(renewed.changes.length).toBeGreaterThanOrEqual(2);
+    await on('a', 'anwansi verify primes.receipt --trust a0/trust.json');
+  },
+  2 * msMax,
 );

@@ -18,7 +18,12 @@ import {
   readValidator,
 } from '../../node/operator/genesis.ts';
 import { hex } from '../../protocol/brand.ts';
-import { devParameters, genesisCodec, networkId } from '../../protocol/ledger/genesis.ts';
+import {
+  devParameters,
+  genesisCodec,
+  networkId,
+  quickParameters,
+} from '../../protocol/ledger/genesis.ts';
 import { devAccountSeed } from '../../protocol/receipt/dev.ts';
 import { checkpointOf, parseTrust } from '../../protocol/receipt/trust.ts';
 import { runWords } from '../support/command-line.ts';
@@ -66,7 +71,7 @@ test('a genesis holds the seats as they are named, and its trust file matches', 
   const expected = await Promise.all(named.map(async (file) => (await readValidator(file)).seat));
   expect(genesis.seats).toEqual(expected);
   expect(genesis.accounts.map(({ key, tokens }) => [hex(key), tokens])).toEqual([[account, 1000n]]);
-  expect(genesis).toMatchObject({ parameters: devParameters, contracts: 'fees' });
+  expect(genesis).toMatchObject({ parameters: quickParameters, contracts: 'fees' });
   const trust = parseTrust(readFileSync(join(folder, 'trust.json'), 'utf8'));
   expect(trust).toEqual(checkpointOf(genesis, trust.policy));
   expect(trust.policy.loss).toBe('1e-9');
@@ -113,6 +118,26 @@ test('a genesis that is there is left as it is, unless it is to be replaced', as
   }
 });
 
+test('a new network has version 2, unless it is free for all or asks for version 1', async () => {
+  const words = ['--validator', ...four];
+  // Its only submitter cannot buy two seats, with which he could stop it.
+  expect(await made([...words, '--account', `${four[0]}=1000`])).toMatchObject({
+    version: 2,
+    epochMs: 86_400_000,
+    leastBond: 501n,
+  });
+  expect(await made([...words, '--rules', '1'])).toMatchObject({
+    version: 1,
+    parameters: devParameters,
+  });
+  const free = [...words, '--contracts', 'none'];
+  expect(await made(free)).toMatchObject({ version: 1 });
+  expect(await made([...free, '--account', `${four[0]}=1`])).toMatchObject({
+    version: 2,
+    epochMs: 0,
+  });
+});
+
 test('rules of version 2 have a least fee, and named submitters where jobs cost nothing', async () => {
   const account = `${four[0]}=1`;
   const words = ['--validator', ...four, '--rules', '2'];
@@ -125,7 +150,7 @@ test('rules of version 2 have a least fee, and named submitters where jobs cost 
     [free, 'nobody could submit jobs'],
     [[...free, '--account', `${four[0]}=0`], 'nobody could submit jobs'],
     [[...words, '--least-fee', '1.5'], 'expected a whole number of tokens'],
-    [['--validator', ...four, '--least-fee', '10'], '--least-fee needs --rules 2'],
+    [['--validator', ...four, '--rules', '1', '--least-fee', '10'], '--least-fee needs --rules 2'],
   ] as const) {
     const { exitCode, err } = await run(['genesis', 'new', '--force', ...refused]);
     expect([exitCode, err]).toEqual([2, expect.stringContaining(because)]);
@@ -134,13 +159,13 @@ test('rules of version 2 have a least fee, and named submitters where jobs cost 
 
 test('validators can change where epochs have a length, and newcomers stake something', async () => {
   const words = ['--validator', ...four, '--rules', '2'];
-  expect(await made(words)).toMatchObject({ epochMs: 0, leastBond: 0n });
+  expect(await made([...words, '--epoch', 'none'])).toMatchObject({ epochMs: 0, leastBond: 0n });
   const changing = [...words, '--epoch', '1d', '--least-bond', '1000'];
   expect(await made(changing)).toMatchObject({ epochMs: 86_400_000, leastBond: 1_000n });
   expect(await made([...words, '--epoch', '90s'])).toMatchObject({ epochMs: 90_000 });
   for (const [refused, because] of [
-    [['--validator', ...four, '--epoch', '1d'], '--epoch needs --rules 2'],
-    [[...words, '--least-bond', '5'], '--least-bond needs --epoch'],
+    [['--validator', ...four, '--rules', '1', '--epoch', '1d'], '--epoch needs --rules 2'],
+    [[...words, '--epoch', 'none', '--least-bond', '5'], '--least-bond needs'],
     [[...words, '--epoch', '2s'], 'not the length of an epoch'],
     [[...words, '--epoch', '367d'], 'not the length of an epoch'],
     [[...words, '--epoch', '1'], 'not the length of an epoch'],
@@ -162,7 +187,7 @@ test('parameters of a file take the place of the usual ones, and must agree', as
   const words = ['--validator', ...four, '--parameters', file];
   writeFileSync(file, 'heartbeatMs = 3000\nrevealWindowMs = 5000\n');
   expect((await made(words)).parameters).toEqual({
-    ...devParameters,
+    ...quickParameters,
     heartbeatMs: 3_000,
     revealWindowMs: 5_000,
   });

@@ -96,6 +96,7 @@ function model(fate: Fate, withdrawn: boolean) {
   const gateway: Gateway = {
     genesis,
     network,
+    seats: genesis.seats.length,
     anchor: async () => {
       const at = turn();
       return { height: at, hash: new Uint8Array(32), timeMs: timeOf(at), leastFee: 0n };

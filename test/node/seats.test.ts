@@ -26,10 +26,12 @@ const commands = [
 
 async function served(epochMs: number) {
   const dev = devGenesis({ seats: 4, nonce: randomBytes(32), timeMs: Date.now(), version: 2 });
+  // Commands foretell an epoch if every seat is heard in each, which needs enough blocks.
+  const parameters = { ...dev.parameters, heartbeatMs: 200 };
   const network = await startEmbedded({
     ...{ seats: 4, faulty: 0, fault: null, nonce: dev.nonce, readable: [] },
     kept: {
-      genesis: { ...dev, epochMs, leastBond: epochMs === 0 ? 0n : 1_000n },
+      genesis: { ...dev, parameters, epochMs, leastBond: epochMs === 0 ? 0n : 1_000n },
       directory: mkdtempSync(join(folder, 'network-')),
     },
   });
@@ -84,6 +86,7 @@ test('a seat is asked for, handed over, given other keys, and given up', async (
   const low = await run('node join --data-dir a --key-file owner.key --bond 999');
   expect([low.exitCode, low.err]).toEqual([2, expect.stringContaining('SEAT_BOND_TOO_LOW')]);
 
+  await until(({ number }) => number > 0);
   const joined = await done('node join --data-dir a --key-file owner.key --bond 2000');
   const { key, joins } = joined;
   expect(joined).toMatchObject({
@@ -106,7 +109,9 @@ test('a seat is asked for, handed over, given other keys, and given up', async (
   expect([lost.exitCode, lost.err]).toEqual([7, expect.stringContaining('SEAT_OF_ANOTHER')]);
   const none = await run('node rekey --data-dir b --key-file owner.key');
   expect([none.exitCode, none.err]).toEqual([3, expect.stringContaining('owns no seat')]);
-  const renewed = await done('node rekey --data-dir b --key-file other.key');
+  for (const words of ['--replace-keys --bond 1000', '--seat 4'])
+    expect((await run(`node join --data-dir b ${words}`)).err).toContain('USAGE');
+  const renewed = await done('node join --replace-keys --data-dir b --key-file other.key');
   expect(renewed).toMatchObject({ replaced: key, joins: { epoch: expect.any(Number) } });
   const after = await until(({ seats }) => seats[4]?.key === renewed.key);
   expect(after.number).toBe(renewed.joins.epoch);

@@ -59,7 +59,7 @@ export type FleetWish = {
   readonly to?: number;
   /** What differs from the parameters of development networks. */
   readonly parameters?: Partial<NetworkParameters>;
-  /** Version of the network's rules; 1 unless given. */
+  /** Version of the network's rules; 2 unless given. */
   readonly rules?: number;
   /** Length of its epochs, so that seats can change. */
   readonly epochMs?: number;
@@ -69,7 +69,7 @@ export type FleetWish = {
 
 /** Lays out a network of `seats` and starts them. */
 export async function startFleet(seats: number, wish: FleetWish = {}): Promise<Fleet> {
-  const { to = 100_000, parameters = {}, rules = 1, epochMs } = wish;
+  const { to = 100_000, parameters = {}, rules = 2, epochMs } = wish;
   const root = await mkdtemp(join(tmpdir(), 'anwansi-fleet-'));
   const nonce = randomBytes(32);
   const layout = await layDevNetwork({

@@ -55,8 +55,7 @@ export const dev = defineCommand({
     rules: {
       kind: 'integer',
       placeholder: 'N',
-      describe:
-        'Version of the rules; 2 is not final: its data may not last. Default: 1, or that of the existing network.',
+      describe: 'Version of the rules. Default: 2, or that of the existing network.',
       min: 1,
       max: 2,
     },
@@ -64,7 +63,7 @@ export const dev = defineCommand({
       kind: 'text',
       placeholder: 'TIME',
       describe:
-        'With --rules 2: time after which validators can join and leave, such as 10min (default: 60s). New networks only.',
+        'Time after which validators can join and leave, such as 10min (default: 60s). New networks only.',
     },
     seed: { kind: 'text', placeholder: 'S', describe: 'Create the same new network each time.' },
     apiPort: {
@@ -95,8 +94,8 @@ export const dev = defineCommand({
       ]);
     const root = values.dataDir ?? scratchFolder(context);
     const nonce = values.seed === undefined ? randomBytes(32) : sha256(utf8(values.seed));
-    if (values.epoch !== undefined && values.rules !== 2)
-      throw usageError('--epoch needs --rules 2', 'Add --rules 2, or leave --epoch out.');
+    if (values.epoch !== undefined && values.rules === 1)
+      throw usageError('--epoch needs --rules 2', 'Leave out --rules 1, or --epoch.');
     const layout = await layDevNetwork({
       root,
       seats: values.nodes ?? null,

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { basename } from 'node:path';
 import { hex } from '../../../protocol/brand.ts';
 import { contractNames, genesisCodec, networkId } from '../../../protocol/ledger/genesis.ts';
+import { usualRules } from '../../../protocol/params.ts';
 import { defineCommand } from '../command.ts';
 import { usageError } from '../error.ts';
 import { checkAbsent, checkTarget, parseEpoch, writeNew, writeTarget } from '../options.ts';
@@ -20,9 +21,10 @@ export const genesisNew = defineCommand({
       'With tokens for whoever submits jobs, by a public part or a public key in hexadecimal.',
     ],
     [
-      'anwansi genesis new --validator v*.json --rules 2 --epoch 1d --least-bond 1000',
-      'Validators can join and leave, from day to day.',
+      'anwansi genesis new --validator v*.json --epoch 1h --least-bond 50000',
+      'Validators can join and leave from hour to hour.',
     ],
+    ['anwansi genesis new --validator v*.json --epoch none', 'The validators never change.'],
   ],
   options: {
     validator: {
@@ -45,27 +47,27 @@ export const genesisNew = defineCommand({
     rules: {
       kind: 'integer',
       placeholder: 'N',
-      describe: 'Version of the rules of a new network. 2 is not final: its data may not last.',
+      describe: 'Version of the rules (default: 2; with --contracts none and no --account, 1).',
       min: 1,
       max: 2,
-      default: 1,
     },
     leastFee: {
       kind: 'text',
       placeholder: 'TOKENS',
       describe:
-        'With --rules 2: least price of a million units of fuel, which rises with the load (default: 1, or 0 with --contracts none).',
+        'Least price of a million units of fuel, which rises with the load (default: 1, or 0 with --contracts none).',
     },
     epoch: {
       kind: 'text',
       placeholder: 'TIME',
       describe:
-        'With --rules 2: let validators join and leave, from one epoch of this length to the next, such as 1d (default: they never change).',
+        'Time after which validators can join and leave; `none` if they never do (default: 1d; with --rules 1 or --contracts none, none).',
     },
     leastBond: {
       kind: 'text',
       placeholder: 'TOKENS',
-      describe: 'With --epoch: tokens that whoever joins has to stake at least (default: 0).',
+      describe:
+        'Tokens that whoever joins has to stake at least (default: so many that all tokens together buy less than a third of the seats).',
     },
     parameters: {
       kind: 'source',
@@ -92,10 +94,14 @@ export const genesisNew = defineCommand({
   run: async ({ output, resolvePath }, values) => {
     if (values.validator.length === 0)
       throw usageError('no validator', 'Name their files: --validator a.json b.json c.json d.json');
-    const [{ makeGenesis, readParameters, trustOf, usualPolicy }, { readValidator }] =
-      await Promise.all([import('../../operator/genesis.ts'), import('../../operator/genesis.ts')]);
-    const leastFee = readLeastFee(values.leastFee, values.rules);
-    const epochs = readEpochs(values);
+    const { makeGenesis, readParameters, readValidator, trustOf, usualPolicy } = await import(
+      '../../operator/genesis.ts'
+    );
+    // Only version 1 takes jobs from anybody for nothing.
+    const isFree = values.contracts === 'none' && values.account.every((one) => /=0+$/.test(one));
+    const rules = values.rules ?? (isFree ? 1 : usualRules);
+    const leastFee = readLeastFee(values.leastFee, rules);
+    const epochs = readEpochs({ ...values, rules });
     const out = values.out ?? resolvePath('genesis.cbor');
     const trust = values.trust ?? resolvePath('trust.json');
     if (out === trust)
@@ -115,15 +121,15 @@ export const genesisNew = defineCommand({
       seats,
       accounts: await Promise.all(values.account.map(keyedAccount)),
       contracts: values.contracts,
-      parameters: await readParameters(values.parameters ?? null, values.rules),
-      version: values.rules,
+      parameters: await readParameters(values.parameters ?? null, rules),
+      version: rules,
       ...(leastFee === undefined ? {} : { leastFee }),
       ...epochs,
       nonce: new Uint8Array(randomBytes(32)),
       timeMs: readTime(values.begin),
     });
     const isFunded = genesis.accounts.some(({ tokens }) => tokens > 0n);
-    if (values.rules > 1 && values.contracts === 'none' && !isFunded)
+    if (rules > 1 && values.contracts === 'none' && !isFunded)
       throw usageError(
         'nobody could submit jobs: with --rules 2 and --contracts none, only accounts with tokens can',
         'List each submitter with --account KEY=1.',
@@ -138,8 +144,13 @@ export const genesisNew = defineCommand({
     output.note(`made ${trust}: ${policyText(usualPolicy)}`);
     if (values.contracts === 'fees' && !isFunded)
       output.note('no account has tokens to pay for jobs: name one with --account KEY=TOKENS');
+    if (isFree) output.note('anybody may submit jobs for nothing, by rules of version 1');
+    if ('epochMs' in epochs)
+      output.note(
+        `any account that stakes ${genesis.leastBond} tokens can add a validator; --least-bond sets that price, --epoch none forbids it`,
+      );
     output.result(
-      { network, genesis: out, trust, seats: seats.length, contracts: genesis.contracts },
+      { network, genesis: out, trust, seats: seats.length, contracts: genesis.contracts, rules },
       [
         `network ${network}`,
         '',
@@ -172,25 +183,32 @@ type EpochValues = {
 
 /** How the seats of a network change; nothing if they do not. @throws CliError USAGE */
 function readEpochs({ epoch, leastBond, rules, contracts }: EpochValues) {
-  if (epoch === undefined) {
+  const canChange = rules > 1 && contracts !== 'none';
+  if (epoch === 'none' || (epoch === undefined && !canChange)) {
     if (leastBond === undefined) return {};
-    throw usageError('--least-bond needs --epoch', 'Add --epoch 1d, or leave --least-bond out.');
+    throw usageError(
+      '--least-bond needs validators that can change',
+      'Leave it out, or leave out --epoch none, --rules 1 and --contracts none.',
+    );
   }
   if (rules === 1)
-    throw usageError('--epoch needs --rules 2', 'Add --rules 2, or leave --epoch out.');
+    throw usageError('--epoch needs --rules 2', 'Use --rules 2, or leave --epoch out.');
   if (contracts === 'none')
     throw usageError(
       '--epoch needs tokens that validators can stake',
       'Leave out --contracts none, or --epoch.',
     );
-  return { epochMs: parseEpoch(epoch), leastBond: readTokens('--least-bond', leastBond ?? '0') };
+  return {
+    epochMs: parseEpoch(epoch ?? '1d'),
+    ...(leastBond === undefined ? {} : { leastBond: readTokens('--least-bond', leastBond) }),
+  };
 }
 
 /** Undefined unless it was given. @throws CliError for no number, or rules that know none */
 function readLeastFee(text: string | undefined, rules: number): bigint | undefined {
   if (text === undefined) return undefined;
   if (rules === 1)
-    throw usageError('--least-fee needs --rules 2', 'Add --rules 2, or leave --least-fee out.');
+    throw usageError('--least-fee needs --rules 2', 'Use --rules 2, or leave --least-fee out.');
   return readTokens('--least-fee', text);
 }
 

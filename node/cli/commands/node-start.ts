@@ -55,7 +55,7 @@ export const nodeStart = defineCommand({
     logLevel: { kind: 'text', placeholder: 'LEVEL', describe: 'Minimum log level.' },
     validator: {
       kind: 'flag',
-      describe: 'Refuse to start unless the key holds a seat, or can get one while the node runs.',
+      describe: 'Refuse to start unless the key holds a seat, or has asked for one.',
     },
     observer: { kind: 'flag', describe: 'Follow the chain only; needs no key of a seat.' },
   },

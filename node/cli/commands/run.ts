@@ -112,6 +112,13 @@ const options = {
     placeholder: 'S',
     describe: 'Seed for a reproducible embedded network.',
   },
+  rules: {
+    kind: 'integer',
+    placeholder: 'N',
+    describe: 'Version of the rules of an embedded network. Default: 2.',
+    min: 1,
+    max: 2,
+  },
   api: {
     kind: 'text',
     placeholder: 'URL',
@@ -211,6 +218,7 @@ type NetworkValues = {
   readonly faulty: number | undefined;
   readonly fault: FaultName | undefined;
   readonly seed: string | undefined;
+  readonly rules: number | undefined;
 };
 
 type JobValues = FuelValues & {
@@ -266,8 +274,8 @@ async function chosenNode(
   find: Find,
   context: Context,
 ): Promise<Client | null> {
-  const { api, nodes, faulty, fault, seed } = values;
-  const own = Object.entries({ nodes, faulty, fault, seed })
+  const { api, nodes, faulty, fault, seed, rules } = values;
+  const own = Object.entries({ nodes, faulty, fault, seed, rules })
     .filter(([, value]) => value !== undefined)
     .map(([name]) => `--${name}`);
   const remote = api !== undefined && api !== 'embedded';
@@ -319,17 +327,17 @@ async function wishOf(values: JobValues, seats: number, context: Context): Promi
 
 async function runEmbedded(
   start: Start,
-  values: RunValues & ReturnType<typeof checkFaults> & { readonly seed: string | undefined },
+  values: RunValues & ReturnType<typeof checkFaults> & Pick<ChosenValues, 'seed' | 'rules'>,
   context: Context,
 ): Promise<number> {
   // Imported late, so that help and errors appear immediately.
   const { embeddedGround } = await import('../run-job.ts');
-  const { nodes: seats, faulty, fault, seed = null } = values;
+  const { nodes: seats, faulty, fault, seed = null, rules } = values;
   const wish = await wishOf(values, seats, context);
+  if (rules === 1 && wish.tier === 'none')
+    throw usageError('--loss none needs --rules 2', 'Leave out --rules 1, or choose a loss.');
   const started = Date.now();
   const looking = values.unchecked;
-  // Jobs without checks came with version 2.
-  const rules = wish.tier === 'none' ? 2 : 1;
   const network = await start({ seats, faulty, fault, seed, looking, rules }, context);
   const ground = await embeddedGround(network, context);
   return runThrough(ground, { wish, networkMs: Date.now() - started }, values, context);

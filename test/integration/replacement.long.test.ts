@@ -1,0 +1,106 @@
+// Goal: each of seven validators is replaced by a new machine with new keys while jobs run: no
+// acknowledged job is lost, and receipts of all epochs verify from the first checkpoint.
+// Method: real processes with epochs of ten seconds. Every other machine is killed and its seat gets
+// other keys; the rest leave after a newcomer has joined. Each job's receipt is taken as it settles.
+import { readFile } from 'node:fs/promises';
+import { expect, onTestFinished, test } from 'vitest';
+import { wait } from '../../node/async.ts';
+import { accountSend } from '../../node/cli/commands/account.ts';
+import { nodeInit } from '../../node/cli/commands/node.ts';
+import { nodeJoin, nodeLeave } from '../../node/cli/commands/node-seat.ts';
+import { nativeSuite } from '../../node/crypto.ts';
+import { hex } from '../../protocol/brand.ts';
+import { auditReceipt, concludeAudit, parseReceipt, parseTrust } from '../../protocol/verify.ts';
+import { runWords } from '../support/command-line.ts';
+import { type Fleet, inspect, startFleet } from '../support/fleet.ts';
+import { rendered } from '../support/receipt-scene.ts';
+
+const seats = 7;
+const patience = { timeout: 180_000, interval: 500 };
+
+async function run(words: string) {
+  const commands = [accountSend, nodeInit, nodeJoin, nodeLeave];
+  const ended = await runWords(commands, [...words.split(' '), '--json']);
+  expect(ended.exitCode, `${words}: ${ended.err}${ended.out}`).toBe(0);
+  return ended.document.data;
+}
+
+async function votingKeys(fleet: Fleet, machine: number): Promise<readonly string[]> {
+  const epoch = await fleet.client(machine).epoch();
+  return epoch.seats.flatMap(({ seat, key }) => (seat === null ? [] : [key]));
+}
+
+/** Replaces a machine of the genesis. Returns the key that votes in its place. */
+async function replace(fleet: Fleet, old: number, peer: number): Promise<string> {
+  const { genesis, genesisFile } = fleet.layout;
+  const oldKey = hex(genesis.seats[old]!.publicKey);
+  await run(`account send --to ${oldKey} --tokens 2000 --api ${fleet.client(peer).url}`);
+  const start = `node start --genesis ${genesisFile} --peer 127.0.0.1:${fleet.machines[peer]!.ports.network}`;
+  const added = await fleet.add(
+    (folder) => run(`node init --data-dir ${folder}`),
+    start.split(' '),
+  );
+  const owner = `--data-dir ${fleet.machines[added]!.directory} --key-file ${fleet.machines[old]!.paths.seatKey}`;
+  const isLost = old % 2 === 0;
+  const { key } = await run(`node join ${isLost ? '--replace-keys ' : ''}${owner}`);
+  if (isLost) await fleet.kill(old);
+  await expect.poll(() => votingKeys(fleet, added), patience).toContain(key);
+  if (!isLost) await run(`node leave --seat ${oldKey} ${owner}`);
+  await expect.poll(() => votingKeys(fleet, added), patience).not.toContain(oldKey);
+  await fleet.kill(old);
+  return key;
+}
+
+/** Submits jobs at a machine until some work is done. Returns a receipt for each. */
+async function jobsDuring(
+  fleet: Fleet,
+  machine: number,
+  work: Promise<unknown>,
+): Promise<Uint8Array[]> {
+  const client = fleet.client(machine);
+  const receiptOf = async (id: string): Promise<Uint8Array> => {
+    await expect.poll(async () => (await client.job(id)).state, patience).toBe('settled');
+    return client.receipt(id);
+  };
+  const receipts: Promise<Uint8Array>[] = [];
+  const done = work.then(() => true);
+  do {
+    const receipt = fleet.submit(machine, 1 + (receipts.length % 9)).then(receiptOf);
+    receipt.catch(() => undefined); // Thrown below.
+    receipts.push(receipt);
+  } while (!(await Promise.race([done, wait(1_500)])));
+  return Promise.all(receipts);
+}
+
+test('seven validators are replaced one after another while jobs run', async () => {
+  const fleet = await startFleet(seats, { epochMs: 10_000, to: 10_000 });
+  onTestFinished(fleet.remove, 60_000);
+  const first = parseTrust(await readFile(fleet.layout.trustFile, 'utf8'));
+  const [keys, receipts]: [string[], Uint8Array[]] = [[], []];
+  for (let old = 0; old < seats; old++) {
+    const youngest = fleet.machines.length - 1;
+    const replaced = replace(fleet, old, youngest).then((key) => keys.push(key));
+    receipts.push(...(await jobsDuring(fleet, youngest, replaced)));
+  }
+  const last = fleet.machines.at(-1)!;
+  receipts.push(...(await jobsDuring(fleet, last.seat, wait(3_000))));
+  expect((await votingKeys(fleet, last.seat)).toSorted()).toEqual(keys.toSorted());
+  await fleet.stop();
+
+  const renewed = parseTrust(await readFile(last.paths.trust, 'utf8'));
+  const changes = renewed.renewed?.changes.length;
+  expect(changes).toBeGreaterThanOrEqual(seats);
+  for (const trust of [first, { ...renewed, policy: first.policy }])
+    for (const bytes of receipts) {
+      const { verdict, code } = concludeAudit(
+        auditReceipt(bytes, trust, { suite: nativeSuite }),
+        rendered,
+      );
+      expect([verdict, code]).toEqual(['verified', null]);
+    }
+  const epochs = new Set(receipts.map((bytes) => parseReceipt(bytes).final.epoch)).size;
+  const { doubles, forks, votes } = await inspect(fleet);
+  console.info({ jobs: receipts.length, epochs, changes, votes });
+  expect(epochs).toBeGreaterThanOrEqual(2 * seats);
+  expect({ doubles, forks }).toEqual({ doubles: [], forks: [] });
+});
