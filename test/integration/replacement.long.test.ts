@@ -58,9 +58,13 @@ async function jobsDuring(
   work: Promise<unknown>,
 ): Promise<Uint8Array[]> {
   const client = fleet.client(machine);
+  // A node issues few receipts at once.
+  let issuing: Promise<unknown> = Promise.resolve();
   const receiptOf = async (id: string): Promise<Uint8Array> => {
     await expect.poll(async () => (await client.job(id)).state, patience).toBe('settled');
-    return client.receipt(id);
+    const receipt = issuing.then(() => client.receipt(id));
+    issuing = receipt;
+    return receipt;
   };
   const receipts: Promise<Uint8Array>[] = [];
   const done = work.then(() => true);
