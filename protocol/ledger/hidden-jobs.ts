@@ -159,8 +159,10 @@ export function endHiddenJobs(
     if (awaitsDraw(after)) undrawn.push(ref);
     if (after.outcome !== 'open') closed.set(hex(ref.job), ref.job);
   }
-  cursor.setUndrawn(undrawn);
-  return [...closed.values()].flatMap((id) => endIfDone(cursor, id, block, rules));
+  const ended = [...closed.values()].flatMap((id) => endIfDone(cursor, id, block, rules));
+  // One lane can end a job while another asks for more seats.
+  cursor.setUndrawn(undrawn.filter(({ job, lane }) => cursor.hasLane(job, lane)));
+  return ended;
 }
 
 function endIfDone(

@@ -158,3 +158,21 @@ test('a block may end a job for which it draws more seats: nobody has anything t
     expect(state.effects).toEqual([]);
   }
 });
+
+test('a block may end a job while another lane of it asks for more seats: the chain goes on', () => {
+  const world = hiddenWorld(4);
+  const item = jobItem(world);
+  world.block([item]);
+  world.block();
+  // The seats of lane 0 refuse the program, those of lane 1 merely have no time.
+  const abstentions = world.due().flatMap(({ statement }) => {
+    if (statement.kind !== 'commit') return [];
+    const { digest: _, ...subject } = statement;
+    const why = subject.lane === 0 ? 'inadmissible' : 'timeout';
+    return [world.sign({ ...subject, kind: 'abstain', class: why })];
+  });
+  expect(world.block(abstentions.map((signed) => ({ kind: 'statement', signed })))).toEqual([]);
+  expect(world.record(jobId(item.signed.job))!.reason).toBe('PROGRAM_INADMISSIBLE');
+  expect(new StateCursor(world.tip.map).undrawn()).toEqual([]);
+  expect(world.block()).toEqual([]);
+});

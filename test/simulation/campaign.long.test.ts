@@ -1,4 +1,4 @@
-// Goal: the campaigns of n4, n7 and crash, at length.
+// Goal: the campaigns of n4, n7 and crash, at length, by turns on rules 1 and 2.
 // Method: 10 000 seeds, continuing where the quick ones end. A failure names the line that runs its
 // seed alone, through the quick files.
 import { expect, test } from 'vitest';
@@ -13,11 +13,23 @@ const campaigns = [
 
 const chunk = 100;
 const chunks = campaigns.flatMap(({ seats, crashes, from, count }) =>
-  Array.from({ length: count / chunk }, (_, i) => ({ seats, crashes, from: from + i * chunk })),
+  Array.from({ length: count / chunk }, (_, i) => ({
+    seats,
+    crashes,
+    from: from + i * chunk,
+    version: 1 + (i % 2),
+  })),
 );
 
-test.each(chunks)('$seats seats, crashes $crashes, a hundred seeds from $from', (one) => {
-  const { seats, crashes, from } = one;
-  const cases = Array.from({ length: chunk }, (_, i) => ({ ...caseOf(from + i, seats), crashes }));
-  expect(faultsOf(cases)).toEqual([]);
-});
+test.each(chunks)(
+  'rules $version, $seats seats, crashes $crashes, a hundred seeds from $from',
+  (one) => {
+    const { seats, crashes, from, version } = one;
+    const cases = Array.from({ length: chunk }, (_, i) => ({
+      ...caseOf(from + i, seats),
+      crashes,
+      version,
+    }));
+    expect(faultsOf(cases)).toEqual([]);
+  },
+);

@@ -149,9 +149,9 @@ function stuckAt(world: World, ids: readonly Uint8Array[]): string {
 }
 
 /** What runs a case again alone, and what it is like. */
-export function nameOf({ seed, seats, role, weather, crashes }: Case): string {
+export function nameOf({ seed, seats, role, weather, crashes, version = 1 }: Case): string {
   const file = crashes === true ? 'crash' : `n${seats}`;
-  return `SEED=${seed} npx vitest run test/simulation/${file}.test.ts (${seats} seats, ${role}, ${weather})`;
+  return `SEED=${seed}${version === 1 ? '' : ` RULES=${version}`} npx vitest run test/simulation/${file}.test.ts (${seats} seats, ${role}, ${weather})`;
 }
 
 /** Cases of a campaign by what they are like; `SEED` in the environment names a single one. */
@@ -164,7 +164,7 @@ export function casesOf(
   const seeds = asked === undefined ? Array.from({ length: count }, (_, i) => i) : [Number(asked)];
   const groups = new Map<string, Case[]>();
   for (const seed of seeds) {
-    const one = { ...caseOf(seed, seats), crashes };
+    const one = { ...caseOf(seed, seats), crashes, version: Number(process.env.RULES ?? 1) };
     const title = `${one.role === 'none' ? 'nobody faulty' : `f ${one.role}`}, ${one.weather}`;
     groups.set(title, [...(groups.get(title) ?? []), one]);
   }
