@@ -44,8 +44,11 @@ export const fuelCallMax = 2n ** 36n;
 export const fuelFoldMax = 2n ** 40n;
 /** The amount of fuel that a job's fee refers to. */
 export const fuelUnit = 1_000_000n;
-/** Maximum time of a unit of fuel on the reference machine, in picoseconds. */
-export const guardPicosecondsPerFuel = 30_000n;
+/**
+ * Maximum time of a unit of fuel, in picoseconds. Products of subnormal numbers take up to 35,000 on a
+ * busy Xeon of 2 GHz.
+ */
+export const guardPicosecondsPerFuel = 60_000n;
 /**
  * Milliseconds that a call may take in addition to those of its fuel, before the machine gives up.
  */

@@ -257,8 +257,8 @@ describe('fuel', () => {
   test('the guard grows with the fuel, in whole milliseconds, rounded up', () => {
     expect(wallGuardMs(0n)).toBe(5_000);
     expect(wallGuardMs(1n)).toBe(5_001);
-    expect(wallGuardMs(1_000_000n)).toBe(5_030);
-    expect(wallGuardMs(2n ** 36n)).toBe(5_000 + 2_061_585);
+    expect(wallGuardMs(1_000_000n)).toBe(5_060);
+    expect(wallGuardMs(2n ** 36n)).toBe(5_000 + 4_123_169);
     expect(() => wallGuardMs(-1n)).toThrow();
   });
 
