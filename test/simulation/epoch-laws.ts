@@ -3,6 +3,7 @@ import { hex, sameBytes } from '../../protocol/brand.ts';
 import type { ChainState } from '../../protocol/ledger/chain.ts';
 import type { Seat } from '../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
+import type { Duty } from '../../protocol/replica/effect.ts';
 import type { World } from './world.ts';
 
 export type EpochLaws = {
@@ -39,7 +40,7 @@ export function epochLaws(world: World, spent: bigint): EpochLaws {
       if (announced.get(epoch) !== hex(digest))
         violate('notice', `epoch ${epoch} has other seats than were announced`);
     }
-    const [now, then] = [cursor.seats(seats)!.length, cursor.seats(next)!.length];
+    const [now, then] = [cursor.seats(seats)?.length ?? 0, cursor.seats(next)!.length];
     const most = Math.max(1, Math.floor(now / 10));
     // As many silent seats can give way as others leave.
     if (then < 4 || then > now + most || then < now - 2 * most)
@@ -64,7 +65,16 @@ export function epochLaws(world: World, spent: bigint): EpochLaws {
         violate('wealth', `machine ${seat} has lost a bond`);
     }
   };
-  world.watchers.push(({ state }, effect) => {
+  const checkDuty = (key: string, { job, seat, wave }: Duty): void => {
+    const cursor = new StateCursor(top.map);
+    const record = cursor.job(job);
+    if (record?.state !== 'running' || wave === 0) return;
+    const drawn = cursor.seats(record.plan!.seatSetHash)?.[seat];
+    if (drawn === undefined || keyOf(drawn) !== key)
+      violate('duty', 'a machine executes for a seat that it did not have when the job was drawn');
+  };
+  world.watchers.push(({ state, seat: machine }, effect) => {
+    if (effect.kind === 'execute') checkDuty(keyOf(keys(machine)), effect.duty);
     if (effect.kind === 'notice' && effect.notice.kind === 'equivocation' && state !== null) {
       const { view, seat } = effect.notice;
       // The same step may have ended the epoch of these votes.

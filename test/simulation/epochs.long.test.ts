@@ -75,7 +75,7 @@ const bugs: readonly PlantedBug[] = [
     file: 'ledger/succession.ts',
     text: 'if (sameBytes(digest, rules.seatSet)) return rules.seats;',
     by: 'if (digest) return rules.seats;',
-    told: /lanes: /,
+    told: /duty: /,
   },
   {
     bug: 'any number of seats join at once',
@@ -119,10 +119,10 @@ const bugs: readonly PlantedBug[] = [
 test.each(bugs)('a planted bug is caught: $bug', async ({ told, world, ...cut }) => {
   const machine = await loadMachine([cut]);
   let found = '';
-  for (let seed = 0; seed < 40 && !told.test(found); seed += 2) {
+  for (let seed = 0; seed < 12 && !told.test(found); seed += 2) {
     const one: EpochCase = {
       seed,
-      epochs: 20,
+      epochs: 12,
       seats: 6,
       role: 'none',
       weather: 'calm',

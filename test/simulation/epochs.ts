@@ -102,6 +102,7 @@ export function runEpochs(one: EpochCase, world = epochWorld(one)): EpochOutcome
       for (const other of up)
         if (pick.percent(25))
           other.isolatedUntil = world.elapsedMs + epochMs + pick.below(2 * epochMs);
+    if (world.checker.violations.length > 0) break;
     if (world.run(limitMs, () => laws.top().header.epoch > epoch)) continue;
     violate('progress', `epoch ${epoch} does not end`);
     break;
