@@ -35,7 +35,7 @@ export type MeasuredOptions = {
   readonly seats: number;
   /** Milliseconds that anything takes from one node to another, on top of what it takes anyway. */
   readonly oneWayMs?: number;
-  /** Version of the network's rules; 1 if it is left out. */
+  /** Version of the network's rules; 1 if it is left out, for which the limits of `finality` are made. */
   readonly rules?: number;
   /** Seats that say nothing. */
   readonly silent?: number;

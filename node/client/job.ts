@@ -148,7 +148,7 @@ export async function prepareJob(
     fuelCombine: limits.combine,
     fuelFold: limits.fold,
     fuelRender: limits.render,
-    slowItemMs: slowItemMs(measured),
+    slowItemMs: slowItemMs(measured, fetcherCount(gateway)),
     ...anchored(anchor, fees),
     waves: waveCountMin,
   };
@@ -173,6 +173,14 @@ export async function renewJob(
     ...anchored(anchor, { fee: before.signed.job.fee, feeMax: before.feeMax }),
   };
   return { ...before, ...signJob(job, gateway, keys), renewals: before.renewals + 1 };
+}
+
+/** Beyond so many, seats are taken to fetch an input from each other. */
+const fetcherCountMax = 8;
+
+/** Seats that share the line of the submitter's node. The wide windows of version 1 allow for them. */
+function fetcherCount({ genesis, seats }: Gateway): number {
+  return genesis.version === 1 ? 1 : Math.min(seats, fetcherCountMax);
 }
 
 export function freshNonce(): bigint {

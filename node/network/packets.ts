@@ -98,6 +98,7 @@ function secured(secure: Secure): Secure {
     const send = raw.send.bind(raw);
     raw.send = (data) => send(data.subarray());
     const result = await secure(raw, options);
+    reuseEndError(result.connection);
     const outbox = gather(result.connection);
     const close = raw.close.bind(raw);
     raw.close = async (closing) => {
@@ -105,6 +106,21 @@ function secured(secure: Secure): Secure {
       await close(closing);
     };
     return result;
+  };
+}
+
+type FrameDecoder = { lengthDecoder: (data: { readonly length: number }) => number };
+
+const noFrame = new RangeError('no further frame has arrived');
+
+/** The library ends each packet with a new error, whose stack trace costs as much as decrypting. */
+function reuseEndError(connection: MessageStream): void {
+  const { decoder } = connection as { readonly decoder?: FrameDecoder };
+  if (decoder === undefined) return;
+  const decode = decoder.lengthDecoder;
+  decoder.lengthDecoder = (data) => {
+    if (data.length === 0) throw noFrame;
+    return decode(data);
   };
 }
 

@@ -95,7 +95,7 @@ const measuredAtOnce = 2;
 const failedMsMax = 2_000;
 /** Number of bytes shown from the start of a failing item. */
 const headBytesMax = 64;
-/** Assumed download rate of a seat: about 16 MB per second. */
+/** Assumed rate at which a node sends an input: about 16 MB per second. */
 const fetchedBytesPerMs = 16_384;
 
 /**
@@ -336,9 +336,10 @@ export function expectedFuel(
 /**
  * Milliseconds to fetch and run the slowest item and to combine its value, including items that run
  * out of fuel. The deadlines of seats depend on it.
+ * @param fetchers - Seats that fetch from one node at the same time.
  */
-export function slowItemMs({ items, combineMs }: Measured): number {
-  const each = items.map(({ ms, bytes }) => ms + (bytes ?? 0) / fetchedBytesPerMs);
+export function slowItemMs({ items, combineMs }: Measured, fetchers = 1): number {
+  const each = items.map(({ ms, bytes }) => ms + (fetchers * (bytes ?? 0)) / fetchedBytesPerMs);
   return Math.min(Math.ceil(Math.max(0, ...each) + combineMs), slowItemMsMax);
 }
 

@@ -139,6 +139,10 @@ function route(draft: EngineDraft, input: EngineInput): void {
       follow(draft, 'C27');
       draft.state = { ...draft.state, absentView: draft.state.view };
       break;
+    case 'deferred':
+      follow(draft, 'C27');
+      draft.state = { ...draft.state, deferredUntil: input.until };
+      break;
     case 'tick':
       break;
     default:
@@ -252,6 +256,7 @@ function rootState(rules: EngineRules, boot: Boot): EngineState {
     entry: finalCertificate,
     busySince: null,
     absentView: null,
+    deferredUntil: 0,
     root: { id: root.id, view: root.view },
     finalCertificate,
     repeatAt: now + rules.standstillMs,

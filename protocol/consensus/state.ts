@@ -40,6 +40,8 @@ export type EngineInput = { readonly now: number } & (
   | { readonly kind: 'busy'; readonly busy: boolean }
   /** The leader of the current view is probably down. */
   | { readonly kind: 'absent' }
+  /** There is work, but no block is needed before a time. */
+  | { readonly kind: 'deferred'; readonly until: number }
   | { readonly kind: 'proposed'; readonly block: BlockRef }
   | { readonly kind: 'tick' }
 );
@@ -103,6 +105,8 @@ export type EngineState = {
   readonly busySince: number | null;
   /** The last view whose leader was said to be absent. */
   readonly absentView: number | null;
+  /** Until when the leader was last said to wait rightly. */
+  readonly deferredUntil: number;
   /** The last final block; its header may still be unseen. */
   readonly root: { readonly id: Hex; readonly view: number };
   readonly finalCertificate: Certificate | null;

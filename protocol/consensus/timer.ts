@@ -20,14 +20,14 @@ export function viewTimeout({ view, root }: EngineState, rules: EngineRules): nu
 
 /**
  * When the timeout of the current view starts: from entry while there is work; without work from
- * when its leader is expected to propose, which is a heartbeat after the parent's time. If the
- * parent's time is in the future, at most two heartbeats are added.
+ * when its leader is expected to propose, which is a heartbeat after the parent's time unless its
+ * block was deferred further. At most two heartbeats are added.
  */
 export function timerStart(state: EngineState, { heartbeatMs }: EngineRules): number {
   const { enteredAt, busySince } = state;
   if (busySince !== null && busySince <= enteredAt) return enteredAt;
   const due = (parentOf(state)?.time ?? 0) + heartbeatMs;
-  const idle = Math.min(Math.max(enteredAt, due), enteredAt + 2 * heartbeatMs);
+  const idle = Math.min(Math.max(enteredAt, due, state.deferredUntil), enteredAt + 2 * heartbeatMs);
   return busySince === null ? idle : Math.min(busySince, idle);
 }
 

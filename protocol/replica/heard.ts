@@ -54,9 +54,9 @@ const looked = new WeakMap<
 >();
 
 /**
- * Whether a block on a chain would bring anything on: order a job or a transaction, end a job, let a lane
- * draw more seats, or close its commits without a silent one.
- * Statements of which others must still follow can wait.
+ * Whether a block on a chain would bring anything on: order a job or a transaction, end a job, let
+ * a lane draw more seats, or close its commits without a silent one. Statements of which others must
+ * still follow can wait.
  */
 export function bringsOn({ pool, rules }: ReplicaState, chain: ChainState): boolean {
   for (const { signed } of pool.jobs.values()) if (isOrderable(chain, signed.job)) return true;

@@ -68,12 +68,27 @@ export function proposalDueAt(state: ReplicaState): number | null {
   return isLate(state, parent) ? Math.max(due, state.engine.enteredAt + stepMinMs) : due;
 }
 
+/** Chain time that lags gains one of so many parts of each wait. */
+const catchUpParts = 4;
+
 /**
- * When a block on a parent is due while jobs are open. Each block costs every seat some time that its
- * lanes could use, so that one which would bring nothing on waits for a deadline.
+ * When a block on a parent is due by the clock while jobs are open. Where chain time lags, every
+ * deadline is past by the clock, so the wait counts from the arrival of the parent.
  * @see spec/protocol/replica.md R77
  */
 export function busyDueAt(state: ReplicaState, parent: BlockRef): number {
+  const due = neededMs(state, parent);
+  const { stepMinMs } = state.rules.ledger.genesis.parameters;
+  const waitMs = due - parent.time;
+  if (waitMs <= stepMinMs || !isLate(state, parent)) return due;
+  return arrivedMs(state, parent) + waitMs - Math.floor(waitMs / catchUpParts);
+}
+
+/**
+ * The chain time at which open jobs need a block on a parent. Each block costs every seat some time
+ * that its lanes could use, so that one which would bring nothing on waits for a deadline.
+ */
+function neededMs(state: ReplicaState, parent: BlockRef): number {
   const { genesis } = state.rules.ledger;
   const { stepMinMs, heartbeatMs } = genesis.parameters;
   const least = parent.time + stepMinMs;
@@ -116,13 +131,14 @@ function latestMs(state: ReplicaState, { view, parent }: Leadership): number {
   const { stepMinMs, stepMaxMs, viewTimeoutMs } = state.rules.ledger.genesis.parameters;
   if (!hasOpenJobs(state, parent)) return parent.time + stepMaxMs;
   mark('R72');
-  const leastMs = 2 * stepMinMs;
-  // From version 2 on, a view can also take as long as its leader has to wait.
-  const viewsMs = Math.max(
-    (view - parent.view) * viewTimeoutMs,
-    busyDueAt(state, parent) - parent.time,
-  );
-  const passedMs = Math.min(state.now - arrivedMs(state, parent), viewsMs);
+  // From version 2 on, a leader may have waited for a deadline: its block must reach that.
+  const leastMs = Math.max(2 * stepMinMs, neededMs(state, parent) - parent.time);
+  const viewsMs = (view - parent.view) * viewTimeoutMs;
+  const waitedMs = state.now - arrivedMs(state, parent);
+  // The windows of version 2 are too short to lose more than that to an outage.
+  if (state.rules.ledger.genesis.version > 1 && waitedMs > viewsMs + leastMs + stepMaxMs)
+    return parent.time + Math.min(Math.max(viewTimeoutMs, stepMinMs), stepMaxMs);
+  const passedMs = Math.min(waitedMs, viewsMs);
   return parent.time + Math.min(Math.max(passedMs, leastMs), stepMaxMs);
 }
 

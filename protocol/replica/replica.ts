@@ -331,6 +331,8 @@ function tellPace(state: ReplicaState): number | null {
   state.busy = isBusy(state);
   const dueAt = workDueAt(state);
   const busy = dueAt !== null && dueAt <= now;
+  if (dueAt !== null && !busy && dueAt !== engine.deferredUntil)
+    runEngine(state, { kind: 'deferred', now, until: dueAt });
   if (busy !== (engine.busySince !== null)) {
     mark('R55');
     runEngine(state, { kind: 'busy', now, busy });

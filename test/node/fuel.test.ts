@@ -135,6 +135,8 @@ describe('what is expected', () => {
     const [item] = measured([5n]).items;
     const large = { ...item!, bytes: 16_384 * 7, ms: 1 };
     expect(slowItemMs({ ...nothing, items: [item!, large], combineMs: 30.5 })).toBe(39);
+    const megabyte = { ...large, ms: 0, bytes: 2 ** 20 };
+    expect(slowItemMs({ ...nothing, items: [megabyte], combineMs: 0 }, 7)).toBe(7 * 64);
   });
 
   test('is exact where items are alike, by items or by bytes', () => {

@@ -57,6 +57,22 @@ describe('from submit to settled', () => {
   });
 });
 
+test('chain time that lags causes no blocks but heartbeats while seats work, and catches up', () => {
+  const world = new World({ seed: 0, seats: 4, weather: weathers.calm, version: 2 });
+  const node = world.nodes[0]!;
+  const signed = simulatedJob(world.network, node.state!.final.header, { slowItemMs: 10_000 });
+  world.submit(0, signed, { runMs: 100_000 });
+  world.run(1_000, () => false);
+  for (const one of world.nodes) one.isolatedUntil = world.elapsedMs + 30_000;
+  world.run(35_000, () => false);
+  const before = node.state!.final.header;
+  world.run(20_000, () => false);
+  const after = node.state!.final.header;
+  expect(after.height - before.height).toBeLessThan(16);
+  expect(after.view - before.view, 'no leader is skipped').toBe(after.height - before.height);
+  expect(after.timeMs - before.timeMs).toBeGreaterThan(22_000);
+});
+
 describe('a second wave', () => {
   /** Long enough to tell that a seat is absent. */
   const warmMs = 11_000;
