@@ -110,18 +110,23 @@ export async function prepareJob(
   const given = checkParameters(wish.parameters);
   const programCid = await gateway.putBlob(program.bytes, signal);
   const programPath = await gateway.file(programCid, signal);
+  const wished = wish.fuel ?? {};
+  const measure = async (read: CutInput | null) => {
+    const parameters = read?.parameters ?? given;
+    const sandboxed = { program, programPath, parameters, executor, files, signal };
+    const items = await jobItems(read, { gateway, files }, signal, () => countItems(sandboxed));
+    return { parameters, items, measured: await measureJob(sandboxed, items, wished) };
+  };
+  let measuring: ReturnType<typeof measure> | undefined;
   const list =
     generated || inputPath === null
       ? null
       : await storeInput(
           { path: inputPath, open: files.open, program: program.bytes, parameters: given, signal },
           gateway,
+          (read) => (measuring = measure(read)),
         );
-  const parameters = list?.parameters ?? given;
-  const sandboxed = { program, programPath, parameters, executor, files, signal };
-  const items = await jobItems(list, { gateway, files }, signal, () => countItems(sandboxed));
-  const wished = wish.fuel ?? {};
-  const measured = await measureJob(sandboxed, items, wished);
+  const { parameters, items, measured } = await (measuring ?? measure(null));
   const limits = chooseLimits(wished, measured);
   const anchor = await gateway.anchor(signal);
   const fees = { fee: wish.fee, feeMax: feeMaxOf(wish, gateway) };
@@ -227,7 +232,7 @@ function subtaskCount(wished: number | null, items: number): number {
 
 /** The items of a stored input, or those that the program generates. */
 async function jobItems(
-  list: ItemList | null,
+  list: CutInput | null,
   { gateway, files }: Pick<Submitter, 'gateway' | 'files'>,
   signal: AbortSignal,
   count: () => Promise<number>,
@@ -245,16 +250,21 @@ async function jobItems(
   const start = (index: number): number => starts[index]!;
   const size = (index: number): number => starts[index + 1]! - starts[index]!;
   const line = (index: number): number => lines[index]!;
-  return { count: cids.length, bytes, largest, source, start, size, line, isReformed };
+  return { count: lines.length, bytes, largest, source, start, size, line, isReformed };
 }
 
 // Uploads an input as items, without holding all of it in memory.
 
 /** The items of an input, by content id. */
-export type ItemList = ReadInput & {
-  readonly cids: readonly Cid[];
+export type ItemList = CutInput & {
   /** CID of the list. Its digest is the input root of the job. */
   readonly list: Cid;
+};
+
+/** An input that was read to its end. */
+type CutInput = ReadInput & {
+  /** Those of the first items may still be missing. */
+  readonly cids: readonly Cid[];
   /** Index of the largest item. */
   readonly largest: number;
   /** Offset of each item in the data that was read, in bytes, and of their end. */
@@ -273,9 +283,14 @@ const firstBytesMax = 8 * 1024 * 1024;
 /**
  * Cuts a file into items and uploads them. Memory holds only the items of one chunk and those that
  * are being uploaded.
- * @throws ClientError, InputError, errors of the gateway
+ * @param meanwhile - Runs while the first items are uploaded: they are held anyway, and go last.
+ * @throws ClientError, InputError, errors of the gateway and of `meanwhile`
  */
-export async function storeInput(input: InputOf, gateway: Gateway): Promise<ItemList> {
+export async function storeInput(
+  input: InputOf,
+  gateway: Gateway,
+  meanwhile: (read: CutInput) => Promise<unknown> = async () => undefined,
+): Promise<ItemList> {
   const { signal = new AbortController().signal } = input;
   const cids: Cid[] = [];
   const starts: number[] = [];
@@ -293,9 +308,11 @@ export async function storeInput(input: InputOf, gateway: Gateway): Promise<Item
     [held, heldBytes] = [[], 0];
     if (items.length > 0) await puts.add(starts.length - items.length, items);
   };
-  let read: ReadInput;
+  const postponed: number[] = [];
+  let cut: CutInput;
+  let beside: Promise<unknown> = Promise.resolve();
   try {
-    read = await readInput(input, async ({ bytes, line, start }) => {
+    const read = await readInput(input, async ({ bytes, line, start }) => {
       if (bytes.length > largestBytes) [largest, largestBytes] = [starts.length, bytes.length];
       const isSmall = bytes.length <= smallBlobBytesMax;
       if (!isSmall) await putHeld();
@@ -303,19 +320,25 @@ export async function storeInput(input: InputOf, gateway: Gateway): Promise<Item
       starts.push(start);
       end = start + bytes.length;
       if (starts.length <= measuredCountMax && end <= firstBytesMax) first.push(bytes);
+      if (!isSmall && first.length === starts.length) return void postponed.push(first.length - 1);
       held.push(bytes);
       heldBytes += bytes.length;
       if (!isSmall || held.length === blobSetCountMax || heldBytes >= heldBytesMax) await putHeld();
     });
     await putHeld();
+    await puts.settled();
+    puts.check();
+    cut = { ...read, cids, largest, starts: [...starts, end], lines, first };
+    beside = meanwhile(cut);
+    beside.catch(() => undefined); // Awaited below.
+    for (const at of postponed) await puts.add(at, [first[at]!]);
   } finally {
     // Also after a failure, so that no upload outlives this call.
-    await puts.settled();
+    await Promise.allSettled([puts.settled(), beside]);
   }
   puts.check();
-  const list = await gateway.putList(cids, signal);
-  starts.push(end);
-  return { ...read, cids, list, largest, starts, lines, first };
+  await beside;
+  return { ...cut, list: await gateway.putList(cids, signal) };
 }
 
 /** Uploads in parallel, at most as many as the gateway accepts at once. */
