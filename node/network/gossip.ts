@@ -319,9 +319,13 @@ export function sentAt(message: Uint8Array): number {
  * @see spec/protocol/network.md W5
  */
 export function messageId(topic: string, message: Uint8Array): Uint8Array {
+  return Buffer.from(messageKey(topic, message), 'latin1');
+}
+
+/** The same as a string, which is cheaper to get. */
+function messageKey(topic: string, message: Uint8Array): string {
   mark('W5');
-  const name = Buffer.from(`${topic}\0`);
-  return hash('sha256', Buffer.concat([name, message]), 'buffer');
+  return hash('sha256', Buffer.concat([Buffer.from(`${topic}\0`), message]), 'binary');
 }
 
 /** Remembers recently relayed payloads. */
@@ -340,19 +344,17 @@ export type RepeatWindow = {
 export function repeatWindow(): RepeatWindow {
   // Ordered by time, oldest first; an entry is removed when its hold is over.
   const passed = new Map<string, number>();
-  const keyOf = (topic: string, payload: Uint8Array): string =>
-    Buffer.from(messageId(topic, payload)).toString('latin1');
   const isRepeat = (topic: string, payload: Uint8Array, nowMs: number): boolean => {
     for (const [key, until] of passed) {
       if (until > nowMs && passed.size < repeatCountMax) break;
       passed.delete(key);
     }
-    const key = keyOf(topic, payload);
+    const key = messageKey(topic, payload);
     if (passed.has(key)) return true;
     passed.set(key, nowMs + repeatHoldMs);
     return false;
   };
-  return { isRepeat, forget: (topic, payload) => passed.delete(keyOf(topic, payload)) };
+  return { isRepeat, forget: (topic, payload) => passed.delete(messageKey(topic, payload)) };
 }
 
 // Validates gossip for one node: the protocol's rules, and a cache of certificates.
@@ -371,15 +373,11 @@ const enoughMs = 5_000;
 export function judging(
   rules: () => JudgeRules,
   now: () => number = () => performance.now(),
-): (topic: Topic, bytes: Uint8Array) => Verdict {
+): GossipJudge {
   const accepted = recent<number>(subjectCountMax);
-  return (topic, bytes) => {
-    if (topic !== 'votes') return judgeGossip(topic, bytes, rules());
-    const message = readGossip(topic, bytes);
-    if (message?.topic !== 'votes' || message.ballot.kind !== 'certificate')
-      return judgeGossip(topic, bytes, rules());
-    const { kind, epoch, view, block } = message.ballot.certificate;
-    const subject = `${kind}/${epoch}/${view}/${hex(block)}`;
+  const judge = (topic: Topic, bytes: Uint8Array): Verdict => {
+    const subject = topic === 'votes' ? certifiedSubject(bytes) : null;
+    if (subject === null) return judgeGossip(topic, bytes, rules());
     const at = accepted.get(subject);
     if (at !== undefined && now() - at < enoughMs) {
       mark('W42');
@@ -389,4 +387,21 @@ export function judging(
     if (verdict.verdict === 'accept') accepted.set(subject, now());
     return verdict;
   };
+  const sent = (ballot: Uint8Array): void => {
+    const subject = certifiedSubject(ballot);
+    if (subject !== null && accepted.get(subject) === undefined) accepted.set(subject, now());
+  };
+  return Object.assign(judge, { sent });
+}
+
+type GossipJudge = ((topic: Topic, bytes: Uint8Array) => Verdict) & {
+  /** Notes a vote or certificate that this node has published. */
+  readonly sent: (ballot: Uint8Array) => void;
+};
+
+function certifiedSubject(ballot: Uint8Array): string | null {
+  const message = readGossip('votes', ballot);
+  if (message?.topic !== 'votes' || message.ballot.kind !== 'certificate') return null;
+  const { kind, epoch, view, block } = message.ballot.certificate;
+  return `${kind}/${epoch}/${view}/${hex(block)}`;
 }

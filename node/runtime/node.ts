@@ -127,12 +127,15 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   const booted = bootKept(parts, kept);
   let epoch = booted.state.rules.ledger;
   parts.clocks = createSeatClocks(booted.state.rules.seat);
+  const judge = judging(() => judgeRules(driver.state()));
   const driver: Driver = drive(booted, {
     store,
     keeper: createKeeper(kept.final, genesis, (before, effect) => derive(parts, before, effect)),
     clock: systemClock(),
     perform: (effect) => {
       perform(parts, duties, ask, effect);
+      // Once our own certificate is sent, that of another seat need not be relayed.
+      if (effect.kind === 'publish' && effect.topic === 'votes') judge.sent(effect.bytes);
       if (effect.kind !== 'finalize') return;
       const { ledger, seat: own } = driver.state().rules;
       if (ledger.epoch !== epoch.epoch) renumber(parts, epoch.seats, ledger.seats, own);
@@ -162,11 +165,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   driver.failed.catch(halt);
   try {
     await network.start({
-      judge: judgeByChain(
-        judging(() => judgeRules(driver.state())),
-        driver.state,
-        () => performance.now(),
-      ),
+      judge: judgeByChain(judge, driver.state, () => performance.now()),
       heard: (topic, bytes, from, sentMs) => {
         const vote = hear(parts, driver, { topic, bytes, from, sentMs });
         if (vote !== null && vote.seat === driver.state().rules.seat)

@@ -55,3 +55,10 @@ test('another subject, a false certificate before a good one, and votes are judg
   expect(judge('votes', vote).verdict).toBe('accept');
   expect(judge('votes', Uint8Array.of(1)).verdict).toBe('reject');
 });
+
+test('an own certificate is enough as well', () => {
+  const judge = judging(() => network.rules);
+  judge.sent(certificate([0, 1, 2]));
+  expect(judge('votes', certificate([1, 2, 3])).verdict).toBe('ignore');
+  expect(judge('votes', certificate([0, 1, 2], hash('dev', 'other'))).verdict).toBe('accept');
+});
