@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { engine, type Memory } from '../node/executor/engine.ts';
 import { sameBytes, utf8 } from '../protocol/brand.ts';
 import { packProgram } from '../protocol/execution/manifest.ts';
-import { itemCountMax } from '../protocol/params.ts';
+import { itemCountMax, usualRules } from '../protocol/params.ts';
 import { type FunctionSource, i32, i64, op, program } from '../test/fixtures/programs/assemble.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { finishJob, type JobWish, type MeasuredJob, putJob } from './job.ts';
@@ -69,7 +69,7 @@ function plainSum(code: Uint8Array, count: number, input: Uint8Array | null): Ui
 
 async function run(effort: Effort): Promise<readonly Row[]> {
   const folder = await mkdtemp(join(tmpdir(), 'anwansi-bench-'));
-  const network = await startMeasured({ seats });
+  const network = await startMeasured({ seats, rules: usualRules });
   try {
     const rows: Row[] = [];
     const kinds = [

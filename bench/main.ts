@@ -120,26 +120,28 @@ function resultText({ name, question, seconds: took, others, rows }: Result): st
   return `### ${name}\n\n${question} ${state}\n\n${formatTable(rows)}`;
 }
 
-function reportText(report: Report): string {
-  const { machine, startedAt, quick, loadBefore, loadAfter } = report;
-  const day = startedAt.slice(0, 16).replace('T', ' ');
-  const parts = [
-    `Taken ${day} UTC in ${report.seconds} s${quick ? ', in a quick run' : ''}. Load ${loadBefore.toFixed(2)} before and ${loadAfter.toFixed(2)} after, our own work included.`,
-    machineLine(machine),
-    ...report.results.map(resultText),
-  ];
-  return parts.join('\n\n');
+/** The sections of the page: those of this run, and the others as they were. */
+function figuresText(before: string, { machine, startedAt, quick, results }: Report): string {
+  const taken = `Taken ${startedAt.slice(0, 10)}${quick ? ' in a quick run' : ''}: ${machineLine(machine)}.`;
+  const sections = new Map(
+    before
+      .split(/^(?=### )/m)
+      .filter((section) => section.startsWith('### '))
+      .map((section) => [section.slice(4, section.indexOf('\n')), section.trim()]),
+  );
+  for (const result of results) sections.set(result.name, `${resultText(result)}\n\n${taken}`);
+  return [...sections.values()].join('\n\n');
 }
 
 function writeReadme(report: Report): void {
   const text = readFileSync(readme, 'utf8');
   const [head, rest] = text.split(figuresBegin);
-  const tail = rest?.split(figuresEnd)[1];
+  const [before = '', tail] = rest?.split(figuresEnd) ?? [];
   if (head === undefined || tail === undefined)
     throw new Error('README.md has no place for figures');
   writeFileSync(
     readme,
-    [head, figuresBegin, '\n\n', reportText(report), '\n\n', figuresEnd, tail].join(''),
+    [head, figuresBegin, '\n\n', figuresText(before, report), '\n\n', figuresEnd, tail].join(''),
   );
 }
 
