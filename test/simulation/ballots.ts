@@ -14,8 +14,9 @@ export type Ballots = {
 };
 
 export function ballots({ rules, book }: SimulatedNetwork, violate: Violate): Ballots {
+  // A faulty machine can be the first to vote in an epoch, before the book knows its seats.
   const quorumOf = (epoch: number): number =>
-    Math.floor((2 * (book.seats(epoch)?.length ?? 0)) / 3) + 1;
+    Math.floor((2 * (book.seats(epoch)?.length ?? Infinity)) / 3) + 1;
   const voters = new Map<string, Set<number>>();
   const certified = new Map<string, string>();
 
@@ -24,7 +25,7 @@ export function ballots({ rules, book }: SimulatedNetwork, violate: Violate): Ba
     const subject = `${kind}/${view}/${hex(block)}`;
     const said = voters.get(subject) ?? new Set<number>();
     voters.set(subject, said.add(seat));
-    if (said.size !== quorumOf(epoch)) return;
+    if (said.size < quorumOf(epoch)) return;
     const before = certified.get(`${kind}/${view}`);
     if (before !== undefined && before !== hex(block))
       violate('I4 certificates', `two ${kind} certificates in view ${view}`);
