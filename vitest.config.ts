@@ -9,6 +9,8 @@ process.env.NODE_COMPILE_CACHE ??= fileURLToPath(
 );
 
 const campaigns = 'test/**/*.long.test.ts';
+// Seven nodes with their sandboxes fill two cores: nothing else runs beside them.
+const fleets = 'test/integration/{havoc,replacement}.long.test.ts';
 const texts = new Map(
   globSync('test/**/*.test.ts', { exclude: [campaigns] }).map((file) => [
     file,
@@ -51,10 +53,12 @@ export default defineConfig({
         test: {
           name: 'long',
           include: [campaigns],
+          exclude: [fleets],
           testTimeout: 3_600_000,
           maxWorkers: 2,
         },
       },
+      { test: { name: 'fleets', include: [fleets], testTimeout: 3_600_000, maxWorkers: 1 } },
     ],
   },
 });

@@ -14,7 +14,7 @@ test.runIf(process.platform === 'linux').each([0, 300, 1_500])(
     const place = newPlace();
     try {
       // Many small items, so that some are on their way at any time.
-      const numbers = BigUint64Array.from({ length: 300 }, (_, index) => BigInt(index));
+      const numbers = BigUint64Array.from({ length: 30_000 }, (_, index) => BigInt(index));
       writeFileSync(join(place.directory, 'input'), numbers);
       writeFileSync(join(place.directory, 'sum.wasm'), eightByteProgram('sum'));
       const words = ['run', './sum.wasm', '--input', 'input', '--api', 'embedded', '--nodes', '4'];
@@ -27,7 +27,7 @@ test.runIf(process.platform === 'linux').each([0, 300, 1_500])(
       for (const pid of family) process.kill(pid, 'SIGCONT');
       const { exitCode, err, out } = await ended;
       expect(exitCode, err).toBe(0);
-      expect(new DataView(Uint8Array.from(out).buffer).getBigUint64(0, true)).toBe(44_850n);
+      expect(new DataView(Uint8Array.from(out).buffer).getBigUint64(0, true)).toBe(449_985_000n);
     } finally {
       place.remove();
     }
