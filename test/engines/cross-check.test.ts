@@ -1,5 +1,6 @@
 // Goal: what compares engines notices every bend, and what mutants are made of breaks nothing.
 // Method: observations bent one by one; a text of the suite written again and run; some mutants.
+// Runs with `npm run test:whole`.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,6 +1,7 @@
 // Goal: `matmul` multiplies matrices of anybody's own modulo 2^61 - 1, its check refutes wrong ones.
 // Method: values byte for byte against the product on bigints, for lines of any kind cut anywhere;
 // values made to deceive a known seed; a whole job in the real sandbox.
+// Runs with `npm run test:whole`.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -2,6 +2,7 @@
 // a round no more than a short one.
 // Method: laws over random queues of jobs and statements; two ways of breaking them show that the
 // laws tell.
+// Runs with `npm run test:whole`.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type Hex, hex } from '../../protocol/brand.ts';
