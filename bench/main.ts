@@ -24,6 +24,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   processes: async () => (await import('./processes.ts')).processes,
   errors: async () => (await import('./errors.ts')).errorRates,
   rules: async () => (await import('./rules.ts')).rulesVersions,
+  machines: async () => (await import('./machines.ts')).machines,
   restart: async () => (await import('./restart.ts')).restart,
 };
 

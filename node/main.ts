@@ -14,6 +14,7 @@ import {
   jobShow,
   jobWatch,
 } from './cli/commands/job.ts';
+import { machineCommands } from './cli/commands/machine.ts';
 import { nodeDoctor, nodeDuties, nodeInit, nodePeers, nodeStatus } from './cli/commands/node.ts';
 import { nodeEntrust, nodeJoin, nodeLeave, nodeRekey } from './cli/commands/node-seat.ts';
 import { nodeStart } from './cli/commands/node-start.ts';
@@ -40,6 +41,7 @@ const commands = [
   dataGet,
   accountShow,
   accountSend,
+  ...machineCommands,
   stateGet,
   verify,
   quote,

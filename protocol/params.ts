@@ -72,6 +72,8 @@ export const blobBytesMax = 1024 * 1024 * 1024;
 export const smallBlobBytesMax = 16 * 1024;
 /** Bytes of a value that a reveal carries inside. */
 export const inlineValueBytesMax = 1_024;
+/** Bytes of a value that the ledger itself reads, and of a transaction from version 3 on. */
+export const ledgerValueBytesMax = 49_152;
 /** Bytes of the values that a receipt carries inline. */
 export const receiptValueBytesMax = 256 * 1024 * 1024;
 
@@ -96,8 +98,10 @@ export const actionCountMax = 16;
 /** Jobs that may be open at once. */
 export const openJobCountMax = 4_096;
 /** Versions of the rules that a genesis may name, and the one for new networks. */
-export const rulesVersions: readonly number[] = [1, 2];
+export const rulesVersions: readonly number[] = [1, 2, 3];
 export const usualRules = 2;
+/** The first version that has machines. */
+export const machineRules = 3;
 
 /** Whether this program knows the rules of a version. */
 export function isKnownVersion(version: number): boolean {
@@ -108,6 +112,7 @@ assert(seatCountMin >= 4, 'three faults of one need four seats');
 assert(itemBytesTarget <= itemBytesMax, 'a normal item is an item');
 assert(itemBytesMax <= blobBytesMax && valueBytesMax <= blobBytesMax, 'an item is a blob');
 assert(inlineValueBytesMax + 4_096 <= gossipBytesMax, 'a reveal fits into a gossip message');
+assert(ledgerValueBytesMax + 4_096 <= gossipBytesMax, 'a turn fits into a gossip message');
 assert(parameterBytesMax + 4_096 <= gossipBytesMax, 'a job fits into a gossip message');
 assert(subtaskCountMax <= itemCountMax, 'a subtask has an item');
 assert(BigInt(itemCountMax) * fuelCallMax <= fuelMax, 'the fuel of all items can be written');

@@ -23,6 +23,7 @@ const letters: Readonly<Record<string, string>> = {
   hidden: 'H',
   ledger: 'L',
   epochs: 'G',
+  machine: 'U',
   receipt: 'V',
   replica: 'R',
   network: 'W',

@@ -18,7 +18,7 @@ const protocolRows = [
   ['crypto'],
   ['merkle'],
   ['algebra', 'sampling'],
-  ['execution'],
+  ['execution', 'machine'],
   ['job', 'account'],
   ['consensus', 'aggregation'],
   ['hidden'],

@@ -25,6 +25,7 @@ import { chainRoutes } from './chain.ts';
 import { ApiServerError } from './error.ts';
 import { type StreamLimits, streamLimits } from './events.ts';
 import { jobRoutes } from './jobs.ts';
+import { machineRoutes } from './machines.ts';
 import { pageRoutes } from './pages.ts';
 import type { ApiLog, ApiParts } from './parts.ts';
 import { type ApiEnv, isUnexpected, problemOf, problemResponse, type Route } from './route.ts';
@@ -52,6 +53,7 @@ export function createApi(parts: ApiParts, options: ApiOptions = {}): App {
     ...statusRoutes(parts),
     ...jobRoutes(parts, { ...streamLimits, ...options.streams }),
     ...accountRoutes(parts),
+    ...machineRoutes(parts),
     ...blobRoutes(parts),
     ...chainRoutes(parts),
     ...pageRoutes(),

@@ -360,3 +360,55 @@ export function pageOf<T extends z.ZodType>(item: T) {
 }
 
 // The stages of a duty, in the database and in the HTTP API.
+
+// Machines, and what they and accounts hold.
+
+const capabilitySchema = z.object({
+  to: digestText,
+  context: z.string(),
+  use: z.enum(['many', 'once', 'linear']),
+  methods: z.array(z.string()).nullable(),
+  expiresMs: z.number().int().nullable(),
+  /** Its maker, then those who passed it on. */
+  through: z.array(digestText),
+  revoked: z.boolean(),
+});
+
+export const entrySchema = z
+  .object({
+    key: z.string(),
+    text: z.string(),
+    capabilities: z.array(capabilitySchema),
+    /** Of a received or returned message. */
+    envelope: z
+      .object({ from: digestText, method: z.string(), context: z.string(), tokens: bigText })
+      .nullable(),
+    /** The entry as the state has it, in hexadecimal. */
+    bytes: z.string(),
+  })
+  .meta({ id: 'Entry' });
+export type EntryView = z.infer<typeof entrySchema>;
+
+export const holderSchema = z
+  .object({ holder: digestText, key: z.string(), capabilities: z.array(capabilitySchema) })
+  .meta({ id: 'Holder' });
+export type HolderView = z.infer<typeof holderSchema>;
+
+export const machineSchema = z
+  .object({
+    address: digestText,
+    program: z.string(),
+    suspended: z.boolean(),
+    published: z.array(z.string()),
+    loss: z.string(),
+    tokens: bigText,
+    /** Turns and edits so far. */
+    revision: z.number().int(),
+    /** Batches in its inbox. */
+    waiting: z.number().int(),
+    /** The job of the running turn. */
+    turn: digestText.nullable(),
+    lastFailure: z.object({ code: z.string(), detail: z.string() }).nullable(),
+  })
+  .meta({ id: 'Machine' });
+export type MachineView = z.infer<typeof machineSchema>;

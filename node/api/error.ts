@@ -20,6 +20,7 @@ export type ApiServerErrorDetail = Readonly<
   | { code: 'API_JOB_NOT_ENDED'; state: string; awaits: string | null }
   | { code: 'API_JOB_ORDERED'; job: string }
   | { code: 'API_TRANSACTION_UNKNOWN'; transaction: string }
+  | { code: 'API_MACHINE_UNKNOWN'; address: string }
   | { code: 'API_BLOB_UNKNOWN'; cid: string }
   | { code: 'API_BLOCK_UNKNOWN'; block: string }
   | { code: 'API_RANGE'; bytes: number }
@@ -71,6 +72,7 @@ export const apiStatuses: Readonly<Record<ApiServerErrorDetail['code'], number>>
   API_JOB_NOT_ENDED: 409,
   API_JOB_ORDERED: 409,
   API_TRANSACTION_UNKNOWN: 404,
+  API_MACHINE_UNKNOWN: 404,
   API_BLOB_UNKNOWN: 404,
   API_BLOCK_UNKNOWN: 404,
   API_RANGE: 416,
@@ -122,6 +124,8 @@ function describe(detail: ApiServerErrorDetail): string {
       return `the job ${detail.job} is in a final block and takes its course`;
     case 'API_TRANSACTION_UNKNOWN':
       return `this node has not heard of a transaction ${detail.transaction} since it started`;
+    case 'API_MACHINE_UNKNOWN':
+      return `there is no machine at ${detail.address}`;
     case 'API_BLOB_UNKNOWN':
       return `this node does not have the blob ${detail.cid}`;
     case 'API_BLOCK_UNKNOWN':

@@ -58,10 +58,15 @@ const unitMs = { s: 1_000, min: 60_000, h: 3_600_000, d: 86_400_000 } as const;
 /** A year, the longest epoch that a genesis can name. */
 const epochMsMax = 366 * unitMs.d;
 
+/** Milliseconds of a text like `90s`; NaN for any other. */
+export function durationMs(text: string): number {
+  const [, count, unit] = /^([1-9]\d{0,8})(s|min|h|d)$/.exec(text) ?? [];
+  return Number(count) * unitMs[unit as keyof typeof unitMs];
+}
+
 /** The length of an epoch in milliseconds: `90s`, `30min`, `12h` or `1d`. @throws USAGE */
 export function parseEpoch(text: string): number {
-  const [, count, unit] = /^([1-9]\d{0,8})(s|min|h|d)$/.exec(text) ?? [];
-  const ms = Number(count) * unitMs[unit as keyof typeof unitMs];
+  const ms = durationMs(text);
   if (ms >= epochMsMin && ms <= epochMsMax) return ms;
   throw usageError(
     `--epoch ${text} is not the length of an epoch`,

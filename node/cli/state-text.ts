@@ -1,7 +1,9 @@
 /** Prints a state entry, for people and for programs. */
 import { hex } from '../../protocol/brand.ts';
 import { formatStateKey, readStateEntry, type StateReading } from '../../protocol/ledger/entry.ts';
+import { textBytesMax } from '../../protocol/machine/value.ts';
 import type { StateAudit } from '../../protocol/receipt/state-audit.ts';
+import { plainText } from '../text.ts';
 
 /** Number of bytes that are shown of an unknown value. */
 const shownBytesMax = 32;
@@ -30,6 +32,10 @@ function wordsOf(entry: StateReading): string {
       return `the public key ${hex(entry.publicKey)}`;
     case 'recent':
       return `block ${hex(entry.hash)} of height ${entry.height}, view ${entry.view}`;
+    case 'entry':
+      return `${plainText(entry.text, textBytesMax)} (as its owner wrote it: a machine's steps are right within its loss, and that of the machines that sent to it)`;
+    case 'machine':
+      return `a machine with the program ${entry.program} and a loss of 1e-${entry.lossExponent}`;
     case 'nonce':
       return entry.used ? 'a used nonce' : 'nothing: the nonce is unused';
     case 'jobs':

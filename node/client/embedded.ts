@@ -28,12 +28,12 @@ export async function startNetwork({
 }: {
   /** Number of validators, 4 to 31 (default: 7). */
   readonly seats?: number;
-  /** Version of the network's rules, 1 or 2 (default: 2). */
+  /** Version of the network's rules, 1 to 3 (default: 2). */
   readonly rules?: number;
 } = {}): Promise<EmbeddedNetwork> {
   if (!Number.isInteger(seats) || seats < 4 || seats > 31)
     throw new RangeError(`seats: expected 4 to 31, not ${seats}`);
-  if (!isKnownVersion(rules)) throw new RangeError(`rules: expected 1 or 2, not ${rules}`);
+  if (!isKnownVersion(rules)) throw new RangeError(`rules: expected 1 to 3, not ${rules}`);
   const nonce = randomBytes(32);
   const network = await startEmbedded({
     seats,

@@ -25,17 +25,23 @@ import {
   cborType,
   dutySchema,
   dutySummarySchema,
+  type EntryView,
   type EpochSeat,
   type EpochView,
+  entrySchema,
   epochSchema,
   type Finding,
   type HeaderView,
   type Health,
+  type HolderView,
   headerSchema,
   healthSchema,
+  holderSchema,
   type JobEvent,
   type JobView,
   jobSchema,
+  type MachineView,
+  machineSchema,
   type Peer,
   peerSchema,
   type StateEntry,
@@ -95,6 +101,7 @@ export {
   type ClientErrorDetail,
   type DutySummaryView,
   type DutyView,
+  type EntryView,
   type EpochSeat,
   type EpochView,
   type EventOptions,
@@ -102,8 +109,10 @@ export {
   type Finding,
   type HeaderView,
   type Health,
+  type HolderView,
   type JobEvent,
   type JobView,
+  type MachineView,
   type Page,
   type PageOptions,
   type Peer,
@@ -149,6 +158,20 @@ export type Client = {
   readonly cancel: (id: string, asking?: Asking) => Promise<void>;
   /** An account by its public key: its tokens, on the node's word. */
   readonly account: (key: Uint8Array, asking?: Asking) => Promise<AccountView>;
+  /** Machines by their addresses, on the node's word. */
+  readonly machines: (options?: PageOptions) => Promise<Page<MachineView>>;
+  readonly machine: (address: Uint8Array, asking?: Asking) => Promise<MachineView>;
+  /** Entries with a capability to use or administer a machine. */
+  readonly holders: (address: Uint8Array, options?: PageOptions) => Promise<Page<HolderView>>;
+  /** Entries of an account or machine; optionally by the prefix of their key, their context, their sender. */
+  readonly entries: (
+    address: Uint8Array,
+    options?: PageOptions & {
+      readonly prefix?: string;
+      readonly context?: string;
+      readonly from?: string;
+    },
+  ) => Promise<Page<EntryView>>;
   /** The same transaction may be submitted again: it changes nothing. */
   readonly submitTransaction: (
     signed: SignedTransaction,
@@ -284,8 +307,21 @@ function jobQuestions(
 
 function accountQuestions(
   transport: Transport,
-): Part<'account' | 'submitTransaction' | 'transaction'> {
+): Part<
+  'account' | 'submitTransaction' | 'transaction' | 'machines' | 'machine' | 'holders' | 'entries'
+> {
   return {
+    machines: (options) => page(transport, 'v1/machines', machineSchema, options),
+    machine: (address, asking) =>
+      get(transport, `v1/machines/${hex(address)}`, machineSchema, asking),
+    holders: (address, options) =>
+      page(transport, `v1/machines/${hex(address)}/holders`, holderSchema, options),
+    entries: (address, { prefix, context, from, ...options } = {}) =>
+      page(transport, `v1/accounts/${hex(address)}/entries`, entrySchema, options, {
+        prefix,
+        context,
+        from,
+      }),
     account: (key, asking) => get(transport, `v1/accounts/${hex(key)}`, accountSchema, asking),
     submitTransaction: async (signed, asking) => {
       const request = { path: 'v1/transactions', method: 'POST' as const, contentType: cborType };

@@ -42,12 +42,15 @@ const projectSchema = z.strictObject({
     z.strictObject({ kind: z.literal('whole') }),
   ]) satisfies z.ZodType<CutRule>,
   input: inputSchema.optional(),
+  machine: z.boolean().optional(),
 });
 
 /** The folder of a program. */
 export type Project = {
   readonly folder: string;
   readonly recipe: Recipe;
+  /** Its tests are messages, not jobs. */
+  readonly isMachine: boolean;
   /** The built program. */
   readonly target: string;
   /** The folder of its tests. */
@@ -73,10 +76,12 @@ export async function openProject(folder: string): Promise<Project> {
   const { success, data: project, error } = projectSchema.safeParse(data);
   if (!success) throw wrong(`${projectFile}: ${z.prettifyError(error)}`, error);
   const source = join(folder, 'source');
+  const { machine: isMachine = false, ...described } = project;
   return {
     folder,
+    isMachine,
     recipe: {
-      ...project,
+      ...described,
       sources: [source],
       entry: languages[project.language].entry,
       isOwn: true,
@@ -109,7 +114,11 @@ const programsFolder = fileURLToPath(new URL('../../programs/', import.meta.url)
  * Creates a project with a working example program and tests in a new folder.
  * @throws KitError PROGRAM_EXISTS, PROGRAM_NAME; errors of the file system
  */
-export async function beginProject(folder: string, language: Language): Promise<Project> {
+export async function beginProject(
+  folder: string,
+  language: Language,
+  machine = false,
+): Promise<Project> {
   const name = basename(folder);
   if (!namePattern.test(name) || name.length > programNameMax)
     throw new KitError({ code: 'PROGRAM_NAME', name, like: nameLike(name) });
@@ -119,7 +128,9 @@ export async function beginProject(folder: string, language: Language): Promise<
   const draft = `${folder}.new-${process.pid}`;
   await mkdir(dirname(folder), { recursive: true });
   try {
-    await cp(join(programsFolder, `template-${language}`), draft, { recursive: true });
+    await cp(join(programsFolder, `template-${machine ? 'machine' : language}`), draft, {
+      recursive: true,
+    });
     const shared = join(programsFolder, `shared-${language}`, 'source');
     // Files of the template take precedence. Some languages share none.
     for (const file of await readdir(shared).catch(() => []))
@@ -127,7 +138,13 @@ export async function beginProject(folder: string, language: Language): Promise<
     const { prepare } = await languages[language].compiler();
     await prepare?.(join(draft, 'source'));
     const [cut, input] = [{ kind: 'lines' }, { kind: 'lines' }];
-    const manifest = { name, version: '0.1.0', language, cut, input };
+    const manifest = {
+      name,
+      version: '0.1.0',
+      language,
+      cut,
+      ...(machine ? { machine } : { input }),
+    };
     await writeFile(join(draft, projectFile), `${JSON.stringify(manifest, null, 2)}\n`);
     await rename(draft, folder);
   } finally {

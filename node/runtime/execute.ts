@@ -24,6 +24,7 @@ import { type Stretches, stretchHashCount } from '../../protocol/steps.ts';
 import { unhurried } from '../async.ts';
 import type { Executor, FileSource, ItemSource, SubtaskOutcome, SubtaskRun } from '../ports.ts';
 import type { Blobs } from '../storage/blobs.ts';
+import { runLedgerTask } from './ledger-task.ts';
 import { mindsOrder, sampleValues } from './own-fold.ts';
 
 /** Blobs of one lane that are fetched at the same time. */
@@ -143,6 +144,8 @@ async function execute(
 ): Promise<LaneOutcome> {
   const { job } = duty.signed;
   const programPath = await supply.bring(job.program, programBytesMax);
+  if (duty.task !== undefined)
+    return runLedgerTask(duty, { ...parts, ...supply, programPath, signal });
   const cids = await itemCids(duty, parts, supply, signal);
   const items = itemCount(job);
   const turn = hex(duty.job);

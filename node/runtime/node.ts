@@ -26,7 +26,7 @@ import type { Seat } from '../../protocol/ledger/genesis.ts';
 import type { JobRecord } from '../../protocol/ledger/record.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { hasEpochs } from '../../protocol/ledger/succession.ts';
-import { jobLifeMsMax } from '../../protocol/params.ts';
+import { jobLifeMsMax, machineRules } from '../../protocol/params.ts';
 import { boot, type Kept } from '../../protocol/replica/boot.ts';
 import type { Effect } from '../../protocol/replica/effect.ts';
 import { seatIndex } from '../../protocol/replica/epoch.ts';
@@ -120,6 +120,8 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
     final.header.timeMs - jobLifeMsMax - clockDoubtMs,
   );
   await pins.restore(store, submissions, final);
+  const hasMachines = rules.genesis.version >= machineRules;
+  if (hasMachines) parts.machines.follow(final);
   await blobs.trim();
   const certified = kept.finalCertificate?.block ?? null;
   if (kept.final !== null && certified !== null && sameBytes(certified, kept.final.hash))
@@ -147,6 +149,10 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
       parts.transactions.follow(effect.blocks, final);
       announcePending(parts, driver, final);
       pins.follow(final);
+      if (hasMachines) {
+        parts.machines.follow(final);
+        parts.programs.fetchMissing();
+      }
       if (
         Math.floor(final.header.height / pruneStep) > Math.floor(before.header.height / pruneStep)
       )
@@ -187,6 +193,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   return faceOf(parts, driver, async () => {
     await driver.stop();
     await duties.stop();
+    await parts.programs.stop();
     await network.stop();
     await Promise.all(asking);
     await pins.settled();

@@ -11,6 +11,7 @@ import type { Contracts } from '../../protocol/ledger/contracts.ts';
 import type { Genesis } from '../../protocol/ledger/genesis.ts';
 import { recent } from '../../protocol/lru.ts';
 import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
+import { programBytesMax } from '../../protocol/params.ts';
 import type { Duty, Notice } from '../../protocol/replica/effect.ts';
 import { nativeSuite, rememberingSuite } from '../crypto.ts';
 import { fetchBatch } from '../network/blob-batch.ts';
@@ -22,6 +23,8 @@ import { type JobPins, jobPins } from '../storage/retention.ts';
 import { createSeatClocks, type SeatClocks } from './clocks.ts';
 import type { LaneParts } from './execute.ts';
 import { type FaultName, faultyNetwork } from './faults.ts';
+import { createMachineIndex, type MachineIndex } from './machine-index.ts';
+import { type KeptPrograms, keepPrograms } from './machine-programs.ts';
 import { createTransactionBook, type TransactionBook } from './transactions.ts';
 import type { NodeEvent, NodeFailure, UnknownVote } from './types.ts';
 
@@ -68,6 +71,8 @@ export type Parts = {
   /** Jobs submitted here that are neither ordered nor expired, by id. */
   readonly pending: Map<string, SignedJob>;
   readonly transactions: TransactionBook;
+  readonly machines: MachineIndex;
+  readonly programs: KeptPrograms;
   /** Protects the inputs of jobs that were submitted here from eviction. */
   readonly pins: JobPins;
   /** The final chain that is completely stored; null before the first. */
@@ -103,6 +108,9 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
       : faultyNetwork(options.network, options.fault ?? null, rules, keys);
   const origins = recent<string>(originCountMax);
   const origin = (job: Uint8Array): string | null => origins.get(hex(job)) ?? null;
+  const programs = keepPrograms(blobs, (cid, signal) =>
+    fetch({ network, blobs }, cid, programBytesMax, signal, { absentMsMax: 2_000 }),
+  );
   const listeners: Parts['listeners'] = new Set();
   return {
     ...{ options, rules, store, blobs, network, listeners, origin },
@@ -110,6 +118,8 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
     clocks: createSeatClocks(options.seat),
     pending: new Map(),
     transactions: createTransactionBook(),
+    programs,
+    machines: createMachineIndex(programs.replace),
     pins: jobPins(blobs),
     stored: null,
     failure: null,

@@ -56,6 +56,7 @@ export function faceOf(parts: Parts, driver: Driver, stop: () => Promise<void>):
     failure: () => parts.failure,
     state: driver.state,
     ...jobAnswers(parts, driver),
+    machines: parts.machines,
     ...transactionAnswers(parts.transactions, driver),
     label: jobLabels(store, blobs),
     block: async (height) => {

@@ -14,6 +14,7 @@ import type { Blobs } from '../storage/blobs.ts';
 import type { JobPage, Submission } from '../storage/jobs.ts';
 import type { DutySummaryView, DutyView } from './duty-view.ts';
 import type { JobLabel } from './job-label.ts';
+import type { MachineIndex } from './machine-index.ts';
 
 /** What watchers hear of. Each is a fact about this node, not a promise. */
 export type NodeEvent =
@@ -60,6 +61,7 @@ export type TransactionFate = {
 export type AnwansiNode = {
   readonly rules: LedgerRules;
   readonly blobs: Blobs;
+  readonly machines: Omit<MachineIndex, 'follow'>;
   /** The seat of this node; null for an observer. */
   readonly seat: number | null;
   /** Milliseconds since 1970 at which it started. */

@@ -31,9 +31,12 @@ import { signedMessage } from '../crypto/signature.ts';
 import type { CryptoSuite } from '../crypto/suite.ts';
 import { possessesVrfKey } from '../crypto/vrf.ts';
 import { accept, reject, type Verdict } from '../errors.ts';
+import { updateShape } from '../machine/value.ts';
 import {
   actionCountMax,
   digestBytes,
+  gossipBytesMax,
+  ledgerValueBytesMax,
   publicKeyBytes,
   signatureBytes,
   timeMsMax,
@@ -57,6 +60,8 @@ const actionShape = union({
     first: evidenceShape,
     second: evidenceShape,
   }),
+  /** Of networks with machines. */
+  update: updateShape,
 });
 
 /** One thing that a transaction does. */
@@ -76,10 +81,10 @@ const transactionShape = struct({
 /** A transaction, as its account signs it. */
 export type Transaction = ShapeOf<typeof transactionShape>;
 
-const transactionBytesMax = 4_096;
-const transactionCodec: Codec<Transaction> = codec(
+// Whatever a block can carry has an id; the ledger refuses what is too long for its version.
+export const transactionCodec: Codec<Transaction> = codec(
   'transaction',
-  transactionBytesMax,
+  2 * gossipBytesMax,
   transactionShape,
 );
 
@@ -93,7 +98,7 @@ export type SignedTransaction = ShapeOf<typeof signedTransactionShape>;
 
 export const signedTransactionCodec: Codec<SignedTransaction> = codec(
   'signed transaction',
-  transactionBytesMax + 128,
+  ledgerValueBytesMax + 128,
   signedTransactionShape,
 );
 

@@ -32,7 +32,10 @@ export type HashDomain =
   | 'log'
   | 'dev'
   | 'vrf-possession'
-  | 'transaction';
+  | 'transaction'
+  | 'machine'
+  | 'link'
+  | 'random';
 
 /** Purposes for which a key signs. */
 export type SignatureDomain =

@@ -109,7 +109,11 @@ export const hiddenLaneCodec: Codec<HiddenLane> = codec(
 );
 
 /** The constants of a hidden lane: proofs name its job. */
-export type HiddenRules = LaneRules & { readonly job: Uint8Array };
+export type HiddenRules = LaneRules & {
+  readonly job: Uint8Array;
+  /** The ledger reads the value, which has to be published with its claim. */
+  readonly needsValue?: boolean;
+};
 
 /** A hidden lane before its first wave. */
 export const emptyHiddenLane: HiddenLane = {

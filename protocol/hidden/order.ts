@@ -11,6 +11,7 @@ import {
   type Statement,
 } from '../job/statement.ts';
 import { blobCid } from '../merkle/blob.ts';
+import { inlineValueBytesMax } from '../params.ts';
 import type { HiddenLane, HiddenRules, HiddenSlot } from './lane.ts';
 import { closeCommits, isComplete } from './phases.ts';
 import { fitting, isEnough } from './votes.ts';
@@ -113,8 +114,13 @@ function publish(
   slot: HiddenSlot,
   { claim, value }: Publish,
 ): HiddenLane | string {
+  const { needsValue = false } = rules;
   const fits =
-    value === null || (claim.valueCid !== null && sameBytes(blobCid(value), claim.valueCid));
+    value === null
+      ? !needsValue || claim.valueCid === null
+      : (needsValue || value.length <= inlineValueBytesMax) &&
+        claim.valueCid !== null &&
+        sameBytes(blobCid(value), claim.valueCid);
   if (claim.mapFuel > laneFuelMax(rules) || !fits) return code('H10', 'LANE_VALUE_MISMATCH');
   const digest = claimName(rules.job, rules.lane, claim);
   const name = lane.names.findIndex((one) => sameBytes(one, digest));

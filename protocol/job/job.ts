@@ -61,7 +61,7 @@ export type Adversary = (typeof adversaryDenominators)[number];
 export const adversaryWords = ['max', '1/20', '1/10', '1/5'] as const;
 export type AdversaryWord = (typeof adversaryWords)[number];
 
-const jobShape = struct({
+export const jobShape = struct({
   version: uint(255),
   rewriter: uint(255),
   costTable: uint(255),

@@ -24,6 +24,7 @@ import {
   fuelMax,
   gossipBytesMax,
   inlineValueBytesMax,
+  ledgerValueBytesMax,
   openedItemCount,
   seatCountMax,
   signatureBytes,
@@ -83,7 +84,7 @@ const publishShape = struct({
   ...common,
   claim: laneClaimShape,
   /** The lane's value if it is small; larger ones are fetched by content id. */
-  value: nullable(bytesUpTo(inlineValueBytesMax)),
+  value: nullable(bytesUpTo(ledgerValueBytesMax)),
 });
 
 export type Commit = ShapeOf<typeof commitShape>;
@@ -110,6 +111,7 @@ export const statementKinds = ['commit', 'abstain', 'reveal', 'open', 'name', 'p
 const kindsOfVersion: Readonly<Record<number, readonly StatementKind[]>> = {
   1: ['commit', 'abstain', 'reveal', 'open'],
   2: ['commit', 'abstain', 'name', 'publish'],
+  3: ['commit', 'abstain', 'name', 'publish'],
 };
 
 /** Whether a network whose genesis has this version knows a kind of statement. */

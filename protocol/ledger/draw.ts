@@ -51,7 +51,7 @@ export function drawJobs(cursor: StateCursor, block: BlockContext, rules: Ledger
 
 /** How many seats check a job, and how they are drawn: what a record asks for. */
 export function planOf(
-  record: JobRecord,
+  record: Pick<JobRecord, 'adversary' | 'lossExponent' | 'subtasks' | 'tier' | 'spare'>,
   seats: number,
   skipped: number,
 ): Pick<JobPlan, 'adversarial' | 'perLane' | 'lanesMax' | 'lanes'> {

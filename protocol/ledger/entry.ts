@@ -4,8 +4,11 @@ import { hex, sameBytes, utf8 } from '../brand.ts';
 import { tryDecode } from '../codec/codec.ts';
 import { CodecError } from '../codec/error.ts';
 import { hiddenLaneCodec } from '../hidden/lane.ts';
+import { heldIn, ownedEntryCodec } from '../machine/value.ts';
+import { formatCid, isCid } from '../merkle/cid.ts';
 import { emptyMap, mapUpdate } from '../merkle/map.ts';
 import { digestBytes, publicKeyBytes } from '../params.ts';
+import { machineCodec } from './machines/store.ts';
 import { type JobState, recordCodec } from './record.ts';
 import { type RecentBlock, recentHeightCount, StateCursor, seatCodec } from './state.ts';
 
@@ -24,6 +27,8 @@ export type StateReading =
   | { readonly kind: 'lane'; readonly outcome: string; readonly waves: number }
   | { readonly kind: 'seat'; readonly publicKey: Uint8Array }
   | ({ readonly kind: 'recent' } & RecentBlock)
+  | { readonly kind: 'entry'; readonly text: string; readonly capabilities: number }
+  | { readonly kind: 'machine'; readonly program: string; readonly lossExponent: number }
   | { readonly kind: 'nonce'; readonly used: boolean }
   | { readonly kind: 'jobs'; readonly ids: readonly Uint8Array[] };
 
@@ -77,6 +82,15 @@ function entryOf(
       const lane = value && (tryDecode(laneCodec, value) ?? tryDecode(hiddenLaneCodec, value));
       return lane && { kind, outcome: lane.outcome, waves: lane.waves.length };
     }
+    case 'entry': {
+      const entry = value && ownedEntryCodec.decode(value);
+      return entry && { kind, text: entry.value.text, capabilities: heldIn(entry).length };
+    }
+    case 'machine': {
+      const machine = value && machineCodec.decode(value);
+      if (machine === null || !isCid(machine.program)) return null;
+      return { kind, program: formatCid(machine.program), lossExponent: machine.lossExponent };
+    }
     case 'seat': {
       const seat = value && tryDecode(seatCodec, value);
       return seat && { kind, publicKey: seat.publicKey };
@@ -106,6 +120,8 @@ type Part = { readonly bytes: number; readonly decimal: boolean };
 const digest: Part = { bytes: digestBytes, decimal: false };
 const publicKey: Part = { bytes: publicKeyBytes, decimal: false };
 const number: Part = { bytes: 8, decimal: true };
+/** The rest of a key: a text, written as in a URL. */
+const name: Part = { bytes: 0, decimal: false };
 
 /** Parts of the keys of each kind, as `stateKeys` makes them. */
 const kinds = {
@@ -131,6 +147,16 @@ const kinds = {
   changes: [],
   bonds: [],
   sets: [],
+  machine: [digest],
+  entry: [digest, name],
+  batch: [number],
+  revoked: [digest],
+  task: [digest],
+  result: [digest],
+  queue: [number],
+  wake: [number],
+  random: [],
+  counters: [],
 } as const satisfies Readonly<Record<string, readonly Part[]>>;
 
 /** What a key of the state is of. */
@@ -150,9 +176,10 @@ export function readStateKey(key: Uint8Array): StateKey | null {
     const front = frontOf(kind);
     const parts: readonly Part[] = kinds[kind];
     const length = parts.reduce((sum, { bytes }) => sum + bytes, front.length);
-    if (key.length !== length || !sameBytes(key.subarray(0, front.length), front)) continue;
+    const fits = parts.includes(name) ? key.length > length : key.length === length;
+    if (!fits || !sameBytes(key.subarray(0, front.length), front)) continue;
     let at = front.length;
-    return { kind, parts: parts.map(({ bytes }) => key.subarray(at, (at += bytes))) };
+    return { kind, parts: parts.map(({ bytes }) => key.subarray(at, (at += bytes || key.length))) };
   }
   return null;
 }
@@ -166,8 +193,17 @@ export function formatStateKey(key: Uint8Array): string {
   if (known === null) return hex(key);
   const { kind, parts } = known;
   const shapes: readonly Part[] = kinds[kind];
-  const words = parts.map((part, at) => (shapes[at]!.decimal ? `${toNumber(part)}` : hex(part)));
+  const words = parts.map((part, at) =>
+    shapes[at] === name ? escaped(part) : shapes[at]!.decimal ? `${toNumber(part)}` : hex(part),
+  );
   return [kind, ...words].join('/');
+}
+
+function escaped(text: Uint8Array): string {
+  return String.fromCharCode(...text).replace(
+    /[^\w./-]/g,
+    (byte) => `%${hex(Uint8Array.of(byte.charCodeAt(0)))}`,
+  );
 }
 
 function frontOf(kind: StateKeyKind): Uint8Array {

@@ -11,6 +11,7 @@ import { keepLane } from './agenda.ts';
 import type { LedgerRules } from './chain.ts';
 import type { BlockContext } from './context.ts';
 import { entryOf } from './entry-fee.ts';
+import { machineStore } from './machines/store.ts';
 import { hiddenRules, type JobRecord, laneRules } from './record.ts';
 import type { StateCursor } from './state.ts';
 import { seatsOf } from './succession.ts';
@@ -51,11 +52,24 @@ export function orderJob(
   const needed = escrow + entry.tokens;
   if (tokens < needed) return code('L27', 'JOB_ESCROW');
   mark('L28');
-  const id = jobId(job);
   cursor.setTokens(job.submitter, tokens - needed);
   cursor.useNonce(job.submitter, job.nonce, job.includeByMs);
-  cursor.setOpen([...open, id]);
-  cursor.setOrdered([...ordered, id]);
+  const later = version === 1 ? {} : { tier: job.tier, spare: job.spare };
+  openJob(cursor, job, block, anchor, { escrow, ...later });
+  return null;
+}
+
+/** Writes the record of a job, for the next block to draw it. */
+export function openJob(
+  cursor: StateCursor,
+  job: Job,
+  block: BlockContext,
+  anchor: { readonly height: number; readonly view: number },
+  terms: Partial<JobRecord>,
+): void {
+  const id = jobId(job);
+  cursor.setOpen([...cursor.open(), id]);
+  cursor.setOrdered([...cursor.ordered(), id]);
   cursor.setJob(id, {
     state: 'ordered',
     reason: 'JOB_AWAITS_DRAW',
@@ -68,7 +82,7 @@ export function orderJob(
     waves: job.waves,
     fuelItem: job.fuelItem,
     fee: job.fee,
-    escrow,
+    escrow: 0n,
     includedHeight: block.height,
     parentView: block.parent.view,
     anchorView: anchor.view,
@@ -76,9 +90,8 @@ export function orderJob(
     plan: null,
     lanes: [],
     ended: null,
-    ...(version === 1 ? {} : { tier: job.tier, spare: job.spare }),
+    ...terms,
   });
-  return null;
 }
 
 /**
@@ -133,6 +146,8 @@ const orderUnshown: OrderStatement = (cursor, record, signed, block, rules) => {
   const change = orderHidden(before, laneRules, statement, messageHash(signed), block);
   if (!change.ok) return change.code;
   keepLane(cursor, { job, lane }, before, change.lane);
+  if (statement.kind === 'publish' && laneRules.needsValue)
+    machineStore(cursor).result(job).set(statement.value);
   return null;
 };
 

@@ -7,6 +7,7 @@ import { drawJobs, drawWaves } from './draw.ts';
 import { type EndedJob, endLanes } from './end.ts';
 import { drawHiddenJobs, endHiddenJobs } from './hidden-jobs.ts';
 import { orderJob, orderSeatStatement } from './items.ts';
+import { endMachines } from './machines/machines.ts';
 import type { StateCursor } from './state.ts';
 import { beginEpoch, endEpoch } from './succession.ts';
 import { orderTransaction } from './transactions.ts';
@@ -30,6 +31,8 @@ export type LedgerModule = {
     cursor: StateCursor,
     block: BlockContext,
     rules: LedgerRules,
+    /** Those that the modules before it have ended. */
+    ended: readonly EndedJob[],
   ) => readonly EndedJob[];
 };
 
@@ -75,10 +78,21 @@ const epochs: LedgerModule = {
   },
 };
 
+/** Machines, whose turns are jobs: networks of version 3. Their updates are actions of accounts. */
+const machines: LedgerModule = {
+  begin: () => undefined,
+  order: {},
+  end: (cursor, block, rules, ended) => {
+    endMachines(cursor, block, rules, ended);
+    return [];
+  },
+};
+
 /** The modules of each version, in the order in which they begin and end a block. */
 const modulesOf: Readonly<Record<number, readonly LedgerModule[]>> = {
   1: [shownJobs],
   2: [epochs, hiddenJobs, accounts],
+  3: [epochs, hiddenJobs, accounts, machines],
 };
 
 /** The modules of a network. */

@@ -94,7 +94,8 @@ const recordFields = {
   submitter: fixedBytes(publicKeyBytes),
   items: uint(itemCountMax, 1),
   subtasks: uint(subtaskCountMax, 1),
-  lossExponent: uint(lossExponentMax, 1),
+  /** The turn of an old machine has up to 18 more than a job can ask for. */
+  lossExponent: uint(lossExponentMax + 18, 1),
   adversary: oneOf(adversaryWords),
   slowItemMs: uint(slowItemMsMax),
   waves: uint(waveCountMax, 1),
@@ -113,8 +114,11 @@ const recordFields = {
 };
 
 const recordShape = extended(recordFields, {
-  /** From version 2 on: how results are checked, and seats drawn beside those that must agree. */
-  tier: oneOf(tiers),
+  /**
+   * From version 2 on: how results are checked, and seats drawn beside those that must agree. `ledger` is
+   * `exact` for a value that the ledger reads.
+   */
+  tier: oneOf([...tiers, 'ledger']),
   spare: uint(spareCountMax),
 });
 
@@ -210,6 +214,7 @@ export function hiddenRules(
   return {
     ...laneRules(record, plan, parameters, lane),
     job: id,
+    needsValue: record.tier === 'ledger',
     perLane: plan.perLane - spare,
     commitWindowMs: parameters.commitWindowMs + slowWindowFactor * slowItemMs * itemsOfLane,
   };

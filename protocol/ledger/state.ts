@@ -158,19 +158,25 @@ export class StateCursor {
 
   /**
    * Makes a change wholly or not at all: if it returns the code of a refusal, every entry of the
-   * state is again what it was. Costs no more than the change itself.
+   * state is again what it was. Costs no more than the change itself. Attempts can be nested.
    */
   attempt(change: () => string | null): string | null {
-    assert(this.#before === null, 'one attempt at a time');
+    const outer = this.#before;
     const before = new Map<Hex, NewValue | null | undefined>();
     this.#before = before;
     const refusal = change();
-    this.#before = null;
-    if (refusal !== null)
-      for (const [name, old] of before)
-        if (old === undefined) this.#changes.delete(name);
-        else this.#changes.set(name, old);
+    this.#before = outer;
+    for (const [name, old] of before)
+      if (refusal === null) {
+        if (outer?.has(name) === false) outer.set(name, old);
+      } else if (old === undefined) this.#changes.delete(name);
+      else this.#changes.set(name, old);
     return refusal;
+  }
+
+  /** An entry whose key and codec belong to a module. */
+  place<T>(format: Codec<T>, key: Uint8Array): { get(): T | null; set(value: T | null): void } {
+    return { get: () => this.#get(format, key), set: (value) => this.#put(format, key, value) };
   }
 
   job(id: Uint8Array): JobRecord | null {

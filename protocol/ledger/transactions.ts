@@ -5,12 +5,21 @@ import {
   admitTransaction,
   type SignedTransaction,
   type Transaction,
+  transactionCodec,
 } from '../account/transaction.ts';
 import { mark } from '../assert.ts';
-import { blockTransactionCountMax, jobLifeMsMax, secondNonceCountMax } from '../params.ts';
+import type { OrderedAt } from '../hidden/order.ts';
+import {
+  blockTransactionCountMax,
+  jobLifeMsMax,
+  ledgerValueBytesMax,
+  machineRules,
+  secondNonceCountMax,
+} from '../params.ts';
 import type { LedgerRules } from './chain.ts';
-import type { BlockContext } from './context.ts';
 import { leastFee } from './entry-fee.ts';
+import { applyUpdate } from './machines/delivery.ts';
+import { machineLedger } from './machines/store.ts';
 import { accuseSeat, entrustSeat, joinSeats, leaveSeats, rekeySeat } from './seat-actions.ts';
 import type { StateCursor } from './state.ts';
 
@@ -20,6 +29,7 @@ type ApplyAction<K extends Action['kind']> = (
   account: Uint8Array,
   action: ActionOf<K>,
   rules: LedgerRules,
+  block: OrderedAt,
 ) => string | null;
 
 const applied: { readonly [K in Action['kind']]: ApplyAction<K> } = {
@@ -35,7 +45,14 @@ const applied: { readonly [K in Action['kind']]: ApplyAction<K> } = {
   rekey: rekeySeat,
   entrust: entrustSeat,
   accuse: accuseSeat,
+  update: (cursor, account, update, rules, block) =>
+    rules.genesis.version < machineRules
+      ? 'MACHINES_UNSUPPORTED'
+      : applyUpdate(machineLedger(cursor, block, rules), account, update),
 };
+
+/** Bytes of a transaction in networks without machines. */
+export const plainBytesMax = 4_096;
 
 /**
  * The least price of a transaction: what a million units of fuel cost at least, and at least one
@@ -56,10 +73,14 @@ export function leastPrice(rules: Pick<LedgerRules, 'genesis'>, open: number): b
  */
 export function applyTransaction(
   cursor: StateCursor,
-  { account, nonce, latestMs, price, actions }: Transaction,
-  timeMs: number,
+  transaction: Transaction,
+  block: OrderedAt,
   rules: LedgerRules,
 ): string | null {
+  const { account, nonce, latestMs, price, actions } = transaction;
+  const { timeMs } = block;
+  const bytesMax = rules.genesis.version < machineRules ? plainBytesMax : ledgerValueBytesMax;
+  if (transactionCodec.encode(transaction).length > bytesMax) return 'TRANSACTION_TOO_LONG';
   if (latestMs < timeMs) return code('Q6', 'TRANSACTION_NOT_INCLUDED_IN_TIME');
   if (latestMs > timeMs + jobLifeMsMax) return code('Q7', 'TRANSACTION_LIVES_TOO_LONG');
   if (cursor.usedNonce(account, nonce)) return code('Q8', 'TRANSACTION_REPLAYED');
@@ -75,7 +96,7 @@ export function applyTransaction(
   cursor.useNonce(account, nonce, latestMs);
   for (const action of actions) {
     const apply = applied[action.kind] as ApplyAction<Action['kind']>;
-    const refusal = apply(cursor, account, action, rules);
+    const refusal = apply(cursor, account, action, rules, block);
     if (refusal !== null) return refusal;
   }
   return null;
@@ -88,13 +109,13 @@ export function applyTransaction(
 export function orderTransaction(
   cursor: StateCursor,
   signed: SignedTransaction,
-  { timeMs }: Pick<BlockContext, 'timeMs'>,
+  block: OrderedAt,
   rules: LedgerRules,
 ): string | null {
   if (cursor.transactions >= blockTransactionCountMax)
     return code('Q5', 'BLOCK_TOO_MANY_TRANSACTIONS');
   const refusal = cursor.attempt(() => {
-    const fault = applyTransaction(cursor, signed.transaction, timeMs, rules);
+    const fault = applyTransaction(cursor, signed.transaction, block, rules);
     if (fault !== null) return fault;
     const verdict = admitTransaction(signed, rules);
     return verdict.verdict === 'accept' ? null : verdict.code;

@@ -180,7 +180,8 @@ function beginBlock(
   return {
     order: (item) => orderItem(cursor, item, block, rules),
     end: () => {
-      const ended = modules.flatMap(({ end }) => end(cursor, block, rules));
+      const ended: EndedJob[] = [];
+      for (const { end } of modules) ended.push(...end(cursor, block, rules, ended));
       return { map: cursor.finish(), ended };
     },
   };

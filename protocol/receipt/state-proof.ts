@@ -33,7 +33,7 @@ export const stateProofMagic = 'anwansi-state-proof';
 const stateProofVersion = 1;
 
 /** Bytes of a key; the longest that the ledger writes, of a nonce, has 46. */
-export const stateKeyBytesMax = 64;
+export const stateKeyBytesMax = 128;
 /** Bytes of a value: the largest are those of lanes and of job records. */
 export const stateValueBytesMax = 8 * 1024 * 1024;
 assert(

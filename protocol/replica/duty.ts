@@ -6,6 +6,7 @@ import { hex, sameBytes } from '../brand.ts';
 import { lastWave } from '../hidden/lane.ts';
 import { statementKinds } from '../job/statement.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
+import { machinePrice } from '../ledger/machines/store.ts';
 import { hidesClaims, type JobRecord } from '../ledger/record.ts';
 import { type LaneRef, StateCursor } from '../ledger/state.ts';
 import { seatsOf } from '../ledger/succession.ts';
@@ -128,6 +129,9 @@ export function startDuties(
       beacon,
       saltKey: keys.keyedHash(saltInput(drawId, job, lane)),
       patienceMs: Math.min(patience, patienceMs.max),
+      ...(record.tier === 'ledger'
+        ? { task: { map: chain.map, price: machinePrice(ledger.genesis) } }
+        : {}),
     };
     state.duties.set(key, { duty, drawnHeight, outcome: null });
     state.effects.push({ kind: 'execute', duty });

@@ -1,9 +1,11 @@
 /** The effects that a replica asks its host to perform. */
+
 import type { Certificate, Vote } from '../consensus/message.ts';
 import type { SignedJob } from '../job/job.ts';
 import type { SignedStatement } from '../job/statement.ts';
 import type { ChainState } from '../ledger/chain.ts';
 import type { EndedJob } from '../ledger/end.ts';
+import type { StateMap } from '../merkle/map.ts';
 import type { Topic } from './input.ts';
 import type { SealedBlock, SyncRequest } from './wire.ts';
 
@@ -23,6 +25,8 @@ export type Duty = {
   readonly saltKey: Uint8Array;
   /** Milliseconds after which a blob that nobody gave counts as unavailable. */
   readonly patienceMs: number;
+  /** Of a job whose value the ledger reads: a state that has its task, and the network's price. */
+  readonly task?: { readonly map: StateMap; readonly price: bigint };
 };
 
 /**

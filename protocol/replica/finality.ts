@@ -4,10 +4,13 @@ import { type Hex, hex, unhex } from '../brand.ts';
 import type { Certificate } from '../consensus/message.ts';
 import type { Digest } from '../crypto/hash.ts';
 import { jobsIn } from '../ledger/block.ts';
+import type { ChainState } from '../ledger/chain.ts';
 import { type EndedJob, proveEnd } from '../ledger/end.ts';
+import { machineStore } from '../ledger/machines/store.ts';
 import { hidesClaims } from '../ledger/record.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { isClosed } from '../ledger/succession.ts';
+import { machineRules, signatureBytes } from '../params.ts';
 import { followDuties, startDuties } from './duty.ts';
 import { enterEpoch, otherSeats } from './epoch.ts';
 import { isOrdered, openJobs } from './offer.ts';
@@ -184,10 +187,20 @@ function prunePool(state: ReplicaState): void {
 /** Keeps the jobs that an applied block orders, and begins the duties that it draws. */
 export function learn(state: ReplicaState, { items, chain }: TreeEntry): void {
   assert(items !== null && chain !== null, 'what is learned is applied');
-  for (const { id, signed } of jobsIn(items)) {
+  for (const { id, signed } of [...jobsIn(items), ...tasksOf(state, chain)]) {
     if (state.jobs.has(hex(id))) continue;
     state.jobs.set(hex(id), signed);
     state.effects.push({ kind: 'store-job', signed });
   }
   startDuties(state, chain);
+}
+
+/** The jobs that the ledger itself has ordered in a block. Their signatures are zeros. */
+function tasksOf({ rules }: ReplicaState, { map }: ChainState) {
+  if (rules.ledger.genesis.version < machineRules) return [];
+  const { cursor, task } = machineStore(new StateCursor(map));
+  return cursor.ordered().flatMap((id) => {
+    const job = task(id).get()?.job;
+    return job ? [{ id, signed: { job, signature: new Uint8Array(signatureBytes) } }] : [];
+  });
 }

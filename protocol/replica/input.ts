@@ -13,7 +13,8 @@ export type LaneOutcome =
   | {
       readonly kind: 'done';
       readonly claim: LaneClaim;
-      readonly transcript: LaneTranscript;
+      /** Only version 1 opens items; null for a lane that has none. */
+      readonly transcript: LaneTranscript | null;
       readonly workRoot: Uint8Array;
       /** The lane's value, where it is small enough to travel in a reveal. */
       readonly inlineValue: Uint8Array | null;

@@ -1,5 +1,10 @@
 /** Validates a gossip message by itself, so that all honest nodes relay the same ones. */
-import { admitTransaction, signedTransactionCodec } from '../account/transaction.ts';
+
+import {
+  admitTransaction,
+  signedTransactionCodec,
+  transactionCodec,
+} from '../account/transaction.ts';
 import { mark } from '../assert.ts';
 import { sameBytes } from '../brand.ts';
 import { tryDecode } from '../codec/codec.ts';
@@ -19,6 +24,8 @@ import type { LedgerRules } from '../ledger/chain.ts';
 import type { Seat } from '../ledger/genesis.ts';
 import { type Header, type Proposal, proposalCodec, proposalMessage } from '../ledger/header.ts';
 import { hasEpochs } from '../ledger/succession.ts';
+import { plainBytesMax } from '../ledger/transactions.ts';
+import { inlineValueBytesMax, machineRules } from '../params.ts';
 import type { Topic } from './input.ts';
 import type { ReplicaState } from './state.ts';
 import { type Ballot, ballotCodec, pushedBlockCodec } from './wire.ts';
@@ -99,7 +106,12 @@ export function judgeGossip(topic: Topic, bytes: Uint8Array, rules: JudgeRules):
       const { item } = message;
       if (item.kind === 'job')
         return admitJob(item.signed, { network, seats: seats.length, suite, version });
-      if (version === 1) return refuse('Q14', 'GOSSIP_MALFORMED');
+      const { transaction } = item.signed;
+      const isEarly =
+        version < machineRules &&
+        (transaction.actions.some(({ kind }) => kind === 'update') ||
+          transactionCodec.encode(transaction).length > plainBytesMax);
+      if (version === 1 || isEarly) return refuse('Q14', 'GOSSIP_MALFORMED');
       return admitTransaction(item.signed, rules);
     }
     case 'proposals':
@@ -159,7 +171,11 @@ function judgeBallot(ballot: Ballot, rules: LedgerRules): Verdict {
 
 function judgeStatement(signed: SignedStatement, rules: JudgeRules): Verdict {
   const { suite, seats, otherSeats = [] } = rules;
-  if (!knowsStatement(rules.genesis.version, signed.statement.kind))
+  const { statement } = signed;
+  const { version } = rules.genesis;
+  const isLong =
+    statement.kind === 'publish' && (statement.value?.length ?? 0) > inlineValueBytesMax;
+  if (!knowsStatement(version, statement.kind) || (isLong && version < machineRules))
     return refuse('R1', 'GOSSIP_MALFORMED');
   const message = statementMessage(signed.statement, rules.network);
   const { seat } = signed.statement;

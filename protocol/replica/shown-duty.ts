@@ -78,6 +78,6 @@ function openStatement(
   const rules = rulesOfLane(record, state.rules.ledger, duty.lane);
   assert(wave.openingBeacon !== null, 'the opening beacon is known');
   const picks = pickedItems(wave.openingBeacon, duty.drawId, slot.seat, rules);
-  const openings = picks.map(({ subtask, item }) => openItem(outcome.transcript, subtask, item));
+  const openings = picks.map(({ subtask, item }) => openItem(outcome.transcript!, subtask, item));
   return { kind: 'open', ...subject(held), openings };
 }

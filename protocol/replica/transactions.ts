@@ -38,7 +38,7 @@ export function transactionFault(
     mark('Q19');
     return 'TRANSACTION_UNSUPPORTED';
   }
-  return faultAt(new StateCursor(map), signed, header.timeMs, rules);
+  return faultAt(new StateCursor(map), signed, header, rules);
 }
 
 const noFault = '';
@@ -46,12 +46,12 @@ const noFault = '';
 function faultAt(
   cursor: StateCursor,
   { transaction }: SignedTransaction,
-  timeMs: number,
+  header: ChainState['header'],
   rules: LedgerRules,
 ): string | null {
   // Refused in any case, so that the next one finds the state as it is.
   const code = cursor.attempt(
-    () => applyTransaction(cursor, transaction, timeMs, rules) ?? noFault,
+    () => applyTransaction(cursor, transaction, header, rules) ?? noFault,
   );
   return code === noFault ? null : code;
 }
@@ -106,7 +106,7 @@ export function pruneTransactions(
   for (const [id, signed] of pool.waiting) {
     const { account, nonce, latestMs } = signed.transaction;
     const isOver = latestMs <= header.timeMs || cursor.usedNonce(account, nonce);
-    const fault = isOver ? null : faultAt(cursor, signed, header.timeMs, rules);
+    const fault = isOver ? null : faultAt(cursor, signed, header, rules);
     const isKept = pool.own.has(id) && fault !== 'EVIDENCE_KNOWN';
     if (!isOver && (isKept || fault === null)) continue;
     mark('Q17');
@@ -128,7 +128,7 @@ export function offeredTransactions(
   const items: ItemOf<'transaction'>[] = [];
   for (const signed of waiting.values()) {
     if (items.length >= most) break;
-    if (faultAt(cursor, signed, header.timeMs, rules) !== null) continue;
+    if (faultAt(cursor, signed, header, rules) !== null) continue;
     mark('Q18');
     items.push({ kind: 'transaction', signed });
   }

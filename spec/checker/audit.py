@@ -73,7 +73,7 @@ class Proof:
         except Refused as why:
             raise Untold(f'V13: the genesis is unknown: {why}') from None
         self.version = genesis.version
-        if self.version not in (1, 2) or self.carried.version != self.version:
+        if self.version not in (1, 2, 3) or self.carried.version != self.version:
             raise Untold(f'V13: protocol version {self.version}')
         seats = [seat.wire for seat in genesis.seats]
         self.id, self.sets = tagged('genesis', 1, self.carried.genesis), {}
@@ -188,7 +188,7 @@ class Receipt(Proof):
         c, final = self.carried, self.carried.final
         self.job_id = tagged('job', encode(c.job.job.wire))
         root = final.stateRoot
-        if self.version == 2:  # V70
+        if self.version >= 2:  # V70
             ended = types['job record'].read(c.record).ended
             below = [one.header for one in c.headers if one.header.height == ended]
             root = below[0].stateRoot if below else root
@@ -315,7 +315,7 @@ class Receipt(Proof):
             said, signature = entry.signed.statement, entry.signed.signature
             need(said.job == self.job_id and said.lane == number and said.seat < self.n,
                  f'V31: a statement of another lane than {number}')
-            need(said.kind in KINDS_SAID[self.version], 'V31: a statement of another version')
+            need(said.kind in KINDS_SAID[min(self.version, 2)], 'V31: a statement of another version')
             purpose = 'opening' if said.kind == 'open' else said.kind
             need(signed_by(self.seats[said.seat][0],
                            message(purpose, self.id, encode(said.wire)), signature),
@@ -479,7 +479,7 @@ def front(data):
 def audited(data, trust):
     """A file as it was read, its findings as (check, status, sentence), and the verdict."""
     magic, version = front(data)
-    if version not in (1, 2):
+    if version not in (1, 2, 3):
         why = 'V4: neither a receipt nor a state proof' if magic is None else f'V5: {version}'
         return None, [('receipt', 'unknown', why)], 'CANNOT TELL'
     first, name, kind = KINDS[magic]

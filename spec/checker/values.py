@@ -339,7 +339,7 @@ receipt = extended(dict(
     jobPath=many(struct(side=word('left', 'right'), hash=digest), 12), record=data(2**22, 0),
     recordProof=map_proof, lanes=many(receipt_lane, 4_096, 1), program=data(2**22, 0)), handovers)
 state_proof = extended(dict(
-    magic=text(19), version=uint(2**32), genesis=data(2**20, 0), key=data(64, 0), path=digest,
+    magic=text(19), version=uint(2**32), genesis=data(2**20, 0), key=data(128, 0), path=digest,
     value=maybe(data(2**23, 0)), mapProof=map_proof, final=header, votes=final_votes,
     genesisProof=path), handovers)
 

@@ -136,12 +136,12 @@ describe('a lane', () => {
     }
     expect([...seen.turns]).toEqual([Buffer.from(hash('dev', 'job')).toString('hex')]);
     const { transcript, workRoot } = outcome;
-    const sizes = transcript.works.map(({ subtask }) => ({
+    const sizes = transcript!.works.map(({ subtask }) => ({
       subtask,
       ...subtaskItems(2_000, 1_000, subtask),
     }));
     const pick = { subtask: 700, item: 1_401 };
-    const opening = openItem(transcript, pick.subtask, pick.item);
+    const opening = openItem(transcript!, pick.subtask, pick.item);
     const saltKey = hash('dev', 'salt');
     expect(verifyOpening(workRoot, saltKey, sizes, pick, opening)).toBe(true);
     expect(verifyOpening(workRoot, hash('dev', 'x'), sizes, pick, opening)).toBe(false);

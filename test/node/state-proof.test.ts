@@ -81,8 +81,8 @@ describe('a node', () => {
         (error) => (error instanceof StateProofError ? error.code : String(error)),
       );
     expect(await refusal(issue(rich, 0))).toBe('STATE_PROOF_NOTHING_FINAL');
-    expect(await refusal(issue(new Uint8Array(65)))).toBe('STATE_PROOF_KEY_TOO_LONG');
-    expect(await refusal(issue(new Uint8Array(64)))).toBe('issued');
+    expect(await refusal(issue(new Uint8Array(129)))).toBe('STATE_PROOF_KEY_TOO_LONG');
+    expect(await refusal(issue(new Uint8Array(128)))).toBe('issued');
     const chain = world.chains[5]!;
     const parts = { genesis, store: openMemoryStore(), chain, certificate: world.certificate(5) };
     expect(await refusal(stateProofOf(rich, parts))).toBe('STATE_PROOF_PIECE_MISSING');
@@ -167,7 +167,7 @@ describe('verify', () => {
     const path = file('rich.proof', whole);
     const other = { ...genesis, timeMs: genesis.timeMs + 1 };
     const strange = file('other.json', formatTrust(checkpointOf(other, devPolicy)));
-    const version = whole.with(stateProofMagic.length + 2, 3);
+    const version = whole.with(stateProofMagic.length + 2, 4);
     const dev = ['--trust', 'dev'];
     const cases: [string[], number, string][] = [
       [[file('cut', whole.subarray(0, -1)), ...dev], 4, 'REFUTED: STATE_PROOF_MALFORMED'],

@@ -94,7 +94,7 @@ function broken(
     accounts.reduce((all, { publicKey }) => all + told.tokens(publicKey), 0n);
   for (const step of list) {
     const signed = signedStep(step);
-    if (orderTransaction(cursor, signed, { timeMs }, given) !== null) continue;
+    if (orderTransaction(cursor, signed, { timeMs, height: 1 }, given) !== null) continue;
     const name = `${step.from}/${step.nonce}`;
     if (step.forged !== 'no') return 'only its account signs a transaction';
     if (used.has(name)) return 'a nonce is used once';
@@ -199,7 +199,7 @@ describe('transactions', () => {
       orderTransaction(
         cursor,
         signedTransfer(accounts[0]!, key(1), tip, { nonce, latestMs }),
-        { timeMs },
+        { timeMs, height: 1 },
         rules,
       );
     expect([order(1n, untilMs), order(2n, untilMs), order(2n, untilMs + 1_000)]).toEqual([

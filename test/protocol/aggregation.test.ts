@@ -245,7 +245,7 @@ describe('an opening', () => {
       openings.map(() => openings[0]!),
       openings.map((opening) => ({ ...opening, subtaskValueHash: null, rootB: null })),
       openings.map((opening) => ({ ...opening, valueHash: hash('dev', 'value') })),
-      picks.map(({ subtask, item }) => openItem(scene.work(2).transcript, subtask, item)),
+      picks.map(({ subtask, item }) => openItem(scene.work(2).transcript!, subtask, item)),
     ])
       expect(codeOf(scene.say({ ...open, openings: wrong }))).toBe('LANE_OPENING_WRONG');
     expect(scene.say(open).ok).toBe(true);

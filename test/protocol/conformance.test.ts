@@ -9,10 +9,12 @@ import { nativeSha256 } from '../../node/crypto.ts';
 import { concatBytes, hex, sameBytes } from '../../protocol/brand.ts';
 import { tryDecode } from '../../protocol/codec/codec.ts';
 import { installSha256, sha256, uint64 } from '../../protocol/crypto/hash.ts';
-import { wireTypes } from '../support/wire-cases.ts';
+import { machineTypes } from '../support/machine-cases.ts';
+import { wireTypes as sealedTypes } from '../support/wire-cases.ts';
 
 installSha256(nativeSha256);
 
+const wireTypes = [...sealedTypes, ...machineTypes];
 const caseCount = 1_024;
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const file = join(root, 'spec/vectors/conformance.json');

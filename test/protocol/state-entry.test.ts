@@ -11,6 +11,7 @@ import {
   readStateKey,
   stateKeyKinds,
 } from '../../protocol/ledger/entry.ts';
+import { machineKeys } from '../../protocol/ledger/machines/store.ts';
 import { StateCursor, stateKeys } from '../../protocol/ledger/state.ts';
 import { mapEntries, mapGet } from '../../protocol/merkle/map.ts';
 import { fakeWorld, smallProgram } from '../support/ledger-world.ts';
@@ -20,6 +21,13 @@ const shown = hex(id);
 
 /** The only key that a text can be of. */
 function bytesOf(text: string): Uint8Array {
+  const [, owner, name] = /^entry\/(\w+)\/(.+)$/.exec(text) ?? [];
+  if (name !== undefined)
+    return Uint8Array.from([
+      ...utf8('entry/'),
+      ...Buffer.from(owner!, 'hex'),
+      ...Buffer.from(unescape(name), 'latin1'),
+    ]);
   const [kind = '', ...parts] = text.split('/');
   if (!(stateKeyKinds as readonly string[]).includes(kind)) return unhex(text)!;
   const front = utf8(parts.length === 0 ? kind : `${kind}/`);
@@ -55,7 +63,7 @@ describe('keys as text', () => {
   );
 
   test('every kind that the ledger writes is known', () => {
-    expect([...stateKeyKinds].sort()).toEqual(Object.keys(stateKeys).sort());
+    expect([...stateKeyKinds].sort()).toEqual(Object.keys({ ...stateKeys, ...machineKeys }).sort());
   });
 
   test('any bytes have one text', () => {

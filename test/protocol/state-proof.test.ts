@@ -146,7 +146,7 @@ describe('trust', () => {
 
   test('in a network of another version: cannot tell', () => {
     const { keys, genesis } = fakeWorld(4);
-    const later = new LedgerWorld(keys, { ...genesis, version: 3 });
+    const later = new LedgerWorld(keys, { ...genesis, version: 4 });
     later.block();
     const proof = proofOf(later, account);
     expect(auditOf(later, proof).code).toBe('STATE_PROOF_VERSION');

@@ -1,7 +1,7 @@
 /** Take one rule out of the replica's source and load what is left: a twin that must fail. */
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Machine } from './machine.ts';
 
@@ -9,10 +9,17 @@ import type { Machine } from './machine.ts';
 export type Cut = { readonly file: string; readonly text: string; readonly by: string };
 
 /** Rooms that are copied, so that a cut in one of them is seen by all. */
-const rooms = ['consensus', 'aggregation', 'ledger', 'replica'] as const;
+const rooms = ['consensus', 'aggregation', 'machine', 'ledger', 'ledger/machines', 'replica'];
 
 /** The replica without some rules. @throws if the source no longer says what is cut out. */
 export async function loadMachine(cuts: readonly Cut[]): Promise<Machine> {
+  const files = ['boot', 'replica', 'judge', 'sync'].map((name) => `replica/${name}.ts`);
+  const { boot, step, judgeGossip, serveFromMemory } = await loadTwin<Machine>(cuts, files);
+  return { boot, step, judgeGossip, serveFromMemory };
+}
+
+/** What some files of `protocol/` export, without some rules. */
+export async function loadTwin<T>(cuts: readonly Cut[], files: readonly string[]): Promise<T> {
   const protocol = new URL('../../protocol/', import.meta.url);
   const folder = mkdtempSync(join(tmpdir(), 'replica-twin-'));
   try {
@@ -20,6 +27,7 @@ export async function loadMachine(cuts: readonly Cut[]): Promise<Machine> {
     for (const room of rooms) {
       mkdirSync(join(folder, room));
       for (const name of readdirSync(new URL(`${room}/`, protocol))) {
+        if (!name.endsWith('.ts')) continue;
         const file = `${room}/${name}`;
         let source = readFileSync(new URL(file, protocol), 'utf8');
         for (const cut of cuts.filter((each) => each.file === file)) {
@@ -29,21 +37,18 @@ export async function loadMachine(cuts: readonly Cut[]): Promise<Machine> {
           pending.splice(pending.indexOf(cut), 1);
         }
         // The copy imports other rooms from where they are.
-        const linked = source.replace(/from '\.\.\/([\w-]+)([^']*)'/g, (all, target, rest) =>
-          (rooms as readonly string[]).includes(target)
+        const linked = source.replace(/from '(\.[^']*)'/g, (all, path) =>
+          rooms.includes(dirname(join(room, path)))
             ? all
-            : `from '${new URL(`${target}${rest}`, protocol).href}'`,
+            : `from '${new URL(join(room, path), protocol).href}'`,
         );
         writeFileSync(join(folder, file), linked);
       }
     }
     if (pending.length > 0) throw new Error(`no file ${pending[0]!.file}`);
     const load = (name: string) =>
-      import(/* @vite-ignore */ pathToFileURL(join(folder, 'replica', name)).href);
-    const [{ boot }, { step }, { judgeGossip }, { serveFromMemory }] = await Promise.all(
-      ['boot.ts', 'replica.ts', 'judge.ts', 'sync.ts'].map(load),
-    );
-    return { boot, step, judgeGossip, serveFromMemory };
+      import(/* @vite-ignore */ pathToFileURL(join(folder, name)).href);
+    return Object.assign({}, ...(await Promise.all(files.map(load))));
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }

@@ -177,7 +177,7 @@ export class LaneScene {
     const beacon = openingBeacon ?? hash('beacon', 'a guess');
     const picks = pickedItems(beacon, drawId, seat, this.rules);
     const { transcript } = this.work(seat, wish);
-    const openings = picks.map(({ subtask, item }) => openItem(transcript, subtask, item));
+    const openings = picks.map(({ subtask, item }) => openItem(transcript!, subtask, item));
     return { kind: 'open', ...this.subject(seat, wave), openings };
   }
 

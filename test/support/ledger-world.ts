@@ -124,6 +124,8 @@ export class LedgerWorld {
   readonly roles = new Map<number, SeatRole>();
   /** Accepted leaves and values, by job and lane, as an honest seat keeps them. */
   readonly #pieces = new Map<string, LanePiece>();
+  /** A test can put a twin in its place. */
+  transition = { draftBlock, applyBlock };
   #nonce = 1n;
   readonly #holders = new Map<string, SeatKeys>();
 
@@ -146,8 +148,8 @@ export class LedgerWorld {
     const { tip } = this;
     const rules = this.nextRules();
     const seal = this.seal(rules, tip.header.view + 1 + skip, stepMs);
-    const draft = draftBlock(tip, seal, offered, rules);
-    const applied = applyBlock(tip, draft.header, draft.items, rules);
+    const draft = this.transition.draftBlock(tip, seal, offered, rules);
+    const applied = this.transition.applyBlock(tip, draft.header, draft.items, rules);
     if (!applied.ok) throw new Error(`a drafted block does not apply: ${applied.code}`);
     this.chains.push(applied.chain);
     this.bodies.push(draft.items);
@@ -286,7 +288,7 @@ export class LedgerWorld {
     if (role === 'silent' || state.outcome !== 'open') return [];
     if (role === 'abstain')
       return slot.abstained === null ? [{ kind: 'abstain', ...subject, class: 'timeout' }] : [];
-    const { claim, saltKey, value } = this.execute(
+    const { claim, saltKey, value } = this.claimOf(
       id,
       record,
       lane,
@@ -302,7 +304,8 @@ export class LedgerWorld {
     const words: Statement[] = [];
     if (commitClose === null) words.push(commit, ...(role === 'equivocate' ? [other] : []));
     if (role !== 'late' || state.waves.length > 1) words.push({ kind: 'name', ...name });
-    const inline = value !== null && value.length <= 1_024 ? value : null;
+    const inline =
+      value !== null && (value.length <= 1_024 || record.tier === 'ledger') ? value : null;
     if (role !== 'keeper') words.push({ kind: 'publish', ...subject, claim, value: inline });
     return words;
   }
@@ -361,6 +364,13 @@ export class LedgerWorld {
     );
     const openings = picks.map(({ subtask, item }) => openItem(work.transcript, subtask, item));
     return [{ kind: 'open', ...subject, openings }];
+  }
+
+  /** What a seat of a hidden lane comes to. */
+  claimOf(
+    ...lane: Parameters<LedgerWorld['execute']>
+  ): Omit<ReturnType<LedgerWorld['execute']>, 'transcript'> {
+    return this.execute(...lane);
   }
 
   /** What a seat makes of a lane: item i is worth i squared, and combining adds. */

@@ -1,5 +1,6 @@
 /** Stand in for a running node where views look at it: a real replica's state, nothing runs. */
 
+import { createMachineIndex } from '../../node/runtime/machine-index.ts';
 import type { AnwansiNode, NodeFailure, UnknownVote } from '../../node/runtime/types.ts';
 import type { Submission } from '../../node/storage/jobs.ts';
 import { hex } from '../../protocol/brand.ts';
@@ -55,6 +56,7 @@ export function viewNode(wish: NodeWish): AnwansiNode {
     blobs: {} as AnwansiNode['blobs'],
     seat,
     failure: () => wish.failure ?? null,
+    machines: createMachineIndex(() => undefined),
     startedAt: wish.startedAt ?? rules.genesis.timeMs,
     state: () => state,
     submission: async (id) =>

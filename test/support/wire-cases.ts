@@ -79,7 +79,7 @@ import {
 } from '../../protocol/replica/wire.ts';
 
 /** Draws the parts of one case. */
-class Draw {
+export class Draw {
   readonly #chance: Stream;
 
   constructor(name: string, index: number) {
@@ -392,7 +392,7 @@ export type WireType = {
   readonly value: (index: number) => unknown;
 };
 
-function wireType<T>(codec: Codec<T>, make: (d: Draw) => T): WireType {
+export function wireType<T>(codec: Codec<T>, make: (d: Draw) => T): WireType {
   const value = (index: number): T => make(new Draw(codec.name, index));
   return { name: codec.name, codec: codec as Codec<unknown>, value };
 }

@@ -8,14 +8,14 @@ import { usageError } from '../error.ts';
 import { turnText } from '../seat-text.ts';
 import { costText, orderActions } from '../transaction.ts';
 
-const keyFile = {
+export const keyFile = {
   kind: 'source',
   placeholder: 'FILE',
   describe: 'Key of your account. Default on development networks: dev0.',
 } as const;
 
 /** Forms in which a person names an account. */
-const keyForms = '64 hexadecimal digits, or dev0 to dev9 on development networks';
+export const keyForms = '64 hexadecimal digits, or dev0 to dev9 on development networks';
 
 export const accountShow = defineCommand({
   name: 'account show',
@@ -85,7 +85,7 @@ export const accountSend = defineCommand({
     }),
 });
 
-async function ownKeys(genesis: Genesis, file: string | undefined, context: Context) {
+export async function ownKeys(genesis: Genesis, file: string | undefined, context: Context) {
   const { submitterKeys } = await import('../remote-job.ts');
   return submitterKeys(genesis, file, context);
 }

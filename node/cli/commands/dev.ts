@@ -55,9 +55,10 @@ export const dev = defineCommand({
     rules: {
       kind: 'integer',
       placeholder: 'N',
-      describe: 'Version of the rules. Default: 2, or that of the existing network.',
+      describe:
+        'Version of the rules; 3 has machines. Default: 2, or that of the existing network.',
       min: 1,
-      max: 2,
+      max: 3,
     },
     epoch: {
       kind: 'text',

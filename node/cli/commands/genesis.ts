@@ -49,7 +49,7 @@ export const genesisNew = defineCommand({
       placeholder: 'N',
       describe: 'Version of the rules (default: 2; with --contracts none and no --account, 1).',
       min: 1,
-      max: 2,
+      max: 3,
     },
     leastFee: {
       kind: 'text',

@@ -11,7 +11,7 @@ import { systemReason } from '../../system-error.ts';
 import { plainText, shellWord } from '../../text.ts';
 import { resultDocument } from '../audit-text.ts';
 import { defineCommand } from '../command.ts';
-import { exitCodes } from '../error.ts';
+import { exitCodes, usageError } from '../error.ts';
 import { unwritable, writeTarget } from '../options.ts';
 
 export const programNew = defineCommand({
@@ -22,6 +22,7 @@ export const programNew = defineCommand({
       (name) =>
         [`anwansi program new my-sum --lang ${name}`, `In ${languages[name].title}.`] as const,
     ),
+    ['anwansi program new counter --machine', 'A machine with state, in TypeScript.'],
   ],
   arguments: {
     name: { kind: 'path', describe: 'The new folder; its name is that of the program.' },
@@ -30,19 +31,23 @@ export const programNew = defineCommand({
     lang: {
       kind: 'text',
       placeholder: 'LANGUAGE',
-      describe: 'Language of its source.',
+      describe: 'Language of its source. Default: as; for a machine, ts.',
       choices: languageNames,
-      default: 'as',
     },
+    machine: { kind: 'flag', describe: 'The program of a machine, not of jobs.' },
   },
-  run: async ({ output, resolvePath }, { name: folder, lang }) => {
+  run: async ({ output, resolvePath }, { name: folder, machine, lang = machine ? 'ts' : 'as' }) => {
+    if (machine && lang !== 'ts')
+      throw usageError(`there is no template of a machine for --lang ${lang}`, 'Use --lang ts.');
     const { beginProject } = await import('../../program/project.ts');
-    const { recipe } = await beginProject(folder, lang as Language).catch((error: unknown) => {
-      const { code } = error as NodeJS.ErrnoException;
-      throw error instanceof ProtocolError || code === undefined
-        ? error
-        : unwritable(folder, systemReason(error), error as Error);
-    });
+    const { recipe } = await beginProject(folder, lang as Language, machine).catch(
+      (error: unknown) => {
+        const { code } = error as NodeJS.ErrnoException;
+        throw error instanceof ProtocolError || code === undefined
+          ? error
+          : unwritable(folder, systemReason(error), error as Error);
+      },
+    );
     // A name without a path could be that of an example program.
     const path = relative(resolvePath('.'), folder);
     const isTaken = path === recipe.name && existsSync(bundledProgram(path));
@@ -50,8 +55,11 @@ export const programNew = defineCommand({
     output.note(`its source is ${shown}/source/${recipe.entry}; next:`);
     output.note(`  anwansi program build ${shown}`);
     output.note(`  anwansi program test ${shown}`);
-    output.note(`  anwansi program check ${shown} --input YOUR-DATA`);
-    output.note(`  anwansi program bench ${shown} --input YOUR-DATA`);
+    if (machine) output.note(`  anwansi machine create ${shown}`);
+    else {
+      output.note(`  anwansi program check ${shown} --input YOUR-DATA`);
+      output.note(`  anwansi program bench ${shown} --input YOUR-DATA`);
+    }
     output.result({ folder, name: recipe.name, language: recipe.language }, folder);
   },
 });
@@ -125,6 +133,7 @@ export const programTest = defineCommand({
     const { openProject, readCases } = await import('../../program/project.ts');
     const { builtModule } = await import('../../program/stamp.ts');
     const { testCase } = await import('../../program/test-case.ts');
+    const { testMachine } = await import('../../program/machine-test.ts');
     const { output } = context;
     const seed = given ?? randomBytes(4).toString('hex');
     const project = await openProject(folder);
@@ -139,7 +148,7 @@ export const programTest = defineCommand({
     if (keep !== null) await makeFolder(keep);
     const kept = new Map<TestedCase, string>();
     for (const one of cases) {
-      const tested = await testCase(sandboxed, one, seed);
+      const tested = await (project.isMachine ? testMachine : testCase)(sandboxed, one, seed);
       told.push(tested);
       if (keep === null || tested.differing === null) continue;
       const file = join(keep, `${tested.name}.found`);
@@ -195,6 +204,7 @@ function line({ name, state, fault, tried }: TestedCase, kept: string | null): s
   const start = `${words[state].padEnd(6)}${plainText(name, lengthMax)}: `;
   const where = kept === null ? '' : `; saved to ${plainText(kept, lengthMax)}`;
   if (fault !== null) return `${start}${plainText(fault, lengthMax)}${where}`;
+  if (tried.length === 0) return `${start}all answers are as expected`;
   const counts = tried.map(({ items, orders, smaller }) => {
     const what = `${items} ${smaller ? 'smaller ' : ''}${items === 1 ? 'item' : 'items'}`;
     return orders === 1 ? what : `${what} in ${orders} orders`;

@@ -117,7 +117,7 @@ const options = {
     placeholder: 'N',
     describe: 'Version of the rules of an embedded network. Default: 2.',
     min: 1,
-    max: 2,
+    max: 3,
   },
   api: {
     kind: 'text',

@@ -1,6 +1,7 @@
 /** The command `state get`: a state entry, with its proof. */
 import { sameBytes, unhex } from '../../../protocol/brand.ts';
 import { formatStateKey } from '../../../protocol/ledger/entry.ts';
+import { machineKeys } from '../../../protocol/ledger/machines/store.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
 import type { Client } from '../../client/http.ts';
 import { type Context, defineCommand } from '../command.ts';
@@ -77,6 +78,8 @@ function keyOf([kind = '', name = '', place = '']: readonly string[]): Uint8Arra
   switch (kind) {
     case 'job':
       return named && stateKeys.job(named);
+    case 'machine':
+      return named && machineKeys.machine(named);
     case 'account':
       return named && stateKeys.account(named);
     case 'lane':
@@ -94,7 +97,8 @@ function keyOf([kind = '', name = '', place = '']: readonly string[]): Uint8Arra
   }
 }
 
-async function proved(
+/** Saves and prints the audited proof of a key. */
+export async function proved(
   client: Client,
   key: Uint8Array,
   file: string,

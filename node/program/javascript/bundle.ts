@@ -1,8 +1,9 @@
 /** Bundles the author's files to one script, and records which line each part of it is from. */
 import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { isBuiltin } from 'node:module';
 import { join, relative, resolve } from 'node:path';
-import { build, type Message } from 'esbuild';
+import { type BuildOptions, build, type Message } from 'esbuild';
 import { buildFailed, sourceless } from '../languages/compiler.ts';
 
 export type Bundle = {
@@ -22,10 +23,27 @@ export type Bundle = {
 export async function bundle(source: string, entry: string): Promise<Bundle> {
   if (!existsSync(join(source, entry))) throw sourceless(source, entry);
   const folder = resolve(source);
+  const plain = await bundleFrom(folder, { entryPoints: [`./${entry}`] });
+  if (!plain.exports.includes('step') || plain.exports.includes('map')) return plain;
+  const contents = `${await readFile(machineLibrary, 'utf8')}
+    import * as program from './${entry}';
+    export const render = renderOf(program);
+    export function map() { throw new Error('this is a machine: use anwansi machine create'); }
+    export { map as combine };`;
+  return bundleFrom(folder, { stdin: { contents, resolveDir: folder, sourcefile: 'anwansi' } });
+}
+
+const machineLibrary = new URL('../../../programs/javascript/machine.js', import.meta.url);
+
+async function bundleFrom(
+  folder: string,
+  start: Pick<BuildOptions, 'entryPoints' | 'stdin'>,
+): Promise<Bundle & { readonly exports: readonly string[] }> {
   try {
-    const { outputFiles } = await build({
+    const { outputFiles, metafile } = await build({
       absWorkingDir: folder,
-      entryPoints: [`./${entry}`],
+      ...start,
+      metafile: true,
       outfile: join(folder, 'program.js'),
       bundle: true,
       write: false,
@@ -53,7 +71,8 @@ export async function bundle(source: string, entry: string): Promise<Bundle> {
       readonly sources: readonly string[];
       readonly mappings: string;
     };
-    return { code: code!.text, files: sources, pieces: piecesOf(mappings) };
+    const exports = Object.values(metafile.outputs).flatMap((output) => output.exports);
+    return { exports, code: code!.text, files: sources, pieces: piecesOf(mappings) };
   } catch (error) {
     const { errors } = error as { readonly errors?: readonly Message[] };
     if (errors === undefined) throw error;

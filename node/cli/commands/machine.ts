@@ -1,0 +1,536 @@
+/** The commands under `machine`. */
+import { writeFile } from 'node:fs/promises';
+import { hex } from '../../../protocol/brand.ts';
+import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import { machineKeys } from '../../../protocol/ledger/machines/store.ts';
+import { plainMessage } from '../../../protocol/machine/value.ts';
+import type { Client, EntryView, Page } from '../../client/http.ts';
+import type { MachineAccount } from '../../client/machines.ts';
+import { dataOf, draftUpdate } from '../../program/machine.ts';
+import { loadProgram } from '../../program/program.ts';
+import { plainText } from '../../text.ts';
+import { type Context, defineCommand } from '../command.ts';
+import {
+  askNode,
+  everyPage,
+  type NodeValues,
+  nodeOptions,
+  scratchFolder,
+  shortened,
+} from '../connect.ts';
+import { usageError } from '../error.ts';
+import { toldAway } from '../job-text.ts';
+import { checkAbsent, durationMs, parseLoss } from '../options.ts';
+import { orderActions } from '../transaction.ts';
+import { accountKey, keyFile, keyForms, ownKeys, parseTokens } from './account.ts';
+import { proved } from './state.ts';
+
+const text = (placeholder: string, describe: string) =>
+  ({ kind: 'text', placeholder, describe }) as const;
+const common = {
+  ...nodeOptions,
+  keyFile,
+  account: text('devN', 'Act as dev0 to dev9 of a development network.'),
+};
+const trust = {
+  ...text('FILE|dev', 'Trust file for the proofs (default: that of the node).'),
+  orSource: true,
+} as const;
+const name = {
+  kind: 'text',
+  describe: 'Your name for a capability, a built-in machine, or an address.',
+} as const;
+const program = { kind: 'text', describe: 'Folder of a built program, or .wasm file.' } as const;
+const message = {
+  name,
+  method: { kind: 'text', describe: 'Method of the message.' },
+  value: { kind: 'text', optional: true, describe: 'JSON; {"$capability":"NAME"} hands one over.' },
+} as const;
+
+type AccountValues = NodeValues & {
+  readonly keyFile: string | undefined;
+  readonly account: string | undefined;
+};
+type Acting = {
+  readonly account: MachineAccount;
+  readonly client: Client;
+  readonly genesis: Genesis;
+};
+/** The document for `--json`, and the lines for people; nothing if it was printed already. */
+type Printed = readonly [data: unknown, ...lines: string[]] | undefined;
+
+/** Runs the work of a command with the account that its options name. */
+function acting(
+  context: Context,
+  values: AccountValues,
+  work: (acting: Acting) => Promise<Printed>,
+): Promise<undefined> {
+  return askNode(values, context, async (client) => {
+    const { signal, output } = context;
+    const genesis = await client.genesis({ signal });
+    const { openAccount } = await import('../../client/machines.ts');
+    const keys = await keysOf(values, genesis, context);
+    const account = await openAccount({
+      node: client,
+      keys,
+      signal,
+      patience: { away: toldAway(client.url, context) },
+    });
+    try {
+      const [data, ...lines] = (await work({ account, client, genesis })) ?? [];
+      if (data !== undefined) output.result(data, lines.map(withoutControls).join('\n'));
+    } finally {
+      await account.sweep().catch(() => output.warn('the answer stays in your inbox'));
+    }
+    return undefined;
+  });
+}
+
+/** Escapes what a terminal would obey, as JSON does: an answer stays the same JSON. */
+function withoutControls(line: string): string {
+  return line.replace(
+    /[\p{Cc}\p{Bidi_Control}]/gu,
+    (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
+}
+
+async function keysOf(
+  { account, keyFile: file }: AccountValues,
+  genesis: Genesis,
+  context: Context,
+) {
+  if (account === undefined) return ownKeys(genesis, file, context);
+  if (file !== undefined || !/^dev\d$/.test(account))
+    throw usageError(
+      '--account takes dev0 to dev9, and no --key-file',
+      'For any other account give only --key-file.',
+    );
+  await accountKey(account, genesis);
+  const { devAccount } = await import('../../../protocol/receipt/dev.ts');
+  return devAccount(Number(account.slice(3)));
+}
+
+function parseValue(value = 'null'): unknown {
+  try {
+    return JSON.parse(value);
+  } catch {
+    throw usageError(
+      `${plainText(value, 80)} is not JSON`,
+      `A text needs two kinds of quotes: '"text"'.`,
+    );
+  }
+}
+
+function tokensOr(given: string | undefined, option: string): bigint | undefined {
+  return given === undefined ? undefined : parseTokens(given, option);
+}
+
+function otherAccount(
+  given: string | undefined,
+  option: string,
+  genesis: Genesis,
+): Promise<Uint8Array> {
+  if (given === undefined) throw usageError(`missing ${option}`, `Add ${option} KEY: ${keyForms}.`);
+  return accountKey(given, genesis);
+}
+
+async function all<T>(ask: (page: { readonly limit: number }) => Promise<Page<T>>): Promise<T[]> {
+  const found: T[] = [];
+  for await (const one of everyPage(ask)) found.push(one);
+  return found;
+}
+
+function capabilityText({
+  to,
+  context,
+  use,
+  methods,
+  expiresMs,
+  through,
+  revoked,
+}: EntryView['capabilities'][number]): string {
+  return [
+    `${shortened(to)} as ${plainText(context, 24)}`,
+    use !== 'many' && use,
+    methods !== null && `only ${methods.join(' ') || 'nothing'}`,
+    expiresMs !== null && `until ${new Date(expiresMs).toISOString()}`,
+    through.length > 1 && `through ${through.slice(1).map(shortened).join(' ')}`,
+    revoked && 'revoked',
+  ]
+    .filter((part) => part !== false)
+    .join(', ');
+}
+
+function entryText({ key, text: held, capabilities, envelope }: EntryView): string {
+  const sent =
+    envelope === null
+      ? []
+      : [
+          `${envelope.method} from ${shortened(envelope.from)}${key.startsWith('returned/') ? ` (${envelope.context})` : ''}:`,
+        ];
+  const shown = held === '{"$capability":0}' ? [] : [plainText(held, 120)];
+  return [
+    key,
+    '=',
+    ...sent,
+    ...shown,
+    ...capabilities.map((one) => `[${capabilityText(one)}]`),
+  ].join(' ');
+}
+
+const create = defineCommand({
+  name: 'machine create',
+  summary: 'Create a machine, and keep the capabilities to use and to administer it.',
+  examples: [['anwansi machine create counter', 'Keeps counter and counter.admin.']],
+  arguments: { program },
+  options: {
+    ...common,
+    as: text('NAME', 'Your name for it. Default: that of the program.'),
+    loss: {
+      ...text('P', 'Probability that a wrong state is accepted, over its whole life.'),
+      default: '1e-9',
+    },
+    tokens: text('N', 'Tokens for the deposits of its entries. Default: enough for about 2 MB.'),
+  },
+  run: (context, values) =>
+    acting(context, values, async ({ account }) => {
+      const loaded = await loadProgram(values.program, context.resolvePath);
+      const kept = values.as ?? loaded.name;
+      const address = await account.create(kept, loaded.bytes, {
+        lossExponent: parseLoss(values.loss),
+        tokens: tokensOr(values.tokens, '--tokens'),
+      });
+      context.output.note(`you hold ${kept} and ${kept}.admin`);
+      return [{ address, name: kept }, address];
+    }),
+});
+
+const send = defineCommand({
+  name: 'machine send',
+  summary: 'Send a message, and print the answer once it is final.',
+  examples: [
+    ['anwansi machine send counter add 5', 'Prints the new count.'],
+    ['anwansi machine send purse issue 10 --keep ten', 'Names the capability in the answer.'],
+    ['anwansi machine send counter.admin suspend', 'As its administrator.'],
+  ],
+  arguments: message,
+  options: {
+    ...common,
+    keep: {
+      kind: 'texts',
+      placeholder: 'NAME',
+      describe: 'Names for the capabilities in the answer.',
+    },
+    tokens: text('N', 'Tokens for the receiver.'),
+    budget: text(
+      'N',
+      'The most that it may cost, with all that follows. Default: 10000 least fees.',
+    ),
+  },
+  run: (context, values) =>
+    acting(context, values, async ({ account, client }) => {
+      // What is sent to a mistyped address would be lost.
+      if (/^[0-9a-f]{64}$/i.test(values.name))
+        await client.machine(await account.locate(values.name), context);
+      const options = {
+        keep: values.keep,
+        tokens: tokensOr(values.tokens, '--tokens'),
+        budget: tokensOr(values.budget, '--budget'),
+      };
+      const answer = await account.send(
+        values.name,
+        values.method,
+        parseValue(values.value),
+        options,
+      );
+      return [{ answer }, JSON.stringify(answer)];
+    }),
+});
+
+const ask = defineCommand({
+  name: 'machine ask',
+  summary: 'Run a step on this computer, on proved state. It changes and costs nothing.',
+  examples: [['anwansi machine ask counter tell', 'Prints the count.']],
+  arguments: message,
+  options: { ...common, trust },
+  run: (context, values) =>
+    acting(context, values, async ({ account, client: node }) => {
+      const [
+        { askMachine },
+        { createExecutor },
+        { folderFiles },
+        { chosenTrust },
+        { checkLimits },
+      ] = await Promise.all([
+        import('../../client/ask.ts'),
+        import('../../executor/pool.ts'),
+        import('../../program/files.ts'),
+        import('../remote-job.ts'),
+        import('../../client/machines.ts'),
+      ]);
+      const draft = draftUpdate(account.entry);
+      const asked = plainMessage(
+        await draft.take(values.name),
+        values.method,
+        await draft.value(parseValue(values.value)),
+      );
+      checkLimits(draft.sending([asked]));
+      const folder = scratchFolder(context);
+      const executor = await createExecutor({ readable: [folder] });
+      context.onExit(() => executor.close());
+      const parts = { node, executor, files: folderFiles(folder), signal: context.signal };
+      const told = await askMachine(
+        { ...parts, trust: await chosenTrust(node, values.trust, context) },
+        asked,
+      );
+      if (told.changes) context.output.warn('nothing was changed: use machine send for that');
+      return [told, JSON.stringify(told.answer)];
+    }),
+});
+
+const get = defineCommand({
+  name: 'machine get',
+  summary: 'Show an entry of a machine, and save a proof of it or of its absence.',
+  examples: [['anwansi machine get counter count --proof count.proof', 'For `anwansi verify`.']],
+  arguments: { name, key: { kind: 'text', describe: 'Key of the entry.' } },
+  options: {
+    ...common,
+    trust,
+    proof: { kind: 'target', placeholder: 'FILE', describe: 'Output file for the proof.' },
+  },
+  run: (context, values) =>
+    acting(context, values, async ({ account, client }) => {
+      const { key, proof } = values;
+      const address = await account.locate(values.name);
+      if (proof !== undefined)
+        return proved(client, machineKeys.entry(address, key), proof, values.trust, context);
+      if (values.trust !== undefined)
+        throw usageError('--trust is for a proof', 'Add --proof FILE.');
+      const { data } = await client.entries(address, {
+        prefix: key,
+        limit: 1,
+        signal: context.signal,
+      });
+      const entry = data.find((one) => one.key === key) ?? null;
+      return [{ entry }, entry?.text ?? 'nothing'];
+    }),
+});
+
+const show = defineCommand({
+  name: 'machine show',
+  summary: 'Show a machine: its program, inbox, turn, last failure and first entries.',
+  examples: [
+    ['anwansi machine show counter --holders', 'Also who can reach it, and through whom.'],
+  ],
+  arguments: { name },
+  options: { ...common, holders: { kind: 'flag', describe: 'List who holds capabilities to it.' } },
+  run: (context, values) =>
+    acting(context, values, async ({ account, client }) => {
+      const { signal } = context;
+      const address = await account.locate(values.name);
+      const machine = await client.machine(address, { signal });
+      const entries = await client.entries(address, { limit: 20, signal });
+      const holders = values.holders
+        ? await all((page) => client.holders(address, { ...page, signal }))
+        : [];
+      const { turn, lastFailure: failure } = machine;
+      return [
+        { ...machine, entries, holders },
+        `machine  ${machine.address}${machine.suspended ? ', suspended' : ''}`,
+        `program  ${machine.program}, loss ${machine.loss}`,
+        `public   ${machine.published.join(' ') || 'nothing'}`,
+        `tokens   ${machine.tokens}`,
+        `inbox    ${machine.waiting} waiting, at revision ${machine.revision}`,
+        ...(turn === null ? [] : [`turn     running: anwansi job show ${turn}`]),
+        ...(failure === null ? [] : [`failed   last with ${failure.code} ${failure.detail}`]),
+        ...entries.data.map((entry) => `entry    ${entryText(entry)}`),
+        ...(entries.next === null ? [] : [`entry    and more, from ${entries.next} on`]),
+        ...holders.map(
+          ({ holder, key, capabilities }) =>
+            `holder   ${shortened(holder)} ${key}: ${capabilities.map(capabilityText).join('; ')}`,
+        ),
+      ];
+    }),
+});
+
+const list = defineCommand({
+  name: 'machine list',
+  summary: 'List the capabilities that you hold, and what you have received.',
+  examples: [
+    ['anwansi machine list --account dev1', 'Of another account of a development network.'],
+  ],
+  options: common,
+  run: (context, values) =>
+    acting(context, values, async ({ account, client }) => {
+      const held = await all((page) =>
+        client.entries(account.address, { ...page, signal: context.signal }),
+      );
+      const entries = held.filter(({ key }) => !key.startsWith('given/'));
+      return [{ entries }, ...(entries.length === 0 ? ['nothing'] : entries.map(entryText))];
+    }),
+});
+
+/** Writes the key file of a new account, before anything is sent to it. Returns its address. */
+async function writeInvitation(file: string): Promise<Uint8Array> {
+  const { nativeKeys } = await import('../../crypto.ts');
+  const seed = crypto.getRandomValues(new Uint8Array(32));
+  await checkAbsent(file);
+  await writeFile(file, `${hex(seed)}\n`, { flag: 'wx', mode: 0o600, flush: true });
+  return nativeKeys(seed).publicKey;
+}
+
+const give = defineCommand({
+  name: 'machine give',
+  summary: 'Give another account a capability, or a narrower copy that you can revoke.',
+  examples: [
+    [
+      'anwansi machine give counter --to dev1 --methods add --for 2h',
+      'The right to add, for two hours.',
+    ],
+  ],
+  arguments: { name },
+  options: {
+    ...common,
+    to: text('KEY', `Who gets it: ${keyForms}.`),
+    methods: {
+      kind: 'texts',
+      placeholder: 'METHOD',
+      describe: 'Only these. Default: all that you may call.',
+    },
+    invite: {
+      kind: 'target',
+      placeholder: 'FILE',
+      describe: 'Instead of --to: a new secret file, for whoever accepts it first.',
+    },
+    for: text('TIME', 'How long it works: 90s, 30min, 12h, 7d. Default: until it is revoked.'),
+  },
+  run: (context, values) =>
+    acting(context, values, async ({ account, genesis }) => {
+      const { invite } = values;
+      if (invite !== undefined && values.to !== undefined)
+        throw usageError('--to and --invite exclude each other', 'Give one of them.');
+      const forMs = values.for === undefined ? undefined : durationMs(values.for);
+      if (Number.isNaN(forMs))
+        throw usageError(
+          `--for ${values.for} is no length of time`,
+          'Write it like 90s, 30min, 12h or 7d.',
+        );
+      const methods =
+        values.methods.length === 0 ? undefined : values.methods.flatMap((some) => some.split(','));
+      await account.locate(values.name);
+      const to = await (invite === undefined
+        ? otherAccount(values.to, '--to', genesis)
+        : writeInvitation(invite));
+      await account.give(values.name, to, { methods, forMs, isInvitation: invite !== undefined });
+      return [{ name: values.name, to: hex(to) }, `gave ${values.name} to ${values.to ?? hex(to)}`];
+    }),
+});
+
+const accept = defineCommand({
+  name: 'machine accept',
+  summary: 'Keep capabilities that were given or returned to you, under names of your own.',
+  examples: [
+    ['anwansi machine accept counter --from dev0', 'What that account gave you under this name.'],
+    ['anwansi machine accept returned/17 --as note', 'An entry that `machine list` shows.'],
+  ],
+  arguments: {
+    what: { kind: 'text', describe: "The giver's name for it, or inbox/N or returned/N." },
+  },
+  options: {
+    ...common,
+    invite: { kind: 'source', placeholder: 'FILE', describe: 'Instead of --from: an invitation.' },
+    from: text('KEY', `Who gave it: ${keyForms}.`),
+    as: { kind: 'texts', placeholder: 'NAME', describe: 'Your names for them.' },
+  },
+  run: (context, values) =>
+    acting(context, values, async ({ account, client, genesis }) => {
+      let { what: key, as: wished } = values;
+      if (values.invite !== undefined) {
+        const [kept = key] = wished;
+        await account.redeem(await ownKeys(genesis, values.invite, context), kept);
+        return [{ names: [kept] }, `you hold ${kept}`];
+      }
+      if (!key.includes('/')) {
+        // Anybody can send something under any name.
+        const from = hex(await otherAccount(values.from, '--from', genesis));
+        const inbox = await all((page) =>
+          client.entries(account.address, {
+            ...page,
+            prefix: 'inbox/',
+            from,
+            signal: context.signal,
+          }),
+        );
+        const gift = inbox.find(
+          (one) => dataOf(one) === key && one.capabilities[0]?.revoked === false,
+        );
+        [key, wished] = [gift?.key ?? key, wished.length > 0 ? wished : [key]];
+      }
+      const names = await account.accept(key, wished);
+      return [{ names }, names.length === 0 ? `deleted ${key}` : `you hold ${names.join(' and ')}`];
+    }),
+});
+
+const revoke = defineCommand({
+  name: 'machine revoke',
+  summary: 'Take back a capability that you gave, with all copies that were made of it.',
+  examples: [['anwansi machine revoke counter --from dev1', 'Messages that still wait fail too.']],
+  arguments: { name },
+  options: { ...common, from: text('KEY', `Who got it: ${keyForms}.`) },
+  run: (context, values) =>
+    acting(context, values, async ({ account, genesis }) => {
+      const from = await otherAccount(values.from, '--from', genesis);
+      await account.revoke(values.name, from);
+      return [{ name: values.name, from: hex(from) }, `revoked ${values.name} from ${values.from}`];
+    }),
+});
+
+const upgrade = defineCommand({
+  name: 'machine upgrade',
+  summary: 'Replace the program of a machine. If its trial turn fails, the old one stays.',
+  examples: [['anwansi machine upgrade counter counter', 'After you have built the folder again.']],
+  arguments: { name, program },
+  options: common,
+  run: (context, values) =>
+    acting(context, values, async ({ account }) => {
+      await account.upgrade(
+        values.name,
+        (await loadProgram(values.program, context.resolvePath)).bytes,
+      );
+      return [{ name: values.name }, `upgraded ${values.name}`];
+    }),
+});
+
+const fund = defineCommand({
+  name: 'machine fund',
+  summary: 'Give a machine tokens for the deposits of its entries.',
+  examples: [['anwansi machine fund counter --tokens 5000', 'No step is run.']],
+  arguments: { name },
+  options: { ...common, tokens: text('N', 'How many, a whole number.') },
+  run: (context, values) =>
+    acting(context, values, async ({ account, client, genesis }) => {
+      const [to, tokens] = [await account.locate(values.name), parseTokens(values.tokens)];
+      const { address } = await client.machine(to, context);
+      await orderActions(
+        client,
+        await keysOf(values, genesis, context),
+        [{ kind: 'transfer', to, tokens }],
+        context,
+      );
+      return [{ address, tokens: `${tokens}` }, `sent ${tokens} to ${values.name}`];
+    }),
+});
+
+export const machineCommands = [
+  create,
+  send,
+  ask,
+  get,
+  show,
+  list,
+  give,
+  accept,
+  revoke,
+  upgrade,
+  fund,
+];

@@ -1,0 +1,267 @@
+/** An account that creates machines, sends them messages, and gives and revokes capabilities. */
+import { hex, unhex } from '../../protocol/brand.ts';
+import { hash } from '../../protocol/crypto/hash.ts';
+import { machineKeys, machinePrice } from '../../protocol/ledger/machines/store.ts';
+import { narrowed, publicCapability } from '../../protocol/machine/capability.ts';
+import { isReserved, reserveOf } from '../../protocol/machine/update.ts';
+import {
+  emptyUpdate,
+  heldIn,
+  jsonValue,
+  type OwnedEntry,
+  ownedEntryCodec,
+  plainMessage,
+  type Update,
+  updateShape,
+} from '../../protocol/machine/value.ts';
+import { formatCid } from '../../protocol/merkle/cid.ts';
+import { machineRules } from '../../protocol/params.ts';
+import { devAccount } from '../../protocol/receipt/dev.ts';
+import { wait } from '../async.ts';
+import {
+  dataOf,
+  draftUpdate,
+  MachineError,
+  machineOf,
+  noticeOf,
+  publicAddress,
+  type ReadEntry,
+  replyTo,
+  unpacking,
+} from '../program/machine.ts';
+import { freshNonce } from './job.ts';
+import { outlast } from './patience.ts';
+import { type TransactionRequest, transact } from './transaction.ts';
+
+/** The budget of a message and the tokens of a new machine, in the network's prices. */
+const usualPrices = 10_000n;
+const invitationPrices = 64n;
+/** Longer than twelve waves of a turn. */
+const answerMsMax = 240_000;
+/** Answers that one transaction deletes. */
+const sweptCountMax = 64;
+
+export type SendOptions = {
+  /** For the receiver. */
+  readonly tokens?: bigint | undefined;
+  /** The most that the message and all that follows may cost. The rest comes back. */
+  readonly budget?: bigint | undefined;
+  /** Names for the capabilities in the answer; those without one get a number. */
+  readonly keep?: readonly string[] | undefined;
+};
+
+export type GiveOptions = {
+  readonly methods?: readonly string[] | undefined;
+  readonly forMs?: number | undefined;
+  /** The receiver is the key of an invitation, which needs tokens to pass it on. */
+  readonly isInvitation?: boolean;
+};
+
+/**
+ * Capabilities are known by names, which are entries of the account; in JSON, `{"$capability": NAME}`.
+ * All of it is on the node's word. Functions reject with {@link MachineError}, or as `transact` does.
+ */
+export type MachineAccount = {
+  readonly address: Uint8Array;
+  readonly entry: ReadEntry;
+  /** The address of the machine that a name stands for. */
+  readonly locate: (name: string) => Promise<Uint8Array>;
+  /** Creates a machine, and keeps NAME and NAME.admin. Returns its address in hexadecimal. */
+  readonly create: (
+    name: string,
+    program: Uint8Array,
+    options?: { readonly lossExponent?: number; readonly tokens?: bigint | undefined },
+  ) => Promise<string>;
+  readonly upgrade: (name: string, program: Uint8Array) => Promise<void>;
+  /** Sends a message, and returns the answer once it is final. */
+  readonly send: (
+    name: string,
+    method: string,
+    value?: unknown,
+    options?: SendOptions,
+  ) => Promise<unknown>;
+  /** Sends another account a copy that can be revoked; or the capability itself, if it has no copies. */
+  readonly give: (name: string, to: Uint8Array, options?: GiveOptions) => Promise<void>;
+  /** Ends all copies of a name that were given to an account, and all copies of these. */
+  readonly revoke: (name: string, from: Uint8Array) => Promise<void>;
+  /** Keeps the capabilities of a received or returned entry under names, which it returns. */
+  readonly accept: (key: string, names?: readonly string[]) => Promise<readonly string[]>;
+  /** Takes what was given to the keys of an invitation, once, and keeps it under a name. */
+  readonly redeem: (
+    invitation: NonNullable<TransactionRequest['keys']>,
+    name: string,
+  ) => Promise<void>;
+  /** Signs any update, and waits until it is final. */
+  readonly update: (update: Update) => Promise<void>;
+  /** Deletes the answers that were read, for their deposits. Each later transaction does so too. */
+  readonly sweep: () => Promise<void>;
+};
+
+/** @throws MachineError MACHINES_UNSUPPORTED */
+export async function openAccount(
+  request: Omit<TransactionRequest, 'actions'>,
+): Promise<MachineAccount> {
+  const { node, signal = new AbortController().signal, patience } = request;
+  const genesis = await node.genesis({ signal });
+  if (genesis.version < machineRules)
+    throw new MachineError(
+      'MACHINES_UNSUPPORTED',
+      `the network has rules of version ${genesis.version}`,
+    );
+  const address = (request.keys ?? devAccount(0)).publicKey;
+  const price = machinePrice(genesis);
+  const read: string[] = [];
+
+  const entry: ReadEntry = async (key) => {
+    const { value } = await node.state(machineKeys.entry(address, key), { signal });
+    return value === null ? null : ownedEntryCodec.decode(unhex(value)!);
+  };
+  const update = async (wished: Update): Promise<void> => {
+    checkLimits(wished);
+    const writes = read.splice(0, sweptCountMax).map((key) => ({ key, value: null }));
+    const actions = [{ ...emptyUpdate, writes }, wished].map(
+      (one) => ({ kind: 'update', ...one }) as const,
+    );
+    const { id, state, reason } = await transact({ ...request, actions });
+    if (state !== 'ordered')
+      throw new MachineError(reason ?? 'TRANSACTION_FATE_UNKNOWN', `transaction ${id} is ${state}`);
+  };
+  const checkFree = async (
+    names: readonly string[],
+    freed: readonly string[] = [],
+  ): Promise<void> => {
+    for (const [at, name] of names.entries()) {
+      if (!/^[\w.-]{1,72}$/.test(name) || publicAddress(name) !== null)
+        throw new MachineError(
+          'MACHINE_NAME',
+          `${name} cannot be a name: use letters, digits, . and -, and no built-in machine`,
+        );
+      if (names.indexOf(name) < at || (!freed.includes(name) && (await entry(name)) !== null))
+        throw new MachineError('MACHINE_NAME', `the name ${name} is taken`);
+    }
+  };
+  const accept: MachineAccount['accept'] = async (key, wished = []) => {
+    const found = isReserved(key) ? await entry(key) : null;
+    if (found === null) throw new MachineError('MACHINE_NAME', `nothing was received as ${key}`);
+    const names = heldIn(found).map((_, at) => wished[at] ?? `kept-${key.split('/')[1]}.${at}`);
+    await checkFree(names);
+    await update(unpacking(key, found, names));
+    return names;
+  };
+  const receive = async (
+    filter: { context: string } | { from: string },
+  ): Promise<readonly [string, OwnedEntry]> => {
+    const start = performance.now();
+    const ask = () => node.entries(address, { prefix: 'inbox/', ...filter, signal });
+    while (performance.now() - start < answerMsMax) {
+      const [found] = (await outlast(ask, { ...patience, signal })).data;
+      if (found !== undefined) return [found.key, ownedEntryCodec.decode(unhex(found.bytes)!)];
+      await wait(Math.min(25 + (performance.now() - start) / 10, 1_000), signal);
+    }
+    throw new MachineError('MACHINE_NO_ANSWER', 'the message was sent, and has no answer yet');
+  };
+  const send: MachineAccount['send'] = async (
+    name,
+    method,
+    data,
+    { tokens = 0n, budget = usualPrices * price, keep = [] } = {},
+  ) => {
+    const draft = draftUpdate(entry);
+    const reply = replyTo(address, `${freshNonce()}`);
+    const message = plainMessage(await draft.take(name), method, await draft.value(data));
+    const sending = draft.sending([{ ...message, tokens, budget, reply }]);
+    await checkFree(
+      keep,
+      sending.writes.map(({ key }) => key),
+    );
+    await update(sending);
+    const [key, answer] = await receive({ context: reply.context });
+    const names = heldIn(answer).length > 0 ? await accept(key, keep) : [];
+    if (names.length === 0) read.push(key);
+    if (answer.envelope?.method !== 'failed') return dataOf(answer.value, names);
+    const { code, detail, returned } = noticeOf(answer.value);
+    const back = returned === null ? '' : `; its capabilities are back in ${returned}`;
+    throw new MachineError(code, `${method} to ${name} failed${detail && `: ${detail}`}${back}`);
+  };
+  /** The entry that has the tag of what was given to an account. */
+  const givenKey = (name: string, to: Uint8Array): string => `given/${hex(hash('link', to, name))}`;
+  const upload = async (program: Uint8Array): Promise<string> =>
+    formatCid(await node.putBlob(program, { signal }));
+
+  return {
+    ...{ address, entry, send, accept, update },
+    locate: async (name) => machineOf(await draftUpdate(entry).take(name)),
+    create: async (name, program, { lossExponent, tokens = usualPrices * price } = {}) => {
+      const wish = { program: await upload(program), lossExponent };
+      const made = await send('create', 'create', wish, { tokens, keep: [name, `${name}.admin`] });
+      return (made as { readonly address: string }).address;
+    },
+    upgrade: async (name, program) => {
+      await send(`${name.replace(/\.admin$/, '')}.admin`, 'upgrade', {
+        program: await upload(program),
+      });
+    },
+    give: async (name, to, { methods, forMs, isInvitation } = {}) => {
+      const draft = draftUpdate(entry);
+      const held = await draft.take(name);
+      const isCopy = held.use === 'many';
+      if (!isCopy && (methods ?? forMs) !== undefined)
+        throw new MachineError('MESSAGE_INVALID', `${name} has no copies, and cannot be narrowed`);
+      const key = givenKey(name, to);
+      const tag = (await entry(key))?.value.text ?? `${freshNonce()}`;
+      const expiresMs =
+        forMs === undefined ? null : (await node.status({ signal })).final.timeMs + forMs;
+      const given = isCopy
+        ? narrowed(held, address, { tag, methods: methods ?? null, expiresMs })
+        : held;
+      const message = plainMessage(publicCapability(to), 'give', jsonValue(name, [given]));
+      checkLimits(draft.sending([message]));
+      const tokens = isInvitation ? invitationPrices * price : 0n;
+      const sending = draft.sending([
+        { ...message, tokens, budget: 2n * reserveOf([message], price) },
+      ]);
+      await update(
+        isCopy
+          ? { ...sending, writes: [{ key, value: { text: tag, capabilities: [] } }] }
+          : sending,
+      );
+    },
+    redeem: async (keys, name) => {
+      await checkFree([name]);
+      const { data } = await node.entries(keys.publicKey, { prefix: 'inbox/', signal });
+      // Strangers learn the address from the gift, so what they send comes later.
+      const [first] = data.toSorted((a, b) => Number(a.key.slice(6)) - Number(b.key.slice(6)));
+      if (first === undefined)
+        throw new MachineError('MACHINE_NAME', 'the invitation was used, or is of another network');
+      const { key, bytes } = first;
+      const { value } = ownedEntryCodec.decode(unhex(bytes)!);
+      const message = plainMessage(publicCapability(address), 'give', value);
+      const sends = [{ ...message, budget: 2n * reserveOf([message], price) }];
+      const guest = await openAccount({ ...request, keys });
+      await guest.update({ ...emptyUpdate, uses: [key], writes: [{ key, value: null }], sends });
+      const [received] = await receive({ from: hex(keys.publicKey) });
+      await accept(received, [name]);
+    },
+    revoke: async (name, from) => {
+      const key = givenKey(name, from);
+      const given = await entry(key);
+      if (given === null)
+        throw new MachineError('MACHINE_NAME', `you have given no copy of ${name} to ${hex(from)}`);
+      await update({ ...emptyUpdate, writes: [{ key, value: null }], revokes: [given.value.text] });
+    },
+    sweep: async () => {
+      while (read.length > 0) await update(emptyUpdate);
+    },
+  };
+}
+
+export function checkLimits(update: Update): void {
+  try {
+    updateShape.write(update);
+  } catch {
+    throw new MachineError(
+      'MESSAGE_INVALID',
+      'expected at most 16 KiB and 32 capabilities in a value, 32 bytes in a method, and 16 methods and 8 links in a capability',
+    );
+  }
+}

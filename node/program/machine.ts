@@ -1,0 +1,152 @@
+/** Runs the steps of a machine in a sandbox, and makes updates of what a person writes. */
+import { sameBytes, unhex, utf8 } from '../../protocol/brand.ts';
+import { ProtocolError } from '../../protocol/errors.ts';
+import {
+  builtInAddress,
+  builtInNames,
+  madeBy,
+  publicCapability,
+} from '../../protocol/machine/capability.ts';
+import { type BatchOutcome, runTurn, type TurnInput } from '../../protocol/machine/turn.ts';
+import {
+  type Capability,
+  type CarriedValue,
+  emptyUpdate,
+  heldIn,
+  jsonValue,
+  type Message,
+  type OwnedEntry,
+  type Update,
+} from '../../protocol/machine/value.ts';
+import type { CallOutcome } from '../ports.ts';
+import { plainText } from '../text.ts';
+import type { SandboxedProgram } from './sandboxed.ts';
+
+/** A message that failed, or could not be made. Its code is one of docs/reference/codes.md. */
+export class MachineError extends ProtocolError {
+  constructor(code: string, message: string) {
+    super({ code }, plainText(message, 1_000));
+  }
+}
+
+export type MachineSandbox = Pick<SandboxedProgram, 'executor' | 'programPath' | 'signal'>;
+export type Unrun = Extract<CallOutcome, { kind: 'local' }>;
+
+/**
+ * Runs a turn; or says why this computer cannot.
+ * @param explain - Hears where the program fails. The outcome is then not the one that seats come to.
+ */
+export async function driveTurn(
+  { executor, programPath, signal }: MachineSandbox,
+  turn: TurnInput,
+  explain?: (reason: string) => void,
+): Promise<readonly BatchOutcome[] | Unrun> {
+  const parameters = utf8(explain === undefined ? '' : '{"explain":true}');
+  const steps = runTurn(turn);
+  let next = steps.next();
+  while (!next.done) {
+    const { input, fuel } = next.value;
+    const outcome = await executor.render(programPath, parameters, input, fuel, signal);
+    if (outcome.kind === 'local') return outcome;
+    if (outcome.kind === 'failed') explain?.(outcome.reason);
+    next = steps.next(outcome);
+  }
+  return next.value;
+}
+
+/** Reads an entry of an account. */
+export type ReadEntry = (key: string) => Promise<OwnedEntry | null>;
+
+/** Gathers the capabilities that an update of an account needs, by their names. */
+export type Draft = {
+  /** A name is an entry, a built-in machine, or an address. @throws MachineError MACHINE_NAME */
+  readonly take: (name: string) => Promise<Capability>;
+  /** Of JSON in which `{"$capability": NAME}` stands for one. */
+  readonly value: (data: unknown) => Promise<CarriedValue>;
+  /** The update that sends messages with them. Names of those without copies go. */
+  readonly sending: (sends: readonly Message[]) => Update;
+};
+
+export function draftUpdate(read: ReadEntry): Draft {
+  const [uses, moved] = [new Set<string>(), new Set<string>()];
+  const take = async (name: string): Promise<Capability> => {
+    const address = publicAddress(name);
+    if (address !== null) return publicCapability(address);
+    const [capability, another] = heldIn(await read(name));
+    if (capability === undefined)
+      throw new MachineError('MACHINE_NAME', `you hold no capability named ${name}`);
+    if (another !== undefined)
+      throw new MachineError('MACHINE_NAME', `${name} holds several capabilities: accept it first`);
+    uses.add(name);
+    if (capability.use !== 'many') moved.add(name);
+    return capability;
+  };
+  return {
+    take,
+    value: async (data) => {
+      const names: string[] = [];
+      const text = JSON.stringify(data ?? null, (key, part) =>
+        key === '$capability' ? names.push(String(part)) - 1 : part,
+      );
+      return { text, capabilities: await Promise.all(names.map(take)) };
+    },
+    sending: (sends) => ({
+      ...emptyUpdate,
+      sends,
+      uses: [...uses],
+      writes: [...moved].map((key) => ({ key, value: null })),
+    }),
+  };
+}
+
+/** What a name means for every account: a built-in machine, or an address; null for others. */
+export function publicAddress(name: string): Uint8Array | null {
+  const builtIn = builtInNames.find((one) => one === name);
+  if (builtIn !== undefined) return builtInAddress(builtIn);
+  return name.length === 64 ? unhex(name) : null;
+}
+
+/** The machine that a capability uses or administers. */
+export function machineOf({ to, context }: Capability): Uint8Array {
+  return sameBytes(to, builtInAddress('admin')) ? (unhex(context) ?? to) : to;
+}
+
+/** The reply of one call. */
+export function replyTo(account: Uint8Array, context: string): Capability {
+  return { ...madeBy(account, context, ''), use: 'once' };
+}
+
+/** The update that deletes a received entry, and keeps each of its capabilities under a name. */
+export function unpacking(key: string, entry: OwnedEntry, names: readonly string[]): Update {
+  const kept = heldIn(entry).map((one, at) => ({
+    key: names[at]!,
+    value: jsonValue({ $capability: 0 }, [one]),
+  }));
+  return { ...emptyUpdate, uses: [key], writes: [{ key, value: null }, ...kept] };
+}
+
+/** The JSON of a value, with names for its capabilities; its text if it is no JSON. */
+export function dataOf(
+  { text }: Pick<CarriedValue, 'text'>,
+  names: readonly string[] = [],
+): unknown {
+  try {
+    return JSON.parse(text, (key, part) => (key === '$capability' ? (names[part] ?? part) : part));
+  } catch {
+    return text;
+  }
+}
+
+/** What the value of a message `failed` says. A program can send anything in its place. */
+export function noticeOf(value: CarriedValue): {
+  readonly code: string;
+  readonly detail: string;
+  readonly returned: string | null;
+} {
+  const { code, detail, returned } = Object(dataOf(value));
+  return {
+    code: typeof code === 'string' && /^[A-Z_]{1,64}$/.test(code) ? code : 'STEP_REFUSED',
+    detail: typeof detail === 'string' ? detail : value.text,
+    returned: typeof returned === 'string' && /^returned\/\d+$/.test(returned) ? returned : null,
+  };
+}

@@ -1,0 +1,63 @@
+/** Lists what the state only has under hashed keys: machines, the entries of an owner, who holds what. */
+import { hex } from '../../protocol/brand.ts';
+import { readStateKey } from '../../protocol/ledger/entry.ts';
+import {
+  type MachineStore,
+  machineCodec,
+  machineStore,
+} from '../../protocol/ledger/machines/store.ts';
+import { StateCursor } from '../../protocol/ledger/state.ts';
+import { heldIn, ownedEntryCodec, textOf } from '../../protocol/machine/value.ts';
+import { emptyMap, mapChanges, mapGet, type StateMap } from '../../protocol/merkle/map.ts';
+import { machineOf } from '../program/machine.ts';
+
+/** Addresses are hexadecimal. It is made anew from the state at each start. */
+export type MachineIndex = {
+  readonly follow: (final: { readonly map: StateMap }) => void;
+  /** The state that it lists. */
+  readonly store: () => MachineStore;
+  readonly addresses: () => Iterable<string>;
+  readonly keys: (owner: string) => Iterable<string>;
+  /** Of each entry with a capability for a machine: its owner's address, and its key behind it. */
+  readonly holders: (machine: string) => Iterable<string>;
+};
+
+/** @param replaced - Hears of each machine that changes, with its program before and after. */
+export function createMachineIndex(
+  replaced: (before: Uint8Array | null, after: Uint8Array) => void,
+): MachineIndex {
+  let map = emptyMap;
+  const addresses = new Set<string>();
+  const [keys, holders] = [new Map<string, Set<string>>(), new Map<string, Set<string>>()];
+  const targets = (entry: Uint8Array | null): readonly string[] =>
+    heldIn(entry && ownedEntryCodec.decode(entry)).map((one) => hex(machineOf(one)));
+  return {
+    store: () => machineStore(new StateCursor(map)),
+    addresses: () => addresses,
+    keys: (owner) => keys.get(owner) ?? [],
+    holders: (machine) => holders.get(machine) ?? [],
+    follow: (final) => {
+      for (const { key, value } of mapChanges(map, final.map)) {
+        const known = readStateKey(key);
+        if (known?.kind !== 'machine' && known?.kind !== 'entry') continue;
+        const [owner, old] = [hex(known.parts[0]!), mapGet(map, key)];
+        if (known.kind === 'machine') {
+          addresses.add(owner);
+          replaced(old && machineCodec.decode(old).program, machineCodec.decode(value!).program);
+          continue;
+        }
+        const name = textOf(known.parts[1]!);
+        note(keys, owner, name, value !== null);
+        for (const target of targets(old)) note(holders, target, owner + name, false);
+        for (const target of targets(value)) note(holders, target, owner + name, true);
+      }
+      map = final.map;
+    },
+  };
+}
+
+function note(sets: Map<string, Set<string>>, name: string, member: string, isIn: boolean): void {
+  const set = sets.get(name) ?? new Set();
+  if (isIn) sets.set(name, set.add(member));
+  else if (set.delete(member) && set.size === 0) sets.delete(name);
+}

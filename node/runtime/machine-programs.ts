@@ -1,0 +1,48 @@
+/** Keeps the program of every machine on this node: any seat may be drawn for it, years later. */
+import { type Hex, hex, sameBytes, unhex } from '../../protocol/brand.ts';
+import type { Blobs } from '../storage/blobs.ts';
+
+const fetchMsMax = 30_000;
+/** Tries for a program that nobody has. A draw for its machine, or a restart, tries again. */
+const tryCountMax = 3;
+
+export type KeptPrograms = {
+  readonly replace: (before: Uint8Array | null, after: Uint8Array) => void;
+  /** Fetches, one after another, unless that is under way. */
+  readonly fetchMissing: () => void;
+  readonly stop: () => Promise<void>;
+};
+
+export function keepPrograms(
+  blobs: Pick<Blobs, 'claim' | 'release'>,
+  fetch: (cid: Uint8Array, signal: AbortSignal) => Promise<void>,
+): KeptPrograms {
+  const triesLeft = new Map<Hex, number>();
+  const stopped = new AbortController();
+  let fetching: Promise<void> | null = null;
+  const fetchAll = async (): Promise<void> => {
+    for (const [cid, tries] of [...triesLeft]) {
+      if (stopped.signal.aborted) return;
+      triesLeft.delete(cid);
+      const signal = AbortSignal.any([stopped.signal, AbortSignal.timeout(fetchMsMax)]);
+      await fetch(unhex(cid)!, signal).catch(() => tries > 1 && triesLeft.set(cid, tries - 1));
+    }
+  };
+  return {
+    replace: (before, after) => {
+      if (before !== null && sameBytes(before, after)) return;
+      if (before !== null) blobs.release(before);
+      blobs.claim(after);
+      triesLeft.set(hex(after), tryCountMax);
+    },
+    fetchMissing: () => {
+      fetching ??= fetchAll().finally(() => {
+        fetching = null;
+      });
+    },
+    stop: async () => {
+      stopped.abort();
+      await fetching;
+    },
+  };
+}

@@ -1,0 +1,272 @@
+/** The machines that the ledger itself is: `create`, `admin`, `compute`, `clock`, `random`, `null`. */
+import { mark } from '../../assert.ts';
+import { hex, unhex, utf8 } from '../../brand.ts';
+import { hash } from '../../crypto/hash.ts';
+import { adversaryWords, type Job, jobId } from '../../job/job.ts';
+import { type BuiltInName, builtInAddress, madeBy } from '../../machine/capability.ts';
+import {
+  asText,
+  asTexts,
+  asTokens,
+  asWhole,
+  asWord,
+  expected,
+  type JsonFields,
+  parseFields,
+  within,
+} from '../../machine/json.ts';
+import { batchFuelMax } from '../../machine/turn.ts';
+import { depositOf, isReserved, reserveOf } from '../../machine/update.ts';
+import {
+  type Batch,
+  type CarriedValue,
+  heldIn,
+  jsonValue,
+  keyShape,
+  type Message,
+  methodsShape,
+  plainMessage,
+  tagShape,
+  valueCapabilityCountMax,
+} from '../../machine/value.ts';
+import { type Cid, cidCodec, cidDigest, listCodec, parseCid } from '../../merkle/cid.ts';
+import { itemCountMax, lossExponentMax, timeMsMax } from '../../params.ts';
+import { jobEscrow } from '../items.ts';
+import {
+  changeMachine,
+  enqueue,
+  holdBatch,
+  type MachineLedger,
+  revoke,
+  waitingCountMax,
+} from './store.ts';
+import { batchMs, finishing, taskJob } from './task.ts';
+
+/** What a machine locks for its record and for its program, which every node keeps: in prices. */
+export const machineDepositPrices = 1_024n;
+/** Computations that may be under way at once, the subtasks of one, and the fuel of an item. */
+const computationCountMax = 64;
+const subtaskCountMax = 256;
+const itemFuelMax = 2 ** 32;
+/** Seconds by which the clock may be late because earlier ones are full. */
+const lateSecondsMax = 16;
+
+/** A refusal of a built-in machine; its message is the code. */
+export class Declined extends Error {}
+
+/** One message to a built-in machine, with its part of the budget. */
+export type BuiltInCall = Omit<Batch, 'messages'> & { readonly message: Message };
+
+/**
+ * Returns the batches that are to be delivered now.
+ * @throws Declined, Unexpected: the caller undoes what was changed
+ */
+type BuiltIn = (ledger: MachineLedger, call: BuiltInCall) => readonly Batch[];
+
+const nothing = jsonValue(null);
+
+/** The answer to a call. Without a reply it must carry nothing that could be lost. */
+function answer(
+  ledger: MachineLedger,
+  { message: { reply }, ...call }: BuiltInCall,
+  value: CarriedValue = nothing,
+  tokens = 0n,
+): readonly Batch[] {
+  if (reply !== null)
+    return [{ ...call, messages: [{ ...plainMessage(reply, 'answer', value), tokens }] }];
+  if (value.capabilities.length > 0 || tokens > 0n) expected('a reply');
+  ledger.credit(call.payer, call.budget);
+  return [];
+}
+
+/**
+ * Stores an answer whose value comes later. Returns its number.
+ * @param before - Places that are taken: the fee grows with them, so that taking all is dear.
+ */
+function deferAnswer(ledger: MachineLedger, call: BuiltInCall, before: number): number {
+  const fee = ledger.price * BigInt(1 + before);
+  ledger.credit(builtInAddress('null'), fee);
+  return holdBatch(ledger, answer(ledger, charged(ledger, call, fee))[0] ?? expected('a reply'));
+}
+
+function charged({ price }: MachineLedger, call: BuiltInCall, tokens: bigint): BuiltInCall {
+  if (call.budget < tokens + reserveOf([call.message], price)) throw new Declined('MESSAGE_BUDGET');
+  return { ...call, budget: call.budget - tokens };
+}
+
+function fieldsOf({ method, value, tokens }: Message, methods: readonly string[]): JsonFields {
+  asWord(method, 'the method', methods);
+  if (tokens > 0n && method !== 'create') expected('no tokens');
+  if (value.capabilities.length > 0 && method !== 'edit') expected('no capabilities');
+  return value.text === nothing.text ? {} : parseFields(value.text);
+}
+
+function cidOf(data: unknown, name: 'program' | 'input'): Cid {
+  const cid = parseCid(asText(data, name));
+  const fits = cid !== null && (cidCodec(cid) === listCodec) === (name === 'input');
+  return fits ? cid : expected(`${name} to be a content id`);
+}
+
+function assuranceOf({
+  lossExponent,
+  adversary,
+}: JsonFields): Pick<Job, 'lossExponent' | 'adversary'> {
+  return {
+    lossExponent: asWhole(lossExponent ?? 9, 'lossExponent', lossExponentMax, 1),
+    adversary: asWord(adversary ?? 'max', 'adversary', adversaryWords),
+  };
+}
+
+const create: BuiltIn = (ledger, call) => {
+  mark('U24');
+  const fields = fieldsOf(call.message, ['create']);
+  const address = hash('machine', ledger.rules.network, call.from, ledger.count('next'));
+  const deposit = machineDepositPrices * ledger.price;
+  ledger.machine(address).set({
+    ...{ program: cidOf(fields.program, 'program'), ...assuranceOf(fields), deposit },
+    ...{ suspended: false, published: [], createdHeight: ledger.height },
+    ...{ revision: 0, inbox: [], turn: null, lastFailure: null },
+  });
+  ledger.credit(address, call.message.tokens);
+  const made = jsonValue(
+    { address: hex(address), owner: { $capability: 0 }, admin: { $capability: 1 } },
+    [
+      { ...madeBy(address, 'owner', 'owner'), priority: 1 },
+      madeBy(builtInAddress('admin'), hex(address), ''),
+    ],
+  );
+  return answer(ledger, charged(ledger, call, deposit), made);
+};
+
+const adminMethods = ['upgrade', 'suspend', 'resume', 'publish', 'revoke', 'edit', 'withdraw'];
+
+const admin: BuiltIn = (ledger, call) => {
+  mark('U25');
+  const { message, ...batch } = call;
+  const address = unhex(message.to.context);
+  const machine = address && ledger.machine(address).get();
+  if (address === null || machine === null) throw new Declined('MESSAGE_METHOD');
+  const fields = fieldsOf(message, adminMethods);
+  const { method, reply } = message;
+  if (machine.turn !== null && (method === 'edit' || method === 'withdraw'))
+    throw new Declined('MACHINE_BUSY');
+  switch (method) {
+    case 'upgrade': {
+      // The links stay, so that a revoked administrator's upgrade no longer waits.
+      const to = { ...message.to, to: address, context: 'upgrade' };
+      const messages = [{ ...plainMessage(to, method, nothing), reply }];
+      return [{ ...batch, messages, upgrade: cidOf(fields.program, 'program') }];
+    }
+    case 'publish': {
+      const published = within(methodsShape, asTexts(fields.methods, 'methods'), 'methods');
+      changeMachine(ledger, address, { published });
+      return answer(ledger, call);
+    }
+    case 'revoke':
+      revoke(ledger, address, within(tagShape, asText(fields.tag, 'tag'), 'tag'));
+      return answer(ledger, charged(ledger, call, ledger.price));
+    case 'edit':
+      changeMachine(ledger, address, { revision: machine.revision + 1 });
+      return answer(ledger, call, edit(ledger, address, fields, message.value));
+    case 'withdraw': {
+      const tokens = asTokens(fields.tokens, 'tokens');
+      debit(ledger, address, tokens);
+      return answer(ledger, call, nothing, tokens);
+    }
+    default:
+      changeMachine(ledger, address, { suspended: method === 'suspend' });
+      return answer(ledger, call);
+  }
+};
+
+/** Replaces or deletes an entry. Returns what it held. */
+function edit(
+  ledger: MachineLedger,
+  address: Uint8Array,
+  fields: JsonFields,
+  { capabilities }: CarriedValue,
+): CarriedValue {
+  const key = within(keyShape, asText(fields.key, 'key'), 'key');
+  const value = fields.text === null ? null : { text: asText(fields.text, 'text'), capabilities };
+  if (value === null && capabilities.length > 0) expected('no capabilities');
+  if (value !== null && isReserved(key)) throw new Declined('UPDATE_KEY');
+  const place = ledger.entry(address, key);
+  const old = place.get();
+  if (heldIn(old).length > valueCapabilityCountMax) throw new Declined('UPDATE_TOO_LARGE');
+  const deposit = value === null ? 0n : depositOf(value, ledger.price);
+  debit(ledger, address, deposit - (old?.deposit ?? 0n));
+  place.set(value && { value, deposit, envelope: null });
+  return { text: (old?.value ?? nothing).text, capabilities: heldIn(old) };
+}
+
+function debit({ cursor, credit }: MachineLedger, address: Uint8Array, tokens: bigint): void {
+  if (cursor.tokens(address) < tokens) throw new Declined('UPDATE_TOKENS');
+  credit(address, -tokens);
+}
+
+const compute: BuiltIn = (ledger, call) => {
+  mark('U26');
+  const fields = fieldsOf(call.message, ['run']);
+  const items = asWhole(fields.items, 'items', itemCountMax, 1);
+  const fuel = BigInt(asWhole(fields.fuel ?? 2 ** 24, 'fuel', itemFuelMax, 1));
+  const subtasks = Math.min(items, subtaskCountMax);
+  const root = fields.input == null ? null : cidDigest(cidOf(fields.input, 'input'));
+  const job = taskJob(ledger, {
+    ...{ program: cidOf(fields.program, 'program'), ...assuranceOf(fields), subtasks },
+    input: root === null ? { kind: 'generated', items } : { kind: 'list', root, items },
+    cut: root === null ? 'generated' : 'lines',
+    parameters: utf8(asText(fields.parameters ?? '', 'parameters')),
+    ...{ fuelItem: fuel, fuelCombine: fuel, fuelFold: fuel * BigInt(subtasks), fuelRender: fuel },
+    slowItemMs: Number((fuel * BigInt(batchMs)) / batchFuelMax) + (root === null ? 1 : batchMs),
+    fee: ledger.price,
+  });
+  // Only a check: each of the two jobs takes its escrow from the budget when it is ordered.
+  charged(ledger, call, jobEscrow(job, ledger.rules) + jobEscrow(finishing(job), ledger.rules));
+  const before = ledger.count('computations');
+  if (before >= computationCountMax) throw new Declined('MACHINE_BUSY');
+  ledger.task(jobId(job)).set({ kind: 'compute', job, answer: deferAnswer(ledger, call, before) });
+  enqueue(ledger, jobId(job));
+  return [];
+};
+
+const clock: BuiltIn = (ledger, call) => {
+  mark('U27');
+  const timeMs = asWhole(fieldsOf(call.message, ['wake']).timeMs, 'timeMs', timeMsMax);
+  const first = Math.floor(Math.max(timeMs, ledger.timeMs) / 1_000);
+  for (let second = first; second <= first + lateSecondsMax; second++) {
+    const waiting = ledger.wake(second).get() ?? [];
+    if (waiting.length >= waitingCountMax) continue;
+    ledger.wake(second).set([...waiting, deferAnswer(ledger, call, waiting.length)]);
+    return [];
+  }
+  throw new Declined('MACHINE_BUSY');
+};
+
+const random: BuiltIn = (ledger, call) => {
+  mark('U28');
+  fieldsOf(call.message, ['draw']);
+  const waiting = ledger.random().get() ?? [];
+  if (waiting.length >= waitingCountMax) throw new Declined('MACHINE_BUSY');
+  ledger
+    .random()
+    .set([
+      ...waiting,
+      { answer: deferAnswer(ledger, call, waiting.length), height: ledger.height },
+    ]);
+  return [];
+};
+
+const drop: BuiltIn = (ledger, call) => {
+  mark('U29');
+  if (call.message.tokens > 0n) expected('no tokens');
+  return answer(ledger, call);
+};
+
+export const builtIns: Readonly<Record<BuiltInName, BuiltIn>> = {
+  create,
+  admin,
+  compute,
+  clock,
+  random,
+  null: drop,
+};

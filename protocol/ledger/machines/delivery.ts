@@ -1,0 +1,223 @@
+/** Applies updates, and brings their batches to where they go, or back. */
+import { mark } from '../../assert.ts';
+import { sameBytes } from '../../brand.ts';
+import { allows, type BuiltInName, builtInAt, publicContext } from '../../machine/capability.ts';
+import { Unexpected } from '../../machine/json.ts';
+import { accountFor, depositOf, type Received, reserveOf } from '../../machine/update.ts';
+import {
+  type Batch,
+  type Capability,
+  jsonValue,
+  lesser,
+  type Message,
+  type OwnedEntry,
+  plainMessage,
+  total,
+  type Update,
+} from '../../machine/value.ts';
+import { builtIns, Declined } from './built-in.ts';
+import { inTurnOrder } from './inbox.ts';
+import {
+  type BatchFailure,
+  changeMachine,
+  enqueue,
+  holdBatch,
+  type MachineLedger,
+  ownerAt,
+  revoke,
+  takeBatch,
+  waitingCountMax,
+} from './store.ts';
+
+/**
+ * Applies the update of an account or a machine. Returns null, or the code of a refusal, which leaves
+ * the state as it was.
+ * @see spec/protocol/machine.md U14
+ */
+export function applyUpdate(
+  ledger: MachineLedger,
+  address: Uint8Array,
+  update: Update,
+  received: Received = { messages: [], payer: address, budget: 0n },
+): string | null {
+  const accounted = accountFor(ownerAt(ledger, address), received, update);
+  if (typeof accounted === 'string') return accounted;
+  mark('U14');
+  ledger.cursor.setTokens(address, accounted.tokens);
+  ledger.credit(received.payer, accounted.refund);
+  for (const [key, entry] of accounted.entries) ledger.entry(address, key).set(entry);
+  for (const tag of update.revokes) revoke(ledger, address, tag);
+  for (const batch of accounted.batches) deliver(ledger, batch);
+  return null;
+}
+
+/** @param evicts - False for the notice of a failure: else each eviction could cause the next. */
+export function deliver(ledger: MachineLedger, batch: Batch, evicts = true): void {
+  const target = batch.messages[0]!.to.to;
+  const builtIn = builtInAt(target);
+  const failure = accessFailure(ledger, batch);
+  if (failure !== null) giveBack(ledger, batch, failure);
+  else if (builtIn !== null) toBuiltIn(ledger, builtIn, batch);
+  else if (ledger.machine(target).get() !== null) toMachine(ledger, target, batch, evicts);
+  else toAccount(ledger, target, batch);
+}
+
+export function failureOf(code: string, detail = '', at = 0): BatchFailure {
+  return { code, detail, at };
+}
+
+export function isRevoked(
+  { revoked }: Pick<MachineLedger, 'revoked'>,
+  { links }: Capability,
+): boolean {
+  return links.some(({ maker, tag }) => revoked(maker, tag).get() !== null);
+}
+
+/** Why a batch may not reach its target now, or null. @see spec/protocol/machine.md U15 */
+export function accessFailure(
+  ledger: MachineLedger,
+  { messages, upgrade }: Batch,
+): BatchFailure | null {
+  mark('U15');
+  const machine = ledger.machine(messages[0]!.to.to).get();
+  const codeOf = ({ to, method, value }: Message): string | null => {
+    // A machine believes the context of its own capabilities, also of those in a value.
+    const shown = [to, ...value.capabilities.filter((one) => machine && sameBytes(one.to, to.to))];
+    if (shown.some((one) => isRevoked(ledger, one))) return 'CAPABILITY_REVOKED';
+    if (shown.some(({ expiresMs }) => expiresMs !== null && expiresMs < ledger.timeMs))
+      return 'CAPABILITY_EXPIRED';
+    const isClosed = to.context === publicContext && machine?.published.includes(method) === false;
+    if (isClosed || !allows(to, method)) return 'MESSAGE_METHOD';
+    return machine?.suspended && upgrade === null ? 'MACHINE_SUSPENDED' : null;
+  };
+  for (const [at, message] of messages.entries()) {
+    const code = codeOf(message);
+    if (code !== null) return failureOf(code, '', at);
+  }
+  return null;
+}
+
+/** The budget of each message: its reserve and an equal part of the rest. The payer gets the odd tokens. */
+function splitBudget(
+  { price, credit }: MachineLedger,
+  { messages, budget, payer }: Batch,
+): readonly bigint[] {
+  // What the ledger sends is a single message, and may have less than its reserve.
+  if (messages.length === 1) return [budget];
+  const reserves = messages.map((message) => reserveOf([message], price));
+  const [free, count] = [budget - total(reserves), BigInt(messages.length)];
+  credit(payer, free % count);
+  return reserves.map((reserve) => reserve + free / count);
+}
+
+/** Adds an entry under a reserved key, with a deposit out of a budget. */
+function file(
+  ledger: MachineLedger,
+  owner: Uint8Array,
+  folder: 'inbox' | 'returned',
+  entry: Omit<OwnedEntry, 'deposit'>,
+  budget: bigint,
+): { readonly key: string; readonly left: bigint } {
+  const key = `${folder}/${ledger.count('next')}`;
+  const deposit = lesser(depositOf(entry.value, ledger.price), budget);
+  ledger.entry(owner, key).set({ ...entry, deposit });
+  return { key, left: budget - deposit };
+}
+
+/** @see spec/protocol/machine.md U16 */
+function toAccount(
+  ledger: MachineLedger,
+  account: Uint8Array,
+  { from, payer, budget, messages }: Batch,
+): void {
+  mark('U16');
+  let left = budget;
+  for (const { to, method, value, tokens, reply } of messages) {
+    const envelope = { from, method, context: to.context, tokens, reply };
+    ({ left } = file(ledger, account, 'inbox', { value, envelope }, left));
+    ledger.credit(account, tokens);
+  }
+  ledger.credit(payer, left);
+}
+
+/** A machine with waiting batches has a turn, or is in the queue. @see spec/protocol/machine.md U17 */
+function toMachine(
+  ledger: MachineLedger,
+  address: Uint8Array,
+  batch: Batch,
+  evicts: boolean,
+): void {
+  mark('U17');
+  const { inbox: before, turn } = ledger.machine(address).get()!;
+  if (before.length === 0 && turn === null) enqueue(ledger, address);
+  const priority = Math.min(...batch.messages.map(({ to }) => to.priority));
+  const { from, upgrade } = batch;
+  const inbox = [
+    ...before,
+    { batch: holdBatch(ledger, batch), from, priority, isUpgrade: upgrade !== null },
+  ];
+  const task = turn && ledger.task(turn).get();
+  const running = task?.kind === 'turn' ? task.batches : [];
+  const last =
+    inbox.length > waitingCountMax
+      ? (evicts ? inTurnOrder(inbox) : inbox).findLast(
+          (waiting) => !running.includes(waiting.batch),
+        )
+      : undefined;
+  changeMachine(ledger, address, { inbox: inbox.filter((waiting) => waiting !== last) });
+  if (last !== undefined)
+    giveBack(ledger, takeBatch(ledger, last.batch), failureOf('MACHINE_INBOX_FULL'));
+}
+
+function toBuiltIn(ledger: MachineLedger, name: BuiltInName, batch: Batch): void {
+  const { messages, ...common } = batch;
+  const answers: Batch[] = [];
+  let [at, detail] = [0, ''];
+  const code = ledger.cursor.attempt(() => {
+    const budgets = splitBudget(ledger, batch);
+    try {
+      for (; at < messages.length; at++)
+        answers.push(
+          ...builtIns[name](ledger, { ...common, message: messages[at]!, budget: budgets[at]! }),
+        );
+      return null;
+    } catch (error) {
+      if (error instanceof Declined) return error.message;
+      if (!(error instanceof Unexpected)) throw error;
+      detail = error.message;
+      return 'MESSAGE_INVALID';
+    }
+  });
+  if (code !== null) giveBack(ledger, batch, failureOf(code, detail, at));
+  else for (const answer of answers) deliver(ledger, answer);
+}
+
+/**
+ * What a failed batch brought goes back to its sender. A reply only learns why: it may be somebody else's.
+ * @see spec/protocol/machine.md U23
+ */
+export function giveBack(
+  ledger: MachineLedger,
+  batch: Batch,
+  { code, detail, at }: BatchFailure,
+): void {
+  mark('U23');
+  const { from, payer, messages } = batch;
+  const isAccount = ledger.machine(from).get() === null;
+  for (const [place, budget] of splitBudget(ledger, batch).entries()) {
+    const { to, method, value, tokens, reply } = messages[place]!;
+    ledger.credit(from, tokens);
+    const unused = to.use === 'linear' || (to.use === 'once' && !isRevoked(ledger, to)) ? to : null;
+    const envelope = { from: to.to, method, context: code, tokens, reply: unused };
+    const isKept =
+      unused !== null || value.capabilities.length > 0 || (isAccount && reply === null);
+    const { key, left } = isKept
+      ? file(ledger, from, 'returned', { value, envelope }, budget)
+      : { key: null, left: budget };
+    if (reply === null) ledger.credit(payer, left);
+    else {
+      const notice = plainMessage(reply, 'failed', jsonValue({ code, detail, at, returned: key }));
+      deliver(ledger, { from, payer, budget: left, messages: [notice], upgrade: null }, false);
+    }
+  }
+}

@@ -1,0 +1,235 @@
+/** What the state keeps of machines, and under which keys. */
+import { concatBytes, utf8 } from '../../brand.ts';
+import { type Codec, codec } from '../../codec/codec.ts';
+import {
+  bool,
+  bytesUpTo,
+  fixedBytes,
+  list,
+  nullable,
+  oneOf,
+  type ShapeOf,
+  struct,
+  text,
+  uint,
+  union,
+} from '../../codec/schema.ts';
+import { hash, uint64 } from '../../crypto/hash.ts';
+import { adversaryWords, jobShape } from '../../job/job.ts';
+import { detailShape, turnBatchCountMax } from '../../machine/turn.ts';
+import type { Owner } from '../../machine/update.ts';
+import {
+  addressShape,
+  type Batch,
+  batchCodec,
+  methodsShape,
+  ownedEntryCodec,
+  tokensShape,
+} from '../../machine/value.ts';
+import {
+  cidBytes,
+  digestBytes,
+  heightMax,
+  ledgerValueBytesMax,
+  lossExponentMax,
+  seatCountMax,
+  timeMsMax,
+} from '../../params.ts';
+import type { LedgerRules } from '../chain.ts';
+import type { Genesis } from '../genesis.ts';
+import type { StateCursor } from '../state.ts';
+
+/** Batches that wait for one machine, for one second of the clock, or for random numbers. */
+export const waitingCountMax = 256;
+
+const serial = uint(2 ** 52);
+const cid = fixedBytes(cidBytes);
+
+const waitingShape = struct({
+  batch: serial,
+  from: addressShape,
+  priority: uint(3),
+  isUpgrade: bool,
+});
+export type WaitingBatch = ShapeOf<typeof waitingShape>;
+
+const failureShape = struct({ code: text(64), detail: detailShape, at: uint(63) });
+/** Why a batch failed, and at which of its messages. */
+export type BatchFailure = ShapeOf<typeof failureShape>;
+
+const machineShape = struct({
+  program: cid,
+  suspended: bool,
+  /** Methods that any account may call. */
+  published: methodsShape,
+  /** For its whole life. */
+  lossExponent: uint(lossExponentMax, 1),
+  adversary: oneOf(adversaryWords),
+  createdHeight: uint(heightMax),
+  deposit: tokensShape,
+  /** Counts its turns and edits: entries that are read while it stays are of one state. */
+  revision: serial,
+  /** In the order of arrival, with those of the running turn. */
+  inbox: list(waitingShape, waitingCountMax),
+  /** The job of the running turn. */
+  turn: nullable(fixedBytes(digestBytes)),
+  lastFailure: nullable(failureShape),
+});
+export type MachineRecord = ShapeOf<typeof machineShape>;
+export const machineCodec: Codec<MachineRecord> = codec('machine', 16_384, machineShape);
+
+const taskShape = union({
+  /** What can change while a turn runs is kept as it was at its beginning. */
+  turn: struct({
+    job: jobShape,
+    machine: addressShape,
+    batches: list(serial, turnBatchCountMax, 1),
+    tokens: tokensShape,
+    timeMs: uint(timeMsMax),
+    rate: tokensShape,
+  }),
+  /** The job that `compute` was asked for, and the one that folds and renders its lanes. */
+  compute: struct({ job: jobShape, answer: serial }),
+  finish: struct({ job: jobShape, answer: serial, values: list(cid, seatCountMax, 1) }),
+});
+/** A job that the ledger orders by itself. */
+export type LedgerTask = ShapeOf<typeof taskShape>;
+export type TurnTask = Extract<LedgerTask, { kind: 'turn' }>;
+
+const countersShape = struct({
+  /** Numbers machines, batches, tasks and received entries. */
+  next: serial,
+  /** Places of the first in the queue, and behind the last. */
+  head: serial,
+  tail: serial,
+  turns: serial,
+  computations: serial,
+});
+type MachineCounters = ShapeOf<typeof countersShape>;
+const noCounts: MachineCounters = { next: 0, head: 0, tail: 0, turns: 0, computations: 0 };
+
+export const machineKeys = {
+  machine: (address: Uint8Array) => concatBytes(utf8('machine/'), address),
+  entry: (address: Uint8Array, key: string) => concatBytes(utf8('entry/'), address, utf8(key)),
+  batch: (number: number) => concatBytes(utf8('batch/'), uint64(number)),
+  revoked: (maker: Uint8Array, tag: string) =>
+    concatBytes(utf8('revoked/'), hash('link', maker, tag)),
+  task: (id: Uint8Array) => concatBytes(utf8('task/'), id),
+  result: (id: Uint8Array) => concatBytes(utf8('result/'), id),
+  queue: (place: number) => concatBytes(utf8('queue/'), uint64(place)),
+  wake: (second: number) => concatBytes(utf8('wake/'), uint64(second)),
+  random: () => utf8('random'),
+  counters: () => utf8('counters'),
+};
+
+const revokedCodec = codec('deposit', 16, tokensShape);
+const taskCodec = codec('task', 262_144, taskShape);
+const resultCodec = codec('result', ledgerValueBytesMax + 8, bytesUpTo(ledgerValueBytesMax));
+const queuedCodec = codec('queued', 64, addressShape);
+const wakeCodec = codec('wakes', 4_096, list(serial, waitingCountMax));
+const randomCodec = codec(
+  'random',
+  8_192,
+  list(struct({ answer: serial, height: uint(heightMax) }), waitingCountMax),
+);
+const countersCodec = codec('counters', 64, countersShape);
+
+/** The unit of deposits and fees of machines: at least a token, so that every budget runs out. */
+export function machinePrice({ leastFee = 0n }: Pick<Genesis, 'leastFee'>): bigint {
+  return leastFee > 0n ? leastFee : 1n;
+}
+
+/** The part of a state that machines use. Each name gives a place to `get` and to `set`. */
+export function machineStore(cursor: StateCursor) {
+  const placed =
+    <T, Name extends unknown[]>(format: Codec<T>, keyOf: (...name: Name) => Uint8Array) =>
+    (...name: Name) =>
+      cursor.place(format, keyOf(...name));
+  const counters = cursor.place(countersCodec, machineKeys.counters());
+  const counts = (): MachineCounters => counters.get() ?? noCounts;
+  return {
+    cursor,
+    machine: placed(machineCodec, machineKeys.machine),
+    entry: placed(ownedEntryCodec, machineKeys.entry),
+    batch: placed(batchCodec, machineKeys.batch),
+    /** The deposit of a revocation, which stays for ever. */
+    revoked: placed(revokedCodec, machineKeys.revoked),
+    task: placed(taskCodec, machineKeys.task),
+    /** The value that was published for a task. */
+    result: placed(resultCodec, machineKeys.result),
+    /** Machines and tasks that wait for their draw. */
+    queue: placed(queuedCodec, machineKeys.queue),
+    wake: placed(wakeCodec, machineKeys.wake),
+    random: placed(randomCodec, machineKeys.random),
+    counts,
+    /** Changes a counter. Returns what it was. */
+    count: (name: keyof MachineCounters, change = 1): number => {
+      const before = counts();
+      counters.set({ ...before, [name]: before[name] + change });
+      return before[name];
+    },
+    credit: (address: Uint8Array, tokens: bigint): void => {
+      if (tokens !== 0n) cursor.setTokens(address, cursor.tokens(address) + tokens);
+    },
+  };
+}
+
+export type MachineStore = ReturnType<typeof machineStore>;
+
+/** That part of the state in a block that is being applied. */
+export type MachineLedger = MachineStore & {
+  readonly rules: LedgerRules;
+  readonly price: bigint;
+  readonly height: number;
+  readonly timeMs: number;
+};
+
+export function machineLedger(
+  cursor: StateCursor,
+  { height, timeMs }: { readonly height: number; readonly timeMs: number },
+  rules: LedgerRules,
+): MachineLedger {
+  return { ...machineStore(cursor), rules, price: machinePrice(rules.genesis), height, timeMs };
+}
+
+export function changeMachine(
+  store: MachineStore,
+  address: Uint8Array,
+  change: Partial<MachineRecord>,
+): void {
+  const place = store.machine(address);
+  place.set({ ...place.get()!, ...change });
+}
+
+export function ownerAt(ledger: MachineLedger, address: Uint8Array): Owner {
+  return {
+    address,
+    isAccount: ledger.machine(address).get() === null,
+    tokens: ledger.cursor.tokens(address),
+    entry: (key) => ledger.entry(address, key).get(),
+    price: ledger.price,
+  };
+}
+
+export function revoke(ledger: MachineLedger, maker: Uint8Array, tag: string): void {
+  const place = ledger.revoked(maker, tag);
+  place.set((place.get() ?? 0n) + ledger.price);
+}
+
+export function enqueue(store: MachineStore, name: Uint8Array): void {
+  store.queue(store.count('tail')).set(name);
+}
+
+/** Stores a batch, and returns its number. */
+export function holdBatch(store: MachineStore, batch: Batch): number {
+  const number = store.count('next');
+  store.batch(number).set(batch);
+  return number;
+}
+
+export function takeBatch(store: MachineStore, number: number): Batch {
+  const place = store.batch(number);
+  const batch = place.get()!;
+  place.set(null);
+  return batch;
+}

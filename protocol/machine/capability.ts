@@ -1,0 +1,84 @@
+/** Where capabilities come from: made by their target, public, or narrowed from another. */
+import { mark } from '../assert.ts';
+import { type Hex, hex, sameBytes } from '../brand.ts';
+import { hash } from '../crypto/hash.ts';
+import { type Capability, capabilityCodec } from './value.ts';
+
+/** Machines that the ledger itself is. `admin` acts on the machine that its context names. */
+export const builtInNames = ['create', 'admin', 'compute', 'clock', 'random', 'null'] as const;
+export type BuiltInName = (typeof builtInNames)[number];
+
+export function builtInAddress(name: BuiltInName): Uint8Array {
+  return hash('machine', name);
+}
+
+const builtIns = new Map(builtInNames.map((name) => [hex(builtInAddress(name)), name]));
+
+export function builtInAt(address: Uint8Array): BuiltInName | null {
+  return builtIns.get(hex(address)) ?? null;
+}
+
+/** A capability as its target makes it, without restrictions. */
+export function madeBy(to: Uint8Array, context: string, tag: string): Capability {
+  const links = [{ maker: to, tag }];
+  return { to, context, use: 'many', methods: null, expiresMs: null, priority: 0, links };
+}
+
+export const publicContext = 'public';
+
+/** What every account holds for every address. A machine takes it for its public methods only. */
+export function publicCapability(to: Uint8Array): Capability {
+  return madeBy(to, publicContext, publicContext);
+}
+
+export type Narrowing = Pick<Capability, 'methods' | 'expiresMs'> & { readonly tag: string };
+
+/** A copy that can do no more than both allow, and that `maker` can revoke by its tag. */
+export function narrowed(
+  from: Capability,
+  maker: Uint8Array,
+  { tag, methods, expiresMs }: Narrowing,
+): Capability {
+  return {
+    ...from,
+    methods: methods?.filter((method) => allows(from, method)) ?? from.methods,
+    expiresMs:
+      expiresMs === null ? from.expiresMs : Math.min(expiresMs, from.expiresMs ?? expiresMs),
+    links: [...from.links, { maker, tag }],
+  };
+}
+
+export function allows({ methods }: Capability, method: string): boolean {
+  return methods === null || methods.includes(method);
+}
+
+/** Equal for equal capabilities, and only for them. */
+export function capabilityName(capability: Capability): Hex {
+  return hex(capabilityCodec.encode(capability));
+}
+
+/** Whether an owner may make a capability from nothing. @see spec/protocol/machine.md U1 */
+export function isMadeBy({ to, use, links, expiresMs }: Capability, own: Uint8Array): boolean {
+  mark('U1');
+  const isOwn = sameBytes(to, own) && links.every(({ maker }) => sameBytes(maker, own));
+  return isOwn && (use === 'many' || (links.length === 1 && expiresMs === null));
+}
+
+/** Whether an owner may make one capability as a copy of another. @see spec/protocol/machine.md U2 */
+export function isCopyOf(one: Capability, from: Capability, own: Uint8Array): boolean {
+  mark('U2');
+  return (
+    one.use === 'many' &&
+    from.use === 'many' &&
+    one.context === from.context &&
+    sameBytes(one.to, from.to) &&
+    one.priority <= from.priority &&
+    (from.expiresMs === null || (one.expiresMs !== null && one.expiresMs <= from.expiresMs)) &&
+    (from.methods === null || (one.methods?.every((method) => allows(from, method)) ?? false)) &&
+    one.links.length >= from.links.length &&
+    one.links.every(({ maker, tag }, at) => {
+      const kept = from.links[at] ?? { maker: own, tag };
+      return tag === kept.tag && sameBytes(maker, kept.maker);
+    })
+  );
+}

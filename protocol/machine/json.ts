@@ -1,0 +1,66 @@
+/** Reads the JSON that programs return and that built-in machines are sent, strictly. */
+import { CodecError } from '../codec/error.ts';
+import type { Shape } from '../codec/schema.ts';
+
+/** JSON that is not what was expected. Its message is the same on every host. */
+export class Unexpected extends Error {}
+
+export type JsonFields = Readonly<Record<string, unknown>>;
+
+export function expected(what: string): never {
+  throw new Unexpected(`expected ${what}`);
+}
+
+export function parseFields(text: string): JsonFields {
+  let data: unknown;
+  try {
+    data = JSON.parse(text);
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+  }
+  return asFields(data, 'the JSON');
+}
+
+export function asFields(data: unknown, name: string): JsonFields {
+  const isObject = typeof data === 'object' && data !== null && !Array.isArray(data);
+  return isObject ? (data as JsonFields) : expected(`${name} to be an object`);
+}
+
+export function asList(data: unknown, name: string): readonly unknown[] {
+  return Array.isArray(data) ? data : expected(`${name} to be a list`);
+}
+
+export function asText(data: unknown, name: string): string {
+  return typeof data === 'string' && data.isWellFormed() ? data : expected(`${name} to be a text`);
+}
+
+export function asTexts(data: unknown, name: string): readonly string[] {
+  return asList(data, name).map((one) => asText(one, `each of ${name}`));
+}
+
+export function asWord<W extends string>(data: unknown, name: string, words: readonly W[]): W {
+  return words.find((word) => word === data) ?? expected(`${name} to be ${words.join(' or ')}`);
+}
+
+export function asWhole(data: unknown, name: string, max: number, min = 0): number {
+  const fits = typeof data === 'number' && Number.isSafeInteger(data) && data >= min && data <= max;
+  // Without the sign of -0.
+  return fits ? Math.abs(data) : expected(`${name} to be a whole number from ${min} to ${max}`);
+}
+
+/** Tokens are decimal texts: JSON has no large integers. */
+export function asTokens(data: unknown, name: string): bigint {
+  const text = asText(data, name);
+  return /^\d{1,19}$/.test(text) ? BigInt(text) : expected(`${name} to be a number of tokens`);
+}
+
+/** A value that is within the limits of a shape. */
+export function within<T>(shape: Shape<T>, value: T, name: string): T {
+  try {
+    shape.write(value);
+    return value;
+  } catch (error) {
+    if (error instanceof CodecError) return expected(`${name} to be within its limits`);
+    throw error;
+  }
+}

@@ -1,0 +1,194 @@
+/** Runs a program over the batches of a turn. Whoever drives it makes the calls, in any sandbox. */
+import { mark } from '../assert.ts';
+import { type Codec, codec } from '../codec/codec.ts';
+import { CodecError } from '../codec/error.ts';
+import { bigUint, list, oneOf, type ShapeOf, struct, uint, union } from '../codec/schema.ts';
+import { fuelUnit, ledgerValueBytesMax } from '../params.ts';
+import { Unexpected } from './json.ts';
+import { reasonLengthMax, type StepOutput, stepCall } from './step.ts';
+import { accountFor, costOf, type Owner, spendable } from './update.ts';
+import {
+  type Batch,
+  type CarriedValue,
+  emptyUpdate,
+  heldIn,
+  lesser,
+  type Message,
+  type OwnedEntry,
+  sizedText,
+  type Update,
+  updateShape,
+} from './value.ts';
+
+export const turnBatchCountMax = 64;
+/** Fuel of a batch, and after which a turn begins no further one: about a tenth of a second. */
+export const batchFuelMax = 2n ** 27n;
+/** Entries that one message may ask for. */
+const readCountMax = 32;
+/** Small entries that a step is told unasked, because earlier ones of the turn asked for them. */
+const hintCountMax = 4;
+const hintLengthMax = 256;
+
+const failureCodes = [
+  'STEP_REFUSED',
+  'STEP_TRAPPED',
+  'STEP_OUT_OF_FUEL',
+  'STEP_OUTPUT',
+  'UPDATE_KEY',
+  'UPDATE_ENTRY_MISSING',
+  'UPDATE_TOO_LARGE',
+  'UPDATE_TOKENS',
+  'CAPABILITY_NOT_HELD',
+  'CAPABILITY_DROPPED',
+  'MESSAGE_BUDGET',
+] as const;
+
+export const detailShape = sizedText(3 * reasonLengthMax);
+const fuelShape = bigUint(batchFuelMax);
+const outcomeShape = union({
+  applied: struct({ fuel: fuelShape, update: updateShape }),
+  /** `at` is the place of the last message that was begun. */
+  failed: struct({ fuel: fuelShape, code: oneOf(failureCodes), at: uint(63), detail: detailShape }),
+});
+export type BatchOutcome = ShapeOf<typeof outcomeShape>;
+
+/** What the seats of a turn vote on: the outcomes of its first batches. The others wait on. */
+export const turnResultCodec: Codec<readonly BatchOutcome[]> = codec(
+  'turn result',
+  ledgerValueBytesMax,
+  list(outcomeShape, turnBatchCountMax, 1),
+);
+
+/** All that the result of a turn depends on, beside its program. */
+export type TurnInput = {
+  readonly owner: Owner;
+  readonly batches: readonly Batch[];
+  readonly timeMs: number;
+  /** Tokens for a million units of fuel, for all seats together. */
+  readonly rate: bigint;
+};
+
+/** A call of `anw_render` with this input as its value, and without parameters. */
+export type StepRequest = { readonly input: Uint8Array; readonly fuel: bigint };
+export type StepReply =
+  | { readonly kind: 'ok'; readonly value: Uint8Array; readonly fuel: bigint }
+  | { readonly kind: 'failed'; readonly class: string };
+export type Stepping<T> = Generator<StepRequest, T, StepReply>;
+
+/** @see spec/protocol/machine.md U12, U13 */
+export function* runTurn(turn: TurnInput): Stepping<readonly BatchOutcome[]> {
+  const written = new Map<string, OwnedEntry | null>();
+  const entry: Owner['entry'] = (key) =>
+    written.has(key) ? written.get(key)! : turn.owner.entry(key);
+  let owner = { ...turn.owner, entry };
+  const outcomes: BatchOutcome[] = [];
+  const asked: string[] = [];
+  let [used, bytes] = [0n, 0];
+  for (const batch of turn.batches) {
+    let outcome = yield* runBatch({ ...turn, owner }, batch, asked);
+    const { fuel } = outcome;
+    const at = batch.messages.length - 1;
+    if (sizeOf(outcome) > ledgerValueBytesMax) outcome = failure(fuel, at, 'UPDATE_TOO_LARGE');
+    if (outcome.kind === 'applied') {
+      const budget = batch.budget - costOf(batch, fuel, turn.rate, owner.price);
+      const accounted = accountFor(owner, { ...batch, budget }, outcome.update);
+      if (typeof accounted === 'string') outcome = failure(fuel, at, accounted as FailureCode);
+      else {
+        for (const [key, next] of accounted.entries) written.set(key, next);
+        owner = { ...owner, tokens: accounted.tokens };
+      }
+    }
+    mark('U13');
+    bytes += sizeOf(outcome);
+    if (bytes > ledgerValueBytesMax) break;
+    outcomes.push(outcome);
+    used += fuel;
+    // The ledger has to look at the next batch again: it may have come by what was revoked.
+    if (used >= batchFuelMax || (outcome.kind === 'applied' && outcome.update.revokes.length > 0))
+      break;
+  }
+  return outcomes;
+}
+
+type FailureCode = (typeof failureCodes)[number];
+type StepFault = { readonly code: FailureCode; readonly detail?: string };
+
+function failure(fuel: bigint, at: number, code: FailureCode, detail = ''): BatchOutcome {
+  return { kind: 'failed', fuel, code, at, detail };
+}
+
+function sizeOf(outcome: BatchOutcome): number {
+  try {
+    return turnResultCodec.encode([outcome]).length;
+  } catch (error) {
+    if (error instanceof CodecError) return ledgerValueBytesMax + 1;
+    throw error;
+  }
+}
+
+/** @param asked - Keys that steps of this turn have asked for, the latest last. */
+function* runBatch(
+  { owner, timeMs, rate }: TurnInput,
+  batch: Batch,
+  asked: string[],
+): Stepping<BatchOutcome> {
+  const limit = lesser((spendable(batch, owner.price) / rate) * fuelUnit, batchFuelMax);
+  const writes = new Map<string, CarriedValue | null>();
+  let fuel = 0n;
+  const valueAt = (key: string): CarriedValue | null => {
+    if (writes.has(key)) return writes.get(key)!;
+    const entry = owner.entry(key);
+    return entry && { text: entry.value.text, capabilities: heldIn(entry) };
+  };
+  function* step(message: Message): Stepping<Update | StepFault> {
+    mark('U12');
+    const hints = asked.slice(-hintCountMax).map((key) => [key, valueAt(key)] as const);
+    const entries = new Map(
+      hints.filter(([, value]) => (value?.text.length ?? 0) <= hintLengthMax),
+    );
+    const given = { machine: owner.address, timeMs, message, isUpgrade: batch.upgrade !== null };
+    for (let reads = 0; fuel < limit; ) {
+      const { input, read } = stepCall({ ...given, entries });
+      const reply = yield { input, fuel: limit - fuel };
+      // Engines differ in what a failing call has used.
+      fuel = reply.kind === 'ok' ? fuel + reply.fuel : limit;
+      if (reply.kind === 'failed') {
+        if (reply.class === 'out-of-fuel') break;
+        return { code: 'STEP_TRAPPED', detail: reply.class };
+      }
+      const output = readOrFault(() => read(reply.value));
+      if ('code' in output) return output;
+      if (output.kind === 'done') return output.update;
+      if (output.kind === 'refuse') return { code: 'STEP_REFUSED', detail: output.reason };
+      reads += Math.max(output.keys.length, 1);
+      if (reads > readCountMax)
+        return {
+          code: 'STEP_OUTPUT',
+          detail: `expected at most ${readCountMax} entries to be read`,
+        };
+      for (const key of output.keys) entries.set(key, valueAt(key));
+      asked.push(...output.keys);
+    }
+    return { code: limit < batchFuelMax ? 'MESSAGE_BUDGET' : 'STEP_OUT_OF_FUEL' };
+  }
+  let { uses, sends, revokes } = emptyUpdate;
+  for (const [at, message] of batch.messages.entries()) {
+    const update = yield* step(message);
+    if ('code' in update) return failure(fuel, at, update.code, update.detail);
+    for (const { key, value } of update.writes) writes.set(key, value);
+    uses = [...new Set([...uses, ...update.uses])].filter((key) => !writes.has(key));
+    sends = [...sends, ...update.sends];
+    revokes = [...revokes, ...update.revokes];
+  }
+  const written = [...writes].map(([key, value]) => ({ key, value }));
+  return { kind: 'applied', fuel, update: { writes: written, uses, sends, revokes } };
+}
+
+function readOrFault(read: () => StepOutput): StepOutput | StepFault {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof Unexpected) return { code: 'STEP_OUTPUT', detail: error.message };
+    throw error;
+  }
+}

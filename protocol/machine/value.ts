@@ -1,0 +1,179 @@
+/**
+ * What machines and accounts hold and send: values, capabilities, messages, updates.
+ *
+ * - A *value* is a text, JSON by convention, with capabilities beside it.
+ * - A *capability* is the right to send messages to one address. Only the ledger moves it.
+ * - An *entry* is a value that an account or a machine keeps under a key. What an account receives, and
+ *   what comes back to a sender, is an entry too, with an *envelope*.
+ * - An *update* is what one owner writes, sends and revokes. An account signs it, the seats of a
+ *   machine vote for it; `update.ts` holds both to the same rules.
+ * - A *batch* is all messages of an update to one address. It counts as a whole, and has a *budget* of
+ *   tokens that pays for it and for all that follows from it.
+ * - A *turn* (`turn.ts`) runs a program over some batches, one *step* (`step.ts`) for each message.
+ *
+ * This folder knows no chain: `../ledger/machines/` does. The rules are in spec/protocol/machine.md.
+ */
+import { utf8 } from '../brand.ts';
+import { type Codec, codec } from '../codec/codec.ts';
+import { CodecError } from '../codec/error.ts';
+import {
+  bigUint,
+  bytesUpTo,
+  fixedBytes,
+  list,
+  nullable,
+  oneOf,
+  type Shape,
+  type ShapeOf,
+  struct,
+  uint,
+} from '../codec/schema.ts';
+import { cidBytes, digestBytes, timeMsMax } from '../params.ts';
+
+/** Bytes of the text of a value, and of a key: with an address it is a key of the state. */
+export const textBytesMax = 16_384;
+export const entryKeyBytesMax = 80;
+export const valueCapabilityCountMax = 32;
+/** The maker of a capability, and seven who pass it on revocably. */
+export const linkCountMax = 8;
+/** Writes, uses, messages and revocations of an update, each. */
+const partCountMax = 64;
+/** Bytes of a stored entry or batch: above the largest value, and the largest update. */
+const storedBytesMax = 131_072;
+
+const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
+
+/** The text of UTF-8, with U+FFFD for what is none. */
+export function textOf(bytes: Uint8Array): string {
+  return decoder.decode(bytes);
+}
+
+/** Text that is limited by its bytes. Unlike a text of CBOR, it may begin with U+FEFF. */
+export function sizedText(bytesMax: number, bytesMin = 0): Shape<string> {
+  const bytes = bytesUpTo(bytesMax, bytesMin);
+  return {
+    write: (text) => {
+      if (text.isWellFormed()) return bytes.write(utf8(text));
+      throw new CodecError({ code: 'CODEC_MALFORMED', reason: 'a text has half a character' });
+    },
+    read: (wire, at) => textOf(bytes.read(wire, at)),
+  };
+}
+
+export const addressShape = fixedBytes(digestBytes);
+export const tokensShape = bigUint(2n ** 64n - 1n);
+export const keyShape = sizedText(entryKeyBytesMax, 1);
+export const tagShape = sizedText(64);
+const methodShape = sizedText(32, 1);
+export const methodsShape = list(methodShape, 16);
+const contextShape = sizedText(256);
+export const capabilityUses = ['many', 'once', 'linear'] as const;
+
+export const capabilityShape = struct({
+  to: addressShape,
+  /** Chosen by the maker, who sees it again with each message. */
+  context: contextShape,
+  /** `once` has no copies and is used up; `linear` cannot be dropped either. */
+  use: oneOf(capabilityUses),
+  /** Null for all. */
+  methods: nullable(methodsShape),
+  expiresMs: nullable(uint(timeMsMax)),
+  /** Higher ones are served first. */
+  priority: uint(3),
+  /** Who made it and who passed it on. Each of them can revoke their tag. */
+  links: list(struct({ maker: addressShape, tag: tagShape }), linkCountMax, 1),
+});
+export type Capability = ShapeOf<typeof capabilityShape>;
+export const capabilityCodec: Codec<Capability> = codec('capability', 4_096, capabilityShape);
+
+const valueShape = struct({
+  text: sizedText(textBytesMax),
+  capabilities: list(capabilityShape, valueCapabilityCountMax),
+});
+export type CarriedValue = ShapeOf<typeof valueShape>;
+export const valueCodec: Codec<CarriedValue> = codec('value', storedBytesMax, valueShape);
+
+const messageShape = struct({
+  to: capabilityShape,
+  method: methodShape,
+  value: valueShape,
+  /** For the receiver. */
+  tokens: tokensShape,
+  /** Tokens of the sender for the budget of its batch. */
+  budget: tokensShape,
+  reply: nullable(capabilityShape),
+});
+export type Message = ShapeOf<typeof messageShape>;
+export const messageCodec: Codec<Message> = codec('message', storedBytesMax, messageShape);
+
+export const updateShape = struct({
+  /** Null deletes. */
+  writes: list(struct({ key: keyShape, value: nullable(valueShape) }), partCountMax),
+  /** Entries that must exist, and whose capabilities may be copied. */
+  uses: list(keyShape, partCountMax),
+  sends: list(messageShape, partCountMax),
+  revokes: list(tagShape, partCountMax),
+});
+export type Update = ShapeOf<typeof updateShape>;
+export const emptyUpdate: Update = { writes: [], uses: [], sends: [], revokes: [] };
+
+const batchShape = struct({
+  /** Gets back what the batch brought if it fails. */
+  from: addressShape,
+  /** Gets what is left of the budget. */
+  payer: addressShape,
+  budget: tokensShape,
+  messages: list(messageShape, partCountMax, 1),
+  /** The program that this batch tries as an upgrade. */
+  upgrade: nullable(fixedBytes(cidBytes)),
+});
+export type Batch = ShapeOf<typeof batchShape>;
+export const batchCodec: Codec<Batch> = codec('batch', storedBytesMax, batchShape);
+
+const entryShape = struct({
+  value: valueShape,
+  /** Tokens that the owner gets when the entry goes. */
+  deposit: tokensShape,
+  envelope: nullable(
+    struct({
+      from: addressShape,
+      method: methodShape,
+      context: contextShape,
+      tokens: tokensShape,
+      /** Of a returned message: the capability that it was sent by, if that has no copy. */
+      reply: nullable(capabilityShape),
+    }),
+  ),
+});
+export type OwnedEntry = ShapeOf<typeof entryShape>;
+export const ownedEntryCodec: Codec<OwnedEntry> = codec('entry', storedBytesMax, entryShape);
+
+/** All capabilities of an entry. */
+export function heldIn(entry: OwnedEntry | null): readonly Capability[] {
+  return entry === null ? [] : carriedBy({ ...entry, reply: entry.envelope?.reply ?? null });
+}
+
+/** The capabilities that the receiver of a message gets. */
+export function carriedBy({
+  value,
+  reply,
+}: Pick<Message, 'value' | 'reply'>): readonly Capability[] {
+  return reply === null ? value.capabilities : [...value.capabilities, reply];
+}
+
+export function jsonValue(data: unknown, capabilities: readonly Capability[] = []): CarriedValue {
+  return { text: JSON.stringify(data), capabilities };
+}
+
+/** A message that carries a value and nothing else. */
+export function plainMessage(to: Capability, method: string, value: CarriedValue): Message {
+  return { to, method, value, tokens: 0n, budget: 0n, reply: null };
+}
+
+export function total(amounts: readonly bigint[]): bigint {
+  return amounts.reduce((sum, amount) => sum + amount, 0n);
+}
+
+export function lesser(a: bigint, b: bigint): bigint {
+  return a < b ? a : b;
+}

@@ -1,0 +1,255 @@
+/** A bare ledger of version 3, whose programs are functions from the JSON of a step to its answer. */
+import { expect } from 'vitest';
+import { replyTo, unpacking } from '../../node/program/machine.ts';
+import { taskOutcome } from '../../node/runtime/ledger-task.ts';
+import { createMachineIndex } from '../../node/runtime/machine-index.ts';
+import { hex, utf8 } from '../../protocol/brand.ts';
+import { codec } from '../../protocol/codec/codec.ts';
+import type { BlockItem } from '../../protocol/ledger/block.ts';
+import type { Genesis } from '../../protocol/ledger/genesis.ts';
+import { type MachineStore, machineCodec } from '../../protocol/ledger/machines/store.ts';
+import { turnInput } from '../../protocol/ledger/machines/turns.ts';
+import { recordCodec } from '../../protocol/ledger/record.ts';
+import {
+  type BuiltInName,
+  builtInAddress,
+  publicCapability,
+} from '../../protocol/machine/capability.ts';
+import {
+  type BatchOutcome,
+  runTurn,
+  type TurnInput,
+  turnResultCodec,
+} from '../../protocol/machine/turn.ts';
+import {
+  type Batch,
+  batchCodec,
+  type Capability,
+  emptyUpdate,
+  jsonValue,
+  type Message,
+  type OwnedEntry,
+  ownedEntryCodec,
+  plainMessage,
+  textOf,
+  tokensShape,
+  total,
+  type Update,
+} from '../../protocol/machine/value.ts';
+import { blobCid, type Cid, formatCid } from '../../protocol/merkle/blob.ts';
+import { mapEntries } from '../../protocol/merkle/map.ts';
+import { fakeKeys, hiddenWorld, LedgerWorld } from './ledger-world.ts';
+import { signedTransfer } from './transactions.ts';
+
+type ShownValue = { text: string; capabilities: { handle: number }[] };
+export type Step = (input: {
+  method: string;
+  upgrade: boolean;
+  value: ShownValue;
+  reply: { handle: number } | null;
+  entries: [string, ShownValue | null][];
+}) => object | 'trap' | 'out-of-fuel';
+
+export const builtIn = (name: BuiltInName): Capability => publicCapability(builtInAddress(name));
+export const idle = { writes: [], sends: [], revokes: [] };
+
+/** Appends each value to a list, and answers with it. Refuses the method `bad`. */
+export const logging: Step = ({ method, value, reply, entries }) => {
+  const log = new Map(entries).get('log');
+  if (log === undefined) return { need: ['log'] };
+  if (method === 'bad') return { refuse: 'no' };
+  const next = jsonValue([...JSON.parse(log?.text ?? '[]'), JSON.parse(value.text)]);
+  return {
+    ...idle,
+    writes: [['log', next]],
+    sends: reply ? [{ to: reply, method: 'answer', value }] : [],
+  };
+};
+
+const accountCount = 6;
+const funds = 10n ** 9n;
+
+export class MachineWorld extends LedgerWorld {
+  readonly #index = createMachineIndex(() => undefined);
+  readonly #programs = new Map<string, Step>();
+  readonly #results = new Map<string, Uint8Array>();
+  #serial = 0n;
+  #burnt = 0n;
+  /** What all seats say of a turn instead of running it. */
+  captured: ((turn: TurnInput) => readonly BatchOutcome[]) | null = null;
+
+  constructor(seats = 4, seed = 1, changes: Partial<Genesis> = {}) {
+    const keys = fakeKeys(seed);
+    const accounts = Array.from({ length: accountCount }, (_, at) => ({
+      key: keys.account(at).publicKey,
+      tokens: funds,
+    }));
+    const { genesis, keys: own } = hiddenWorld(seats, seed, { version: 3, accounts, ...changes });
+    super(own, genesis);
+  }
+
+  get store(): MachineStore {
+    this.#index.follow(this.tip);
+    return this.#index.store();
+  }
+
+  address(account: number): Uint8Array {
+    return this.keys.account(account).publicKey;
+  }
+
+  entries(owner: Uint8Array): readonly (OwnedEntry & { readonly key: string })[] {
+    const { entry } = this.store;
+    return [...this.#index.keys(hex(owner))].map((key) => ({ key, ...entry(owner, key).get()! }));
+  }
+
+  program(step: Step): string {
+    const cid = formatCid(blobCid(utf8(`${this.#programs.size}`)));
+    this.#programs.set(cid, step);
+    return cid;
+  }
+
+  /** A block with updates of accounts, and all that seats have to say. Returns why each was refused. */
+  step(
+    ...updates: readonly (readonly [account: number, update: Partial<Update>])[]
+  ): readonly (string | null)[] {
+    const items = updates.map(([account, update]): BlockItem => {
+      const actions = [{ kind: 'update', ...emptyUpdate, ...update } as const];
+      const changes = { nonce: this.#serial++, price: 1n, actions };
+      return {
+        kind: 'transaction',
+        signed: signedTransfer(this.keys.account(account), this.address(0), this.tip, changes),
+      };
+    });
+    const left = this.block([
+      ...this.due().map((signed) => ({ kind: 'statement', signed }) as const),
+      ...items,
+    ]);
+    const codes = items.map((one) => left.find(({ item }) => item === one)?.code ?? null);
+    this.#burnt += BigInt(codes.filter((code) => code === null).length);
+    return codes;
+  }
+
+  /** Makes blocks until no batch is left, and checks that no token has come or gone. */
+  settle(): void {
+    for (let blocks = 0; blocks < 600 && this.batches().length > 0; blocks++) this.step();
+    expect(this.batches().length, 'every message ends').toBe(0);
+    const tokens = [
+      ...[...this.#values('account/'), ...this.#values('revoked/')].map(
+        codec('tokens', 16, tokensShape).decode,
+      ),
+      ...this.#values('machine/').map((bytes) => machineCodec.decode(bytes).deposit),
+      ...this.#values('job/').map((bytes) => recordCodec.decode(bytes).escrow),
+      ...this.allEntries().map(({ deposit }) => deposit),
+    ];
+    expect(total(tokens) + this.#burnt, 'tokens are conserved').toBe(BigInt(accountCount) * funds);
+  }
+
+  batches(): readonly Batch[] {
+    return this.#values('batch/').map(batchCodec.decode);
+  }
+
+  allEntries(): readonly OwnedEntry[] {
+    return this.#values('entry/').map(ownedEntryCodec.decode);
+  }
+
+  #values(front: string): readonly Uint8Array[] {
+    const bytes = utf8(front);
+    return [...mapEntries(this.tip.map)].flatMap(({ key, value }) =>
+      bytes.every((byte, at) => key[at] === byte) ? [value] : [],
+    );
+  }
+
+  /** A message with a budget and a reply of its own. */
+  message(
+    account: number,
+    to: Capability,
+    method: string,
+    data: unknown = null,
+    changes: Partial<Message> = {},
+  ): Message {
+    const reply = replyTo(this.address(account), `${this.#serial++}`);
+    return { ...plainMessage(to, method, jsonValue(data)), budget: 10_000n, reply, ...changes };
+  }
+
+  /** The update that sends messages with whatever the account holds. */
+  sending(account: number, ...sends: readonly Message[]): readonly [number, Partial<Update>] {
+    const held = this.entries(this.address(account)).filter(
+      ({ value }) => value.capabilities.length > 0,
+    );
+    return [account, { sends, uses: held.map(({ key }) => key) }];
+  }
+
+  answers({ reply }: Message) {
+    return this.entries(reply!.to).filter(({ envelope }) => envelope?.context === reply!.context);
+  }
+
+  /** The answer to a message, or the code of its failure. */
+  fate(message: Message): unknown {
+    const answers = this.answers(message);
+    expect(answers.length, 'every message ends').toBe(1);
+    const data = JSON.parse(answers[0]!.value.text);
+    return answers[0]!.envelope!.method === 'failed' ? data.code : data;
+  }
+
+  /** The fate of a message of account 0. */
+  call(
+    to: Capability,
+    method: string,
+    data: unknown = null,
+    changes: Partial<Message> = {},
+  ): unknown {
+    const message = this.message(0, to, method, data, changes);
+    const [refusal] = this.step(this.sending(0, message));
+    this.settle();
+    return refusal ?? this.fate(message);
+  }
+
+  create(
+    step: Step,
+    fields: object = {},
+    tokens = 1_000n,
+  ): { readonly owner: Capability; readonly admin: Capability } {
+    const message = this.message(
+      0,
+      builtIn('create'),
+      'create',
+      { program: this.program(step), ...fields },
+      { tokens },
+    );
+    this.step([0, { sends: [message] }]);
+    const answer = this.answers(message)[0]!;
+    this.step([0, unpacking(answer.key, answer, [`${this.#serial++}`, `${this.#serial++}`])]);
+    const [owner, admin] = answer.value.capabilities;
+    return { owner: owner!, admin: admin! };
+  }
+
+  override claimOf(
+    ...[id, , , , drawId, lie]: Parameters<LedgerWorld['execute']>
+  ): ReturnType<LedgerWorld['claimOf']> {
+    const honest = this.#results.get(hex(id)) ?? this.#run(id);
+    this.#results.set(hex(id), honest);
+    const update = { ...emptyUpdate, writes: [{ key: 'lie', value: jsonValue(true) }] };
+    const value =
+      lie === null ? honest : turnResultCodec.encode([{ kind: 'applied', fuel: 1n, update }]);
+    return { ...taskOutcome(value, 1_000_000n), saltKey: drawId, value };
+  }
+
+  #run(id: Uint8Array): Uint8Array {
+    const task = this.store.task(id).get()!;
+    if (task.kind !== 'turn') return task.job.parameters;
+    const turn = turnInput(this.store, task, 1n);
+    if (this.captured !== null) return turnResultCodec.encode(this.captured(turn));
+    const step = this.#programs.get(formatCid(task.job.program as Cid))!;
+    const steps = runTurn(turn);
+    let next = steps.next();
+    while (!next.done) {
+      const said = step(JSON.parse(textOf(next.value.input)));
+      next = steps.next(
+        typeof said === 'string'
+          ? { kind: 'failed', class: said }
+          : { kind: 'ok', value: utf8(JSON.stringify(said)), fuel: 500_000n },
+      );
+    }
+    return turnResultCodec.encode(next.value);
+  }
+}
