@@ -47,7 +47,8 @@ let network: Embedded;
 let api: Listening;
 let app: Awaited<ReturnType<typeof served>>['app'];
 beforeAll(async () => {
-  ({ network, api, app } = await served(3_000));
+  // The newcomer never runs and loses its seat after an epoch, into which three transactions must fit.
+  ({ network, api, app } = await served(9_000));
   for (const name of ['owner', 'other'])
     writeFileSync(join(folder, `${name}.key`), `${hex(randomBytes(32))}\n`, { mode: 0o600 });
   writeFileSync(join(folder, 'seat0.key'), `${hex(devSeatSeed(0))}\n`, { mode: 0o600 });
@@ -70,7 +71,7 @@ async function done(words: string) {
   return ended.document.data;
 }
 async function until(isSo: (epoch: EpochView) => boolean): Promise<EpochView> {
-  for (let round = 0; round < 200; round++) {
+  for (let round = 0; round < 600; round++) {
     const { epoch } = await done('node status');
     if (isSo(epoch)) return epoch;
     await new Promise((resolve) => setTimeout(resolve, 100));
@@ -121,7 +122,7 @@ test('a seat is asked for, handed over, given other keys, and given up', async (
   expect((await until(({ seats }) => seats.length === 4)).number).toBe(left.leaves.epoch);
   const gone = await run('node leave --data-dir b --key-file other.key');
   expect([gone.exitCode, gone.err]).toEqual([3, expect.stringContaining('SEAT_UNKNOWN')]);
-});
+}, 180_000);
 
 test('a seat of the genesis belongs to its own key, and the last four stay', async () => {
   await done(`account send --to ${hex(network.genesis.seats[0]!.publicKey)} --tokens 10`);
