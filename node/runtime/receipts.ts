@@ -53,6 +53,7 @@ export async function makeReceipt(job: Uint8Array, parts: ReceiptParts): Promise
   const ended = record.ended ?? record.includedHeight;
   const own = await load(store, record.includedHeight);
   const signed = jobsIn(own?.items ?? []).find(({ id }) => sameBytes(id, job))?.signed;
+  if (own !== null && signed === undefined) throw new ReceiptError({ code: 'RECEIPT_OF_MACHINE' });
   const anchorHeight = signed?.job.anchorHeight ?? 0;
   const heights = neededHeights({ record, ended, anchorHeight });
   const headers = new Map<number, Header>();

@@ -7,6 +7,7 @@ export type ReceiptErrorDetail = Readonly<
   | { code: 'RECEIPT_MALFORMED'; reason: string }
   | { code: 'RECEIPT_TOO_LARGE'; valueBytes: number; valueBytesMax: number }
   | { code: 'RECEIPT_JOB_UNFINISHED'; state: string }
+  | { code: 'RECEIPT_OF_MACHINE' }
   | { code: 'RECEIPT_PIECE_MISSING'; piece: string }
 >;
 
@@ -35,6 +36,8 @@ function describe(detail: ReceiptErrorDetail): string {
       );
     case 'RECEIPT_JOB_UNFINISHED':
       return `the job is ${detail.state}: only a settled or a failed job has a receipt, once its end is final`;
+    case 'RECEIPT_OF_MACHINE':
+      return 'the ledger ordered this job for a machine, and such a job has no receipt';
     case 'RECEIPT_PIECE_MISSING':
       return `this store lacks ${detail.piece}: ask a node that has it`;
   }

@@ -1,6 +1,7 @@
 // Goal: docs/machines.md works as it is written; notes, jobs of machines and kill -9 lose nothing.
 // Method: four real processes of version 3, real programs in TypeScript, the command line and the client.
 // Runs with `npm run test:whole`.
+import { execFileSync } from 'node:child_process';
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -133,6 +134,29 @@ test(
     expect((await run(['program', 'test', 'alarm'])).exitCode).toBe(4);
     write('tests/adding.expected', 'STEP_REFUSED: the reply is no capability\n7000');
     expect((await run(['program', 'test', 'alarm'])).out).toContain('1 passed');
+  },
+  msMax,
+);
+
+test(
+  'jobs of such a network have receipts, which the second implementation reads too',
+  async () => {
+    const job = ['primes', '--params', '{"from":0,"to":100}', '--receipt', 'a.receipt'];
+    expect((await run(['run', ...job, '--api', fleet.client(1).url])).out).toBe('25');
+    for (const file of ['a.receipt', 'count.proof'])
+      execFileSync('python3', [
+        join(packageRoot, 'spec/check.py'),
+        join(place.directory, file),
+        '--trust',
+        'dev',
+      ]);
+    const { data: duties } = await fleet.client(1).duties();
+    expect(duties.length).toBeGreaterThan(1);
+    const turn = duties.at(-1)!.job;
+    expect(await fleet.client(1).job(turn)).toMatchObject({ state: 'settled' });
+    await expect(fleet.client(1).receipt(turn)).rejects.toMatchObject({
+      code: 'RECEIPT_OF_MACHINE',
+    });
   },
   msMax,
 );
