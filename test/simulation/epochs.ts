@@ -89,6 +89,8 @@ export function runEpochs(one: EpochCase, world = epochWorld(one)): EpochOutcome
     if (node !== undefined) {
       const signed = simulatedJob(world.network, node.state!.final.header, {
         ...{ nonce: nonce++, subtasks: 2, input: { kind: 'generated', items: 4 } },
+        // A world has f liars, which is more than a fifth from ten seats on.
+        adversary: 'max',
       });
       world.submit(node.seat, signed, { runMs: pick.below(4_000) });
       ids.push(jobId(signed.job));
