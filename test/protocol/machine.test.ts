@@ -162,6 +162,8 @@ test('a turn that nobody can run fails, and the machine goes on', () => {
   const { owner } = world.create(logging);
   for (const seat of [0, 1, 2, 3]) world.roles.set(seat, 'abstain');
   expect(world.call(owner, 'add', 1, { tokens: 5n })).toBe('TURN_FAILED');
+  const earned = world.genesis.seats.map(({ publicKey }) => world.store.cursor.tokens(publicKey));
+  expect(earned, 'abstaining does not pay').toEqual([0n, 0n, 0n, 0n]);
   expect(world.call(builtIn('compute'), 'run', { program: world.program(logging), items: 4 })).toBe(
     'COMPUTE_FAILED',
   );

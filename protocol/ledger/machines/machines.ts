@@ -21,6 +21,7 @@ import { tryDecode } from '../../codec/codec.ts';
 import { faultyMax } from '../../consensus/seats.ts';
 import { hash } from '../../crypto/hash.ts';
 import { jobId } from '../../job/job.ts';
+import { builtInAddress } from '../../machine/capability.ts';
 import { turnResultCodec } from '../../machine/turn.ts';
 import { type CarriedValue, jsonValue, textBytesMax, textOf } from '../../machine/value.ts';
 import { blockJobCountMax, openJobCountMax } from '../../params.ts';
@@ -123,6 +124,11 @@ function endTurn(
     changeMachine(ledger, turn.machine, { suspended: true });
   const outcomes = value && tryDecode(turnResultCodec, value);
   const tokens = closeTurn(ledger, turn, outcomes ?? failureOf('TURN_FAILED', record.reason));
+  // Seats must not earn more by abstaining than by working.
+  if (outcomes === null) {
+    credit(builtInAddress('null'), tokens);
+    return;
+  }
   const lane = hidden[0]!;
   const worked = paidHiddenSlots(lane, hiddenRules(id, record, rules.genesis.parameters, 0));
   const seats = seatsOf(cursor, record.plan!, rules);
