@@ -21,7 +21,7 @@ import { recordCodec } from '../ledger/record.ts';
 import { listProofShape } from '../merkle/list.ts';
 import { mapGet, mapPath, mapRoot, type StateMap } from '../merkle/map.ts';
 import { mapProofShape, proveKey } from '../merkle/proof.ts';
-import { digestBytes, isKnownVersion } from '../params.ts';
+import { digestBytes, isKnownVersion, machineRules } from '../params.ts';
 import { StateProofError } from './error.ts';
 import { frontVersion } from './front.ts';
 import { type Handover, handoverCountMax, handoverShape } from './handover.ts';
@@ -32,8 +32,9 @@ export const stateProofMagic = 'anwansi-state-proof';
 /** The version of a state proof is that of the rules of its network. */
 const stateProofVersion = 1;
 
-/** Bytes of a key; the longest that the ledger writes, of a nonce, has 46. */
-export const stateKeyBytesMax = 128;
+/** Bytes of a key, and of one in a network with machines. */
+export const stateKeyBytesMax = 64;
+const entryKeyBytesMax = 128;
 /** Bytes of a value: the largest are those of lanes and of job records. */
 export const stateValueBytesMax = 8 * 1024 * 1024;
 assert(
@@ -52,7 +53,7 @@ const stateProofShape = extended(
     version: uint(2 ** 32),
     /** The encoded genesis: its digest names the network, its seats are the seat set. */
     genesis: bytesUpTo(genesisCodec.bytesMax),
-    key: bytesUpTo(stateKeyBytesMax),
+    key: bytesUpTo(entryKeyBytesMax),
     /**
      * The key's path, which follows from it. An empty subtree is the absence of all keys that would
      * lie in it: without the path, a damaged key could be another one that is truly absent.
@@ -115,11 +116,12 @@ export function issueStateProof(pieces: StateProofPieces): StateProof {
     certificate.kind === 'final' && sameBytes(certificate.block, headerHash(final)),
     'the certificate is of Final votes for the final header',
   );
-  if (key.length > stateKeyBytesMax)
+  const keyBytesMax = genesis.version < machineRules ? stateKeyBytesMax : entryKeyBytesMax;
+  if (key.length > keyBytesMax)
     return refuse({
       code: 'STATE_PROOF_KEY_TOO_LONG',
       keyBytes: key.length,
-      keyBytesMax: stateKeyBytesMax,
+      keyBytesMax,
     });
   const proofs = historyProofs(history, final.height, [0]);
   if (proofs === null) {

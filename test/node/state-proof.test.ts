@@ -81,8 +81,8 @@ describe('a node', () => {
         (error) => (error instanceof StateProofError ? error.code : String(error)),
       );
     expect(await refusal(issue(rich, 0))).toBe('STATE_PROOF_NOTHING_FINAL');
-    expect(await refusal(issue(new Uint8Array(129)))).toBe('STATE_PROOF_KEY_TOO_LONG');
-    expect(await refusal(issue(new Uint8Array(128)))).toBe('issued');
+    expect(await refusal(issue(new Uint8Array(65)))).toBe('STATE_PROOF_KEY_TOO_LONG');
+    expect(await refusal(issue(new Uint8Array(64)))).toBe('issued');
     const chain = world.chains[5]!;
     const parts = { genesis, store: openMemoryStore(), chain, certificate: world.certificate(5) };
     expect(await refusal(stateProofOf(rich, parts))).toBe('STATE_PROOF_PIECE_MISSING');
