@@ -47,7 +47,7 @@ const applied: { readonly [K in Action['kind']]: ApplyAction<K> } = {
   accuse: accuseSeat,
   update: (cursor, account, update, rules, block) =>
     rules.genesis.version < machineRules
-      ? 'MACHINES_UNSUPPORTED'
+      ? code('U31', 'MACHINES_UNSUPPORTED')
       : applyUpdate(machineLedger(cursor, block, rules), account, update),
 };
 
@@ -80,7 +80,8 @@ export function applyTransaction(
   const { account, nonce, latestMs, price, actions } = transaction;
   const { timeMs } = block;
   const bytesMax = rules.genesis.version < machineRules ? plainBytesMax : ledgerValueBytesMax;
-  if (transactionCodec.encode(transaction).length > bytesMax) return 'TRANSACTION_TOO_LONG';
+  if (transactionCodec.encode(transaction).length > bytesMax)
+    return code('U30', 'TRANSACTION_TOO_LONG');
   if (latestMs < timeMs) return code('Q6', 'TRANSACTION_NOT_INCLUDED_IN_TIME');
   if (latestMs > timeMs + jobLifeMsMax) return code('Q7', 'TRANSACTION_LIVES_TOO_LONG');
   if (cursor.usedNonce(account, nonce)) return code('Q8', 'TRANSACTION_REPLAYED');

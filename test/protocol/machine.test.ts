@@ -1,11 +1,16 @@
 // Goal: each rule of spec/protocol/machine.md; a machine that misbehaves harms nobody, and can be repaired.
 // Method: scenes on a bare ledger of real blocks, each of which also counts all tokens.
 import { expect, test } from 'vitest';
+import { signedTransactionCodec } from '../../protocol/account/transaction.ts';
+import { signedStatementCodec } from '../../protocol/job/statement.ts';
 import { turnLossExponent } from '../../protocol/ledger/machines/task.ts';
 import { madeBy, narrowed, publicCapability } from '../../protocol/machine/capability.ts';
-import { type Capability, jsonValue } from '../../protocol/machine/value.ts';
+import { type Capability, emptyUpdate, jsonValue } from '../../protocol/machine/value.ts';
+import { judgeGossip } from '../../protocol/replica/judge.ts';
+import { hiddenWorld, smallProgram } from '../support/ledger-world.ts';
 import { reachEveryLine } from '../support/lines.ts';
 import { builtIn, idle, logging, MachineWorld, type Step } from '../support/machine-world.ts';
+import { signedTransfer } from '../support/transactions.ts';
 
 reachEveryLine('machine');
 
@@ -27,6 +32,38 @@ test('rules 2 know no updates, and no long transactions', () => {
     'TRANSACTION_TOO_LONG',
   ]);
   expect(new MachineWorld().step(write(5_000))).toEqual([null]);
+});
+
+test.each([
+  [2, 'reject'],
+  [3, 'accept'],
+])('gossip of rules %i: %s what only machines need', (version, verdict) => {
+  const world = hiddenWorld(4, 1, { version });
+  const [first, keys] = [new Uint8Array(1_200), world.keys.account(0)];
+  const accuse = { kind: 'accuse', about: 'votes', first, second: first } as const;
+  for (const actions of [[{ kind: 'update', ...emptyUpdate } as const], [accuse, accuse]]) {
+    const bytes = signedTransactionCodec.encode(
+      signedTransfer(keys, keys.publicKey, world.tip, { actions }),
+    );
+    expect(judgeGossip('jobs', bytes, world.rules).verdict).toBe(verdict);
+  }
+  const value = new Uint8Array(1_025);
+  const signed = world.job(
+    { ...smallProgram, bend: (made) => ({ ...made, value }) },
+    { subtasks: 1 },
+  );
+  world.block([{ kind: 'job', signed }]);
+  world.block();
+  const said = world
+    .due()
+    .map(({ statement }) =>
+      world.sign(statement.kind === 'publish' ? { ...statement, value } : statement),
+    );
+  expect(
+    judgeGossip('statements', signedStatementCodec.encode(said.at(-1)!), world.rules).verdict,
+  ).toBe(verdict);
+  const left = world.block(said.map((one) => ({ kind: 'statement', signed: one })));
+  expect(left[0]?.code, 'no signed job publishes so much').toBe('LANE_VALUE_MISMATCH');
 });
 
 test('an update that breaks a rule is refused', () => {
