@@ -48,7 +48,7 @@ test(
     for (const [, text = '', told = ''] of lines) {
       const { exitCode, out, err } = await run(wordsOf({ text }, place.directory));
       const fails = told.startsWith('error');
-      expect(exitCode, `${text}\n${err}`).toBe(fails ? 7 : 0);
+      expect(exitCode, `${text}\n${err}`).toBe(told === 'error STEP_' ? 8 : fails ? 7 : 0);
       if (/^\d+$/.test(told)) expect(out, text).toBe(`${told}\n`);
       else expect(fails ? err : out, text).toContain(told);
     }
