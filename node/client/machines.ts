@@ -40,12 +40,16 @@ const invitationPrices = 64n;
 const answerMsMax = 240_000;
 /** Answers that one transaction deletes. */
 const sweptCountMax = 64;
+/** Of one name from one account. */
+const revocationCountMax = 10_000;
 
 export type SendOptions = {
   /** For the receiver. */
   readonly tokens?: bigint | undefined;
   /** The most that the message and all that follows may cost. The rest comes back. */
   readonly budget?: bigint | undefined;
+  /** Names that the value may hand over. Default: none, since it may hold a stranger's JSON. */
+  readonly capabilities?: readonly string[] | 'any' | undefined;
   /** Names for the capabilities in the answer; those without one get a number. */
   readonly keep?: readonly string[] | undefined;
 };
@@ -164,11 +168,15 @@ export async function openAccount(
     name,
     method,
     data,
-    { tokens = 0n, budget = usualPrices * price, keep = [] } = {},
+    { tokens = 0n, budget = usualPrices * price, keep = [], capabilities = [] } = {},
   ) => {
     const draft = draftUpdate(entry);
     const reply = replyTo(address, `${freshNonce()}`);
-    const message = plainMessage(await draft.take(name), method, await draft.value(data));
+    const message = plainMessage(
+      await draft.take(name),
+      method,
+      await draft.value(data, capabilities),
+    );
     const sending = draft.sending([{ ...message, tokens, budget, reply }]);
     await checkFree(
       keep,
@@ -185,6 +193,18 @@ export async function openAccount(
   };
   /** The entry that has the tag of what was given to an account. */
   const givenKey = (name: string, to: Uint8Array): string => `given/${hex(hash('link', to, name))}`;
+  /** Derived, so that copies which are given at the same time share it. */
+  const liveTag = async (key: string): Promise<string> => {
+    for (let revocations = 0; revocations < revocationCountMax; revocations++) {
+      const tag = `${key.slice(-32)}.${revocations}`;
+      if ((await node.state(machineKeys.revoked(address, tag), { signal })).value === null)
+        return tag;
+    }
+    throw new MachineError(
+      'MACHINE_NAME',
+      `this name was revoked from that account ${revocationCountMax} times`,
+    );
+  };
   const upload = async (program: Uint8Array): Promise<string> =>
     formatCid(await node.putBlob(program, { signal }));
 
@@ -208,7 +228,7 @@ export async function openAccount(
       if (!isCopy && (methods ?? forMs) !== undefined)
         throw new MachineError('MESSAGE_INVALID', `${name} has no copies, and cannot be narrowed`);
       const key = givenKey(name, to);
-      const tag = (await entry(key))?.value.text ?? `${freshNonce()}`;
+      const tag = await liveTag(key);
       const expiresMs =
         forMs === undefined ? null : (await node.status({ signal })).final.timeMs + forMs;
       const given = isCopy
@@ -229,7 +249,7 @@ export async function openAccount(
     redeem: async (keys, name) => {
       await checkFree([name]);
       const { data } = await node.entries(keys.publicKey, { prefix: 'inbox/', signal });
-      // Strangers learn the address from the gift, so what they send comes later.
+      // The oldest is the gift, unless a stranger saw its transaction and overtook it.
       const [first] = data.toSorted((a, b) => Number(a.key.slice(6)) - Number(b.key.slice(6)));
       if (first === undefined)
         throw new MachineError('MACHINE_NAME', 'the invitation was used, or is of another network');

@@ -61,8 +61,8 @@ export type ReadEntry = (key: string) => Promise<OwnedEntry | null>;
 export type Draft = {
   /** A name is an entry, a built-in machine, or an address. @throws MachineError MACHINE_NAME */
   readonly take: (name: string) => Promise<Capability>;
-  /** Of JSON in which `{"$capability": NAME}` stands for one. */
-  readonly value: (data: unknown) => Promise<CarriedValue>;
+  /** Of JSON in which `{"$capability": NAME}` stands for one; if `allowed` is a list, for one of these. */
+  readonly value: (data: unknown, allowed?: readonly string[] | 'any') => Promise<CarriedValue>;
   /** The update that sends messages with them. Names of those without copies go. */
   readonly sending: (sends: readonly Message[]) => Update;
 };
@@ -83,11 +83,17 @@ export function draftUpdate(read: ReadEntry): Draft {
   };
   return {
     take,
-    value: async (data) => {
+    value: async (data, allowed = 'any') => {
       const names: string[] = [];
       const text = JSON.stringify(data ?? null, (key, part) =>
         key === '$capability' ? names.push(String(part)) - 1 : part,
       );
+      const unasked = names.find((name) => allowed !== 'any' && !allowed.includes(name));
+      if (unasked !== undefined)
+        throw new MachineError(
+          'MESSAGE_INVALID',
+          `the value would hand over ${unasked}, which the option capabilities does not list`,
+        );
       return { text, capabilities: await Promise.all(names.map(take)) };
     },
     sending: (sends) => ({

@@ -23,8 +23,8 @@ afterAll(async () => {
   place.remove();
 });
 
-async function run(words: readonly string[]) {
-  const api = words[0] === 'machine' ? ['--api', fleet.client(0).url] : [];
+async function run(words: readonly string[], seat = 0) {
+  const api = words[0] === 'machine' ? ['--api', fleet.client(seat).url] : [];
   const { exitCode, out, err } = await anwansi([...words, ...api], { place });
   return { exitCode, out: new TextDecoder().decode(out), err };
 }
@@ -67,7 +67,12 @@ test(
     const account = await openAccount({ node, keys: devAccount(2) });
     const program = formatCid(await node.putBlob(await example('sensor-mean')));
     await account.create('sensors', await example('sensors'));
-    await account.send('sensors', 'setup', { compute: { $capability: 'compute' }, program });
+    await account.send(
+      'sensors',
+      'setup',
+      { compute: { $capability: 'compute' }, program },
+      { capabilities: ['compute'] },
+    );
     await Promise.all([20, 22, 27].map((reading) => account.send('sensors', 'reading', reading)));
     expect(await account.send('sensors', 'close')).toBe(23);
     await account.sweep();
@@ -160,3 +165,29 @@ test(
   },
   msMax,
 );
+
+test(
+  'data hands over no capability unasked, and copies given at once are all revoked',
+  async () => {
+    const node = fleet.client(1);
+    const account = await openAccount({ node, keys: devAccount(5) });
+    const other = devAccount(6).publicKey;
+    await Promise.all([account.give('clock', other), account.give('clock', other)]);
+    await account.revoke('clock', other);
+    await account.give('clock', other);
+    const { data } = await node.entries(other);
+    expect
+      .soft(data.map(({ capabilities }) => capabilities[0]!.revoked).sort())
+      .toEqual([false, true, true]);
+    await expect(account.send('null', 'a', { $capability: 'create' })).rejects.toMatchObject({
+      code: 'MESSAGE_INVALID',
+    });
+    const sent = await run(['machine', 'send', 'null', 'a', '{"$capability":"create"}'], 1);
+    expect(sent.out, 'what a person types is meant').toBe('null\n');
+  },
+  msMax,
+);
+
+test('the long keys of entries have proofs', async () => {
+  await expect(fleet.client(1).stateProof(new Uint8Array(128))).resolves.toBeDefined();
+});

@@ -233,6 +233,7 @@ const send = defineCommand({
       if (/^[0-9a-f]{64}$/i.test(values.name))
         await client.machine(await account.locate(values.name), context);
       const options = {
+        capabilities: 'any' as const,
         keep: values.keep,
         tokens: tokensOr(values.tokens, '--tokens'),
         budget: tokensOr(values.budget, '--budget'),
