@@ -1,8 +1,9 @@
 /** Tests the program of a machine in a world in memory: the real ledger, without blocks or seats. */
 import { readFile } from 'node:fs/promises';
 import { fees } from '../../contracts-sim/fees.ts';
-import { utf8 } from '../../protocol/brand.ts';
+import { concatBytes, utf8 } from '../../protocol/brand.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
+import { TextReader } from '../../protocol/execution/text.ts';
 import { genesisChain, ledgerRules } from '../../protocol/ledger/chain.ts';
 import { applyUpdate } from '../../protocol/ledger/machines/delivery.ts';
 import {
@@ -15,7 +16,13 @@ import { machineLedger } from '../../protocol/ledger/machines/store.ts';
 import { closeTurn, openTurn, turnInput } from '../../protocol/ledger/machines/turns.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { Unexpected, within } from '../../protocol/machine/json.ts';
-import { heldIn, plainMessage, type Update, updateShape } from '../../protocol/machine/value.ts';
+import {
+  heldIn,
+  plainMessage,
+  textOf,
+  type Update,
+  updateShape,
+} from '../../protocol/machine/value.ts';
 import { blobCid, formatCid } from '../../protocol/merkle/blob.ts';
 import { machineRules } from '../../protocol/params.ts';
 import { devGenesis } from '../../protocol/receipt/dev.ts';
@@ -74,10 +81,9 @@ export async function testMachine(
 
 /** Lines that are not empty, of a text from any editor. */
 function linesOf(bytes: Uint8Array): readonly string[] {
-  const encoding = bytes[0] === 0xff ? 'utf-16le' : bytes[0] === 0xfe ? 'utf-16be' : 'utf-8';
-  return new TextDecoder(encoding)
-    .decode(bytes)
-    .split(/[\r\n]/)
+  const reader = new TextReader();
+  return textOf(concatBytes(reader.push(bytes), reader.finish()))
+    .split('\n')
     .map((line) => line.trim())
     .filter((line) => line !== '');
 }
