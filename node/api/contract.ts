@@ -359,8 +359,6 @@ export function pageOf<T extends z.ZodType>(item: T) {
   return z.object({ data: z.array(item), next: z.string().nullable() });
 }
 
-// The stages of a duty, in the database and in the HTTP API.
-
 // Machines, and what they and accounts hold.
 
 const capabilitySchema = z.object({

@@ -181,7 +181,7 @@ export function defineCommand<const A extends Arguments, const O extends Options
 const nounSummaries: Readonly<Record<string, string>> = {
   job: 'List, show, watch and cancel jobs; fetch results and receipts.',
   data: 'Store files on a node, and fetch them.',
-  machine: 'Create machines with state, send them messages, and share the right to.',
+  machine: 'Create machines with state, send them messages, and share access.',
   state: 'Show state entries, with proofs.',
   node: 'Run and monitor a node.',
   genesis: 'Create a network.',

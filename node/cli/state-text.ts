@@ -33,7 +33,7 @@ function wordsOf(entry: StateReading): string {
     case 'recent':
       return `block ${hex(entry.hash)} of height ${entry.height}, view ${entry.view}`;
     case 'entry':
-      return `${plainText(entry.text, textBytesMax)} (as its owner wrote it: a machine's steps are right within its loss, and that of the machines that sent to it)`;
+      return `${plainText(entry.text, textBytesMax)} (what a machine's steps wrote is right within its loss, and that of the machines that sent to it)`;
     case 'machine':
       return `a machine with the program ${entry.program} and a loss of 1e-${entry.lossExponent}`;
     case 'nonce':

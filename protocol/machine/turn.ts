@@ -21,7 +21,7 @@ import {
 } from './value.ts';
 
 export const turnBatchCountMax = 64;
-/** Fuel of a batch, and after which a turn begins no further one: about a tenth of a second. */
+/** Fuel of a batch, and after which a turn begins no further one. */
 export const batchFuelMax = 2n ** 27n;
 /** Entries that one message may ask for. */
 const readCountMax = 32;

@@ -43,7 +43,7 @@ import {
 import { batchMs, finishing, taskJob } from './task.ts';
 
 /** What a machine locks for its record and for its program, which every node keeps: in prices. */
-export const machineDepositPrices = 1_024n;
+const machineDepositPrices = 1_024n;
 /** Computations that may be under way at once, the subtasks of one, and the fuel of an item. */
 const computationCountMax = 64;
 const subtaskCountMax = 256;

@@ -7,7 +7,7 @@ import { batchFuelMax } from '../../machine/turn.ts';
 import { costTableVersion, protocolVersion, rewriterVersion, waveCountMin } from '../../params.ts';
 import type { MachineLedger, MachineRecord } from './store.ts';
 
-/** Milliseconds that a batch with all its fuel takes on a slow machine. */
+/** Milliseconds that deadlines allow for a batch with all its fuel. */
 export const batchMs = 250;
 
 /** A job of one item. Its nonce is a serial number, which makes its id unique. */
