@@ -1,6 +1,6 @@
 // Goal: an owner asks for a seat, hands it over, gives it other keys and gives it up by commands, and
 // each says from when on that counts, or what is missing.
-// Method: the commands on a running network of four whose epochs last two seconds, over its real API.
+// Method: the commands on a running network of four seats and two newcomers, over its real API.
 // Runs with `npm run test:whole`.
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -12,7 +12,11 @@ import { accountSend, accountShow } from '../../node/cli/commands/account.ts';
 import { nodeInit, nodeStatus } from '../../node/cli/commands/node.ts';
 import { nodeEntrust, nodeJoin, nodeLeave, nodeRekey } from '../../node/cli/commands/node-seat.ts';
 import type { EpochView } from '../../node/client/http.ts';
+import { nativeKeys } from '../../node/crypto.ts';
+import { createLibp2pNetwork } from '../../node/network/network.ts';
+import { operatorPaths, readKey } from '../../node/operator/files.ts';
 import { type Embedded, startEmbedded } from '../../node/runtime/embedded.ts';
+import { type AnwansiNode, startNode } from '../../node/runtime/node.ts';
 import { hex } from '../../protocol/brand.ts';
 import { devAccount, devGenesis, devSeatSeed } from '../../protocol/receipt/dev.ts';
 import { ask, type Document, deviations, testApi } from '../support/api.ts';
@@ -44,21 +48,40 @@ async function served(epochMs: number) {
 }
 
 let network: Embedded;
+const newcomers: AnwansiNode[] = [];
 let api: Listening;
 let app: Awaited<ReturnType<typeof served>>['app'];
 beforeAll(async () => {
-  // The newcomer never runs and loses its seat after an epoch, into which three transactions must fit.
   ({ network, api, app } = await served(9_000));
   for (const name of ['owner', 'other'])
     writeFileSync(join(folder, `${name}.key`), `${hex(randomBytes(32))}\n`, { mode: 0o600 });
   writeFileSync(join(folder, 'seat0.key'), `${hex(devSeatSeed(0))}\n`, { mode: 0o600 });
-  for (const name of ['a', 'b']) await run(`node init --data-dir ${name}`, null);
+  for (const name of ['a', 'b']) newcomers.push(await startNewcomer(name));
 });
 afterAll(async () => {
+  for (const node of newcomers) await node.stop();
   await api?.stop();
   await network?.stop();
   rmSync(folder, { recursive: true, force: true });
 });
+
+/** A seat whose node does not run is taken away, at a moment that no test can choose. */
+async function startNewcomer(name: string): Promise<AnwansiNode> {
+  await run(`node init --data-dir ${name}`, null);
+  const paths = await operatorPaths(join(folder, name));
+  const { genesis, executor, hosts } = network;
+  const host = await createLibp2pNetwork({
+    network: network.network,
+    privateKeySeed: randomBytes(32),
+  });
+  const node = await startNode({
+    ...{ genesis, executor, network: host, seat: null, fault: null, blobQuotaBytes: 2 ** 30 },
+    keys: nativeKeys(await readKey(paths, paths.seatKey)),
+    directory: mkdtempSync(join(folder, 'newcomer-')),
+  });
+  for (const other of hosts) await host.dial(other.addresses()[0]!);
+  return node;
+}
 
 const run = (words: string, url: string | null = api.address) =>
   runWords(commands, [...words.split(' '), ...(url === null ? [] : ['--api', url])], {
