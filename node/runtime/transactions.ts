@@ -28,7 +28,12 @@ export type TransactionBook = {
   readonly find: (id: Hex) => Entry | undefined;
 };
 
-type Entry = { readonly signed: SignedTransaction; height: number | null };
+type Entry = {
+  readonly signed: SignedTransaction;
+  height: number | null;
+  /** Why a block would have refused it when it was last asked for in its time. */
+  refusal?: string | null;
+};
 
 export function createTransactionBook(): TransactionBook {
   const submitted = recent<Entry>(knownCountMax);
@@ -81,7 +86,8 @@ export function transactionAnswers(
     },
     transaction: (id) => {
       const waiting = driver.state().pool.transactions.waiting.get(hex(id));
-      const entry = find(hex(id)) ?? (waiting && { signed: waiting, height: null });
+      const entry: Entry | undefined =
+        find(hex(id)) ?? (waiting && { signed: waiting, height: null });
       if (entry === undefined) return null;
       const { signed, height } = entry;
       if (height !== null) return { signed, state: 'ordered', height, reason: null };
@@ -90,9 +96,11 @@ export function transactionAnswers(
       // Not by the replica's own chain: it is ahead of the blocks that were taken in.
       const final = chain();
       if (final !== null && latestMs <= final.header.timeMs)
-        return gone('TRANSACTION_NOT_INCLUDED_IN_TIME');
+        return gone(entry.refusal ?? 'TRANSACTION_NOT_INCLUDED_IN_TIME');
       if (final !== null && new StateCursor(final.map).usedNonce(account, nonce))
         return gone('TRANSACTION_REPLAYED');
+      if (final !== null)
+        entry.refusal = transactionFault(final, signed, driver.state().rules.ledger);
       return { signed, state: 'pending', height, reason: null };
     },
   };

@@ -7,6 +7,7 @@ import { transact } from '../../node/client/transaction.ts';
 import { ApiError } from '../../node/program/error.ts';
 import { createTransactionBook, transactionAnswers } from '../../node/runtime/transactions.ts';
 import { type Transaction, transactionId } from '../../protocol/account/transaction.ts';
+import { StateCursor } from '../../protocol/ledger/state.ts';
 import { devAccount, devGenesis } from '../../protocol/receipt/dev.ts';
 import { laboratory, lone } from '../simulation/lone.ts';
 import { signedTransfer } from '../support/transactions.ts';
@@ -14,7 +15,7 @@ import { signedTransfer } from '../support/transactions.ts';
 const lab = laboratory(4, 1, 2);
 const { network, genesis } = lab;
 
-test('a transaction is pending until a block that was taken in has ordered or overtaken it', () => {
+function scene() {
   const replica = lone(lab);
   const book = createTransactionBook();
   const node = transactionAnswers(book, {
@@ -24,6 +25,29 @@ test('a transaction is pending until a block that was taken in has ordered or ov
   const { publicKey } = network.keys(2_000);
   const make = (changes: Partial<Transaction>) =>
     signedTransfer(network.keys(1_000), publicKey, genesis, changes);
+  return { replica, book, node, make };
+}
+
+test('a transaction that became impossible while it waited is gone with that reason', () => {
+  const { book, node, make } = scene();
+  const { timeMs } = genesis.header;
+  const most = (new StateCursor(genesis.map).tokens(network.keys(1_000).publicKey) * 2n) / 3n;
+  const [first, second] = [1n, 2n].map((nonce) =>
+    make({ nonce, price: most, latestMs: timeMs + 2_000 }),
+  );
+  expect(node.submitTransaction(second!).verdict).toBe('accept');
+  const fate = () => node.transaction(transactionId(second!.transaction));
+  const items = [{ kind: 'transaction', signed: first! }] as const;
+  const spent = lab.block(genesis, 1, { items, timeMs: timeMs + 1_000 });
+  book.follow([spent.sealed], spent.chain);
+  expect(fate()).toMatchObject({ state: 'pending' });
+  const over = lab.block(spent.chain, 2, { timeMs: timeMs + 2_000 });
+  book.follow([over.sealed], over.chain);
+  expect(fate()).toMatchObject({ state: 'gone', reason: 'TRANSACTION_TOKENS' });
+});
+
+test('a transaction is pending until a block that was taken in has ordered or overtaken it', () => {
+  const { replica, book, node, make } = scene();
   const latestMs = genesis.header.timeMs + 1_000;
   const [first, rival, late] = [
     make({ nonce: 1n }),
