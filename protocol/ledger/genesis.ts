@@ -68,7 +68,7 @@ export const quickParameters: NetworkParameters = {
   ...devParameters,
   stepMinMs: 50,
   viewTimeoutMs: 1_000,
-  commitWindowMs: 1_500,
+  commitWindowMs: 1_000,
   revealWindowMs: 1_000,
   openingWindowMs: 500,
 };
