@@ -2,6 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+import { tuneHeap } from '../node/heap.ts';
 import { type Benchmark, fullEffort, quickEffort, type Row } from './benchmark.ts';
 import { describeMachine, load, type Machine, watchOthers } from './machine.ts';
 import { formatTable } from './table.ts';
@@ -157,6 +158,7 @@ const { values, positionals } = parseArgs({
 });
 if (values.help) console.log(usage);
 else {
+  tuneHeap(); // As the command line does.
   const report = await runAll(positionals, values.quick);
   console.log(`\n${report.seconds} s in all; load ${report.loadAfter.toFixed(2)} at the end.`);
   if (values.json !== undefined) writeFileSync(values.json, `${JSON.stringify(report, null, 2)}\n`);

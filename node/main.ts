@@ -27,6 +27,7 @@ import { spec } from './cli/commands/spec.ts';
 import { stateGet } from './cli/commands/state.ts';
 import { verify } from './cli/commands/verify.ts';
 import { runProcess } from './cli/frame.ts';
+import { tuneHeap } from './heap.ts';
 
 /** All commands, in the order of the help. Commands load large modules only when they run. */
 const commands = [
@@ -70,6 +71,7 @@ const commands = [
 const root = fileURLToPath(new URL('..', import.meta.url));
 const { version } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8'));
 
+tuneHeap();
 await runProcess(
   { version, summary: 'A peer-to-peer network for verifiable computing.', commands },
   root,

@@ -62,9 +62,16 @@ function inEpoch(
 
 /** Whether the epoch has ended with this block or one below: what is above only makes that final. */
 export function isClosed({ map }: Pick<ChainState, 'map'>): boolean {
-  const epoch = new StateCursor(map).epoch();
-  return epoch !== null && epoch.closed !== null;
+  let closed = closedMaps.get(map);
+  if (closed === undefined) {
+    closed = (new StateCursor(map).epoch()?.closed ?? null) !== null;
+    closedMaps.set(map, closed);
+  }
+  return closed;
 }
+
+// Every step of a replica asks for it.
+const closedMaps = new WeakMap<ChainState['map'], boolean>();
 
 /** The seats that drew a job: later waves draw from them too, whatever epoch it is. */
 export function seatsOf(

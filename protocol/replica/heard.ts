@@ -3,7 +3,7 @@ import { hex, unhex } from '../brand.ts';
 import type { HiddenLane, HiddenRules } from '../hidden/lane.ts';
 import { type OrderedAt, orderHidden } from '../hidden/order.ts';
 import { awaitsDraw, endHidden, isComplete } from '../hidden/phases.ts';
-import { messageHash, type SignedStatement } from '../job/statement.ts';
+import type { SignedStatement } from '../job/statement.ts';
 import type { ChainState } from '../ledger/chain.ts';
 import type { NetworkParameters } from '../ledger/genesis.ts';
 import { hiddenRules } from '../ledger/record.ts';
@@ -33,10 +33,10 @@ export function withHeard(
   at: OrderedAt,
 ): HiddenLane {
   const ids = ofLane.get(`${hex(rules.job)}/${rules.lane}`) ?? [];
-  const waiting = [...ids].map((id) => statements.get(id)!.signed);
-  waiting.sort((a, b) => rankOf(a) - rankOf(b));
+  const waiting = [...ids].map((id) => ({ id, signed: statements.get(id)!.signed }));
+  waiting.sort((a, b) => rankOf(a.signed) - rankOf(b.signed));
   return waiting.reduce(
-    (heard, signed) => withOne(heard, rules, signed, messageHash(signed), at) ?? heard,
+    (heard, { id, signed }) => withOne(heard, rules, signed, unhex(id)!, at) ?? heard,
     lane,
   );
 }
