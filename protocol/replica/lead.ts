@@ -128,7 +128,8 @@ function isLate(state: ReplicaState, parent: BlockRef): boolean {
  * since the parent may take.
  */
 function latestMs(state: ReplicaState, { view, parent }: Leadership): number {
-  const { stepMinMs, stepMaxMs, viewTimeoutMs } = state.rules.ledger.genesis.parameters;
+  const { stepMinMs, stepMaxMs, viewTimeoutMs, commitWindowMs } =
+    state.rules.ledger.genesis.parameters;
   if (!hasOpenJobs(state, parent)) return parent.time + stepMaxMs;
   mark('R72');
   // From version 2 on, a leader may have waited for a deadline: its block must reach that.
@@ -136,8 +137,9 @@ function latestMs(state: ReplicaState, { view, parent }: Leadership): number {
   const viewsMs = (view - parent.view) * viewTimeoutMs;
   const waitedMs = state.now - arrivedMs(state, parent);
   // The windows of version 2 are too short to lose more than that to an outage.
+  const lostMs = Math.min(viewTimeoutMs, Math.floor(commitWindowMs / 2));
   if (state.rules.ledger.genesis.version > 1 && waitedMs > viewsMs + leastMs + stepMaxMs)
-    return parent.time + Math.min(Math.max(viewTimeoutMs, stepMinMs), stepMaxMs);
+    return parent.time + Math.min(Math.max(lostMs, stepMinMs), stepMaxMs);
   const passedMs = Math.min(waitedMs, viewsMs);
   return parent.time + Math.min(Math.max(passedMs, leastMs), stepMaxMs);
 }

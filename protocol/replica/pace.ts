@@ -46,3 +46,12 @@ export function noteVoter({ voted, engine: { view }, now: ms }: ReplicaState, se
   voted.since ??= { view, ms };
   voted.seats.set(seat, { view, ms });
 }
+
+/**
+ * Whether a view took so long that what was said in it is probably lost. It is repeated at once then:
+ * in version 2 the next block may already end its window.
+ */
+export function isOutage({ rules }: ReplicaState, viewMs: number): boolean {
+  const { version, parameters } = rules.ledger.genesis;
+  return version > 1 && viewMs > 2 * (parameters.heartbeatMs + parameters.viewTimeoutMs);
+}

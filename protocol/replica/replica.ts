@@ -35,7 +35,7 @@ import type { Input } from './input.ts';
 import { readGossip } from './judge.ts';
 import { announce, isBusy, proposalDueAt, proposeDue } from './lead.ts';
 import { isOrdered, jobFault } from './offer.ts';
-import { isLeaderAbsent, noteVoter, workDueAt } from './pace.ts';
+import { isLeaderAbsent, isOutage, noteVoter, workDueAt } from './pace.ts';
 import { insertJob, insertStatement, removeJob, sayInTurn } from './pool.ts';
 import { repeatStatements } from './said.ts';
 import type { ReplicaState, Wanted } from './state.ts';
@@ -264,8 +264,10 @@ function takeAnswer(state: ReplicaState, wanted: Wanted, response: SyncResponse)
 
 /** Steps the consensus engine, and performs its effects. */
 function runEngine(state: ReplicaState, input: EngineInput): void {
+  const { enteredAt } = state.engine;
   const { state: next, effects } = stepEngine(state.engine, input, state.rules.engine);
   state.engine = next;
+  if (isOutage(state, state.engine.enteredAt - enteredAt)) state.repeatAt = state.now;
   for (const effect of effects) follow(state, effect);
 }
 

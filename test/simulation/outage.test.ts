@@ -21,6 +21,7 @@ test.each([
   { seats: 4, seconds: 400, drawn: false },
   { seats: 7, seconds: 400, drawn: true },
   { seats: 4, seconds: 1_800, drawn: true, version: 2 },
+  { seats: 7, seconds: 1_800, drawn: true, version: 2 },
 ])('$seats seats settle an open job in its first wave after $seconds s', (outage) => {
   const { afterMs, ...end } = endOf(outage);
   expect(end).toEqual({ state: 'settled', waves: 1 });
