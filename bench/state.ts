@@ -1,5 +1,6 @@
 /** Measure updates of the state map against the hashes that they cannot do without. */
 import { nativeSha256 } from '../node/crypto.ts';
+import { installHashes } from '../node/runtime/hashes.ts';
 import { hash, installSha256, uint64 } from '../protocol/crypto/hash.ts';
 import {
   emptyMap,
@@ -8,14 +9,16 @@ import {
   mapUpdate,
   type StateMap,
 } from '../protocol/merkle/map.ts';
+import { installPairHasher } from '../protocol/merkle/map-node.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { growthRow, interleave, paired, processor, spread, wall } from './measure.ts';
 
-const largest = 100_000;
+const largest = 1_000_000;
+const preparedCount = 100_000;
 const batches = [1, 100, 1_000, 10_000];
 
 async function run(effort: Effort): Promise<readonly Row[]> {
-  installSha256(nativeSha256);
+  await installHashes();
   const rows: Row[] = [];
   const ofBatch: [number, number][] = [];
   const ofKeys: [number, number][] = [];
@@ -25,7 +28,7 @@ async function run(effort: Effort): Promise<readonly Row[]> {
     ofBatch.push([batch, row.figure.median]);
     rows.push(row);
   }
-  for (const keys of [1_000, 10_000]) {
+  for (const keys of [1_000, 10_000, 100_000]) {
     const row = await updateRow(mapOf(keys), keys, 1_000, effort);
     ofKeys.push([keys, row.figure.median]);
     rows.push(row);
@@ -37,11 +40,13 @@ async function run(effort: Effort): Promise<readonly Row[]> {
 }
 
 async function updateRow(map: StateMap, keys: number, batch: number, effort: Effort): Promise<Row> {
+  // Other keys each time, so that their nodes are not in the processor's cache.
+  const made = Array.from({ length: preparedCount / batch }, (_, turn) => changes(keys, batch, turn));
   let turn = 0;
-  const change = (): number => mapRoot(mapUpdate(map, changes(keys, batch, turn++)))[0]!;
-  const sizes = hashedSizes(change);
+  const change = (): number => mapRoot(mapUpdate(map, made[turn++ % made.length]!))[0]!;
+  const sizes = await hashedSizes(change);
   const inputs = sizes.map((size) => new Uint8Array(size).fill(size));
-  const taken = await interleave(effort.runs(9), {
+  const taken = await interleave(effort.runs(15), {
     update: change,
     hashes: () => {
       for (const input of inputs) nativeSha256(input);
@@ -49,7 +54,7 @@ async function updateRow(map: StateMap, keys: number, batch: number, effort: Eff
   });
   return {
     ...paired(`${keys} keys, ${batch} updates`, 'ms', processor(taken.update), {
-      name: `its ${sizes.length} hashes alone`,
+      name: `its ${sizes.length} hashes one by one`,
       values: processor(taken.hashes),
     }),
     wallMs: spread(wall(taken.update)),
@@ -58,7 +63,8 @@ async function updateRow(map: StateMap, keys: number, batch: number, effort: Eff
 }
 
 /** Lengths of all that an act hashes. */
-function hashedSizes(act: () => unknown): readonly number[] {
+async function hashedSizes(act: () => unknown): Promise<readonly number[]> {
+  installPairHasher();
   const sizes: number[] = [];
   installSha256((bytes) => {
     sizes.push(bytes.length);
@@ -66,7 +72,7 @@ function hashedSizes(act: () => unknown): readonly number[] {
   });
   sizes.length = 0;
   act();
-  installSha256(nativeSha256);
+  await installHashes();
   return sizes;
 }
 

@@ -50,6 +50,7 @@ const roomPackages: Readonly<Record<string, RegExp>> = {
 
 /** Packages that only one place of node/ knows. */
 const packagePlaces: readonly (readonly [packages: RegExp, place: string])[] = [
+  [/^@chainsafe\/hashtree$/, 'node/runtime/hashes.ts'],
   [/^(libp2p|@libp2p\/.*|@chainsafe\/.*|@multiformats\/.*)$/, 'node/network/'],
   [/^classic-level$/, 'node/storage/'],
   [/^commander$/, 'node/cli/'],

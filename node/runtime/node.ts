@@ -15,11 +15,11 @@
  * nodes in one process. A node whose store failed stops for good, because it could forget its
  * votes.
  */
+
 import { mark, unreachable } from '../../protocol/assert.ts';
 import { type Hex, hex, sameBytes } from '../../protocol/brand.ts';
 import { LogError } from '../../protocol/consensus/error.ts';
 import type { Vote } from '../../protocol/consensus/message.ts';
-import { installSha256 } from '../../protocol/crypto/hash.ts';
 import { jobId } from '../../protocol/job/job.ts';
 import { type ChainState, genesisChain } from '../../protocol/ledger/chain.ts';
 import type { Seat } from '../../protocol/ledger/genesis.ts';
@@ -34,7 +34,6 @@ import { judgeRules, readGossip } from '../../protocol/replica/judge.ts';
 import { jobFault } from '../../protocol/replica/offer.ts';
 import { pooledJobCountMax } from '../../protocol/replica/pool.ts';
 import type { Stepped } from '../../protocol/replica/replica.ts';
-import { nativeSha256 } from '../crypto.ts';
 import { answerBlob } from '../network/blob-fetch.ts';
 import { judging } from '../network/gossip.ts';
 import type { StoreChange, Topic } from '../ports.ts';
@@ -53,6 +52,7 @@ import { createSeatClocks } from './clocks.ts';
 import { createKeeper, type Driver, drive, systemClock } from './driver.ts';
 import { type Duties, startDuties } from './duties.ts';
 import { dutyChanges } from './duty-history.ts';
+import { installHashes } from './hashes.ts';
 import {
   laneParts,
   type NodeOptions,
@@ -78,7 +78,7 @@ const clockDoubtMs = 24 * 3_600_000;
 
 /** Starts a node, where its store stopped. Everything that it opened is closed by `stop`. */
 export async function startNode(options: NodeOptions): Promise<AnwansiNode> {
-  installSha256(nativeSha256);
+  await installHashes();
   const parts = await openParts(options);
   try {
     return await startParts(parts);

@@ -1,7 +1,17 @@
 /** The state map: a compact sparse Merkle tree whose root depends on its content alone. */
 import { assert, mark } from '../assert.ts';
-import { compareBytes, sameBytes, utf8 } from '../brand.ts';
-import { type Digest, hash, sha256, zeroDigest } from '../crypto/hash.ts';
+import { compareBytes, sameBytes } from '../brand.ts';
+import { type Digest, hash } from '../crypto/hash.ts';
+import { innerNode, leafNode, type MapLeaf, type MapNode, nodeHash } from './map-node.ts';
+
+export {
+  type MapInner,
+  type MapLeaf,
+  type MapNode,
+  mapInnerHash,
+  mapLeafHash,
+  nodeHash,
+} from './map-node.ts';
 
 /** A key and its value. */
 export type MapEntry = { readonly key: Uint8Array; readonly value: Uint8Array };
@@ -15,28 +25,8 @@ export type MapChange = { readonly key: Uint8Array; readonly value: Uint8Array |
  */
 export type StateMap = { readonly top: MapNode | null };
 
-export type MapLeaf = MapEntry & {
-  readonly kind: 'leaf';
-  readonly path: Digest;
-  hash: Digest | null;
-};
-
-/** A node with at least two leaves below it. */
-export type MapInner = {
-  readonly kind: 'inner';
-  readonly left: MapNode | null;
-  readonly right: MapNode | null;
-  /** Leaves below. */
-  readonly size: number;
-  hash: Digest | null;
-};
-
-/** `hash` is computed on first use. */
-export type MapNode = MapLeaf | MapInner;
-
 export const emptyMap: StateMap = { top: null };
 
-const leafTag = sha256(utf8('anwansi/leaf/v1'));
 const pathBits = 256;
 
 /**
@@ -129,37 +119,6 @@ function* leavesOf(top: MapNode | null): Generator<MapLeaf, void, undefined> {
   }
 }
 
-/**
- * Hash of a node, or of an empty subtree; computed once.
- * @see spec/protocol/merkle.md M14 to M16
- */
-export function nodeHash(node: MapNode | null): Digest {
-  if (node === null) {
-    mark('M14');
-    return zeroDigest;
-  }
-  node.hash ??=
-    node.kind === 'leaf'
-      ? mapLeafHash(node.path, sha256(node.value))
-      : mapInnerHash(nodeHash(node.left), nodeHash(node.right));
-  return node.hash;
-}
-
-/**
- * Hash of a leaf. It is hashed twice, the second time with a tag on the right, because no node can
- * have the tag as its child: a leaf cannot pass as an inner node, or vice versa.
- */
-export function mapLeafHash(path: Uint8Array, valueHash: Uint8Array): Digest {
-  mark('M15');
-  return pairHash(pairHash(path, valueHash), leafTag);
-}
-
-/** Hash of an inner node. */
-export function mapInnerHash(left: Uint8Array, right: Uint8Array): Digest {
-  mark('M16');
-  return pairHash(left, right);
-}
-
 /** Whether a path turns right at a depth. */
 export function turnsRight(path: Uint8Array, depth: number): boolean {
   return ((path[depth >> 3]! >> (7 - (depth & 7))) & 1) === 1;
@@ -174,7 +133,7 @@ function arrange(changes: readonly MapChange[]): Turn[] {
     if (value === null) return { path, leaf: null };
     // Copies, because the caller's bytes may be part of a larger buffer or change later.
     const [ownKey, ownValue] = [new Uint8Array(key), new Uint8Array(value)];
-    return { path, leaf: { kind: 'leaf', path, key: ownKey, value: ownValue, hash: null } };
+    return { path, leaf: leafNode(path, ownKey, ownValue) };
   });
   turns.sort((a, b) => compareBytes(a.path, b.path)); // stable: later changes stay later
   return turns.filter(({ path }, at) => {
@@ -252,7 +211,7 @@ function join(left: MapNode | null, right: MapNode | null): MapNode | null {
       return only;
     }
   }
-  return { kind: 'inner', left, right, size: leafCount(left) + leafCount(right), hash: null };
+  return innerNode(left, right, leafCount(left) + leafCount(right));
 }
 
 /** The first place in `from..to` whose path turns right; all to the left of it turn left. */
@@ -274,11 +233,4 @@ function firstRight(
 
 function leafCount(node: MapNode | null): number {
   return node === null ? 0 : node.kind === 'leaf' ? 1 : node.size;
-}
-
-function pairHash(left: Uint8Array, right: Uint8Array): Digest {
-  const pair = new Uint8Array(64);
-  pair.set(left);
-  pair.set(right, 32);
-  return sha256(pair);
 }

@@ -4,6 +4,8 @@
 import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { installHashes } from '../../node/runtime/hashes.ts';
+import { installPairHasher } from '../../protocol/merkle/map-node.ts';
 import { compareBytes, hex, unhex } from '../../protocol/brand.ts';
 import { codec, tryDecode } from '../../protocol/codec/codec.ts';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
@@ -173,13 +175,14 @@ describe('content', () => {
     const [before, after] = [nodes(state.top), nodes(next.top)];
     const fresh = [...after].filter((node) => !before.has(node));
     expect(fresh.length).toBeLessThan(16);
-    expect(fresh.every(({ hash }) => hash === null)).toBe(true);
+    expect(fresh.every(({ isHashed }) => !isHashed)).toBe(true);
     expect(map.mapUpdate(next, [{ key: at(5), value: at(0) }])).toBe(next);
     expect(map.mapUpdate(next, [])).toBe(next);
   });
 
   test('no node is hashed twice, and a batch costs its own paths only', () => {
     let hashes = 0;
+    installPairHasher();
     installSha256((bytes) => {
       hashes++;
       return sha(bytes);
@@ -197,6 +200,16 @@ describe('content', () => {
     const cost = counted(() => map.mapRoot(map.mapUpdate(state, changes)));
     // For 16 paths: 8 levels of their own each, and 4 above that they share.
     expect(cost).toBeLessThan(16 * (8 + 4 + 2));
+  });
+
+  test('roots are the same with and without the addon, and a wrong one is refused', async () => {
+    const many = Array.from({ length: 3_001 }, (_, n) => ({ key: wide(n), value: wide(7 * n) }));
+    const root = modelRoot(new Map(many.map(({ key, value }) => [hex(key), value])));
+    installPairHasher();
+    expect(hex(map.mapRoot(build(many)))).toBe(root);
+    expect((await installHashes()) || process.platform !== 'linux').toBe(true);
+    expect(hex(map.mapRoot(build(many)))).toBe(root);
+    expect(() => installPairHasher((_, digests) => digests.fill(1))).toThrow('SHA-256');
   });
 
   const wide = (n: number): Uint8Array => Uint8Array.of(n >> 8, n & 255);

@@ -1,0 +1,178 @@
+/** The nodes of the state map and their hashes, which are computed a level of the tree at a time. */
+import { assert, mark } from '../assert.ts';
+import { sameBytes, utf8 } from '../brand.ts';
+import { type Digest, sha256, zeroDigest } from '../crypto/hash.ts';
+
+/** A hash as eight words in its node: an array of its own would be twice as large as the node. */
+type HashWords = Record<`h${0 | 1 | 2 | 3 | 4 | 5 | 6 | 7}`, number> & { isHashed: boolean };
+
+export type MapLeaf = HashWords & {
+  readonly kind: 'leaf';
+  readonly path: Digest;
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+};
+
+/** A node with at least two leaves below it. */
+export type MapInner = HashWords & {
+  readonly kind: 'inner';
+  readonly left: MapNode | null;
+  readonly right: MapNode | null;
+  /** Leaves below. */
+  readonly size: number;
+};
+
+/** Its hash is computed on first use. */
+export type MapNode = MapLeaf | MapInner;
+
+export function leafNode(path: Digest, key: Uint8Array, value: Uint8Array): MapLeaf {
+  // biome-ignore format: one line for the hash
+  return {
+    kind: 'leaf', path, key, value,
+    isHashed: false, h0: 0, h1: 0, h2: 0, h3: 0, h4: 0, h5: 0, h6: 0, h7: 0,
+  };
+}
+
+export function innerNode(left: MapNode | null, right: MapNode | null, size: number): MapInner {
+  // biome-ignore format: one line for the hash
+  return {
+    kind: 'inner', left, right, size,
+    isHashed: false, h0: 0, h1: 0, h2: 0, h3: 0, h4: 0, h5: 0, h6: 0, h7: 0,
+  };
+}
+
+/** Writes the SHA-256 of each 64 bytes of `pairs` to the next 32 of `digests`. */
+export type PairHasher = (pairs: Uint8Array, digests: Uint8Array) => void;
+
+const oneByOne: PairHasher = (pairs, digests) => {
+  for (let at = 0; at < digests.length; at += 32)
+    digests.set(sha256(pairs.subarray(2 * at, 2 * at + 64)), at);
+};
+let hashPairs = oneByOne;
+
+/** Replaces how many pairs are hashed, by a faster way to the same bytes; without one, by `sha256`. */
+export function installPairHasher(next: PairHasher = oneByOne): void {
+  // Libraries have other code for 16, 8, 4, 2 and 1 at once.
+  const count = 31;
+  const sample = Uint8Array.from({ length: 64 * count }, (_, at) => at % 251);
+  const [found, expected] = [new Uint8Array(32 * count), new Uint8Array(32 * count)];
+  next(sample, found);
+  oneByOne(sample, expected);
+  assert(sameBytes(found, expected), 'the hasher of pairs computes SHA-256');
+  hashPairs = next;
+}
+
+const leafTag = sha256(utf8('anwansi/leaf/v1'));
+
+/**
+ * Hash of a leaf. It is hashed twice, the second time with a tag on the right, because no node can
+ * have the tag as its child: a leaf cannot pass as an inner node, or vice versa.
+ */
+export function mapLeafHash(path: Uint8Array, valueHash: Uint8Array): Digest {
+  mark('M15');
+  return pairHash(pairHash(path, valueHash), leafTag);
+}
+
+/** Hash of an inner node. */
+export function mapInnerHash(left: Uint8Array, right: Uint8Array): Digest {
+  mark('M16');
+  return pairHash(left, right);
+}
+
+function pairHash(left: Uint8Array, right: Uint8Array): Digest {
+  const pair = new Uint8Array(64);
+  pair.set(left);
+  pair.set(right, 32);
+  return sha256(pair);
+}
+
+/** Nodes that are hashed in one call; their 24 KiB stay in the processor's first cache. */
+const groupCount = 256;
+const [pairs, digests] = [new Uint8Array(64 * groupCount), new Uint8Array(32 * groupCount)];
+// Words only go back into bytes on the same host, so its byte order does not matter.
+const [pairWords, digestWords] = [new Int32Array(pairs.buffer), new Int32Array(digests.buffer)];
+
+/**
+ * Hash of a node, or of an empty subtree; computed once.
+ * @see spec/protocol/merkle.md M14 to M16
+ */
+export function nodeHash(node: MapNode | null): Digest {
+  if (node === null) {
+    mark('M14');
+    return zeroDigest;
+  }
+  if (!node.isHashed) hashBelow(node);
+  putHash(node, 0);
+  return pairs.slice(0, 32) as Digest;
+}
+
+function hashBelow(top: MapNode): void {
+  const leaves: MapLeaf[] = [];
+  const levels: MapInner[][] = [];
+  const gather = (node: MapNode | null, depth: number): void => {
+    if (node === null || node.isHashed) return;
+    if (node.kind === 'leaf') leaves.push(node);
+    else {
+      (levels[depth] ??= []).push(node);
+      gather(node.left, depth + 1);
+      gather(node.right, depth + 1);
+    }
+  };
+  gather(top, 0);
+  mark('M15');
+  hashEach(leaves, ({ path, value }, place) => {
+    pairs.set(path, 64 * place);
+    pairs.set(sha256(value), 64 * place + 32);
+  });
+  hashEach(leaves, (leaf, place) => {
+    putHash(leaf, 16 * place);
+    pairs.set(leafTag, 64 * place + 32);
+  });
+  for (const level of levels.reverse()) {
+    mark('M16');
+    hashEach(level, ({ left, right }, place) => {
+      putHash(left, 16 * place);
+      putHash(right, 16 * place + 8);
+    });
+  }
+}
+
+/** Gives each node the hash of the pair that `put` writes for it. */
+function hashEach<T extends MapNode>(
+  nodes: readonly T[],
+  put: (node: T, place: number) => void,
+): void {
+  for (let first = 0; first < nodes.length; first += groupCount) {
+    const count = Math.min(groupCount, nodes.length - first);
+    for (let place = 0; place < count; place++) put(nodes[first + place]!, place);
+    hashPairs(pairs.subarray(0, 64 * count), digests.subarray(0, 32 * count));
+    for (let place = 0; place < count; place++) takeHash(nodes[first + place]!, 8 * place);
+  }
+}
+
+function putHash(node: MapNode | null, at: number): void {
+  if (node === null) {
+    pairWords.fill(0, at, at + 8);
+    return;
+  }
+  pairWords[at] = node.h0;
+  pairWords[at + 1] = node.h1;
+  pairWords[at + 2] = node.h2;
+  pairWords[at + 3] = node.h3;
+  pairWords[at + 4] = node.h4;
+  pairWords[at + 5] = node.h5;
+  pairWords[at + 6] = node.h6;
+  pairWords[at + 7] = node.h7;
+}
+
+function takeHash(node: MapNode, at: number): void {
+  node.h0 = digestWords[at]!;
+  node.h1 = digestWords[at + 1]!;
+  node.h2 = digestWords[at + 2]!;
+  node.h3 = digestWords[at + 3]!;
+  node.h4 = digestWords[at + 4]!;
+  node.h5 = digestWords[at + 5]!;
+  node.h6 = digestWords[at + 6]!;
+  node.h7 = digestWords[at + 7]!;
+  node.isHashed = true;
+}
