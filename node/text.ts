@@ -67,3 +67,11 @@ export function nearestWord(written: string, words: readonly string[]): string |
 export function shellWord(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
+
+/** Escapes what a terminal would obey, as JSON does: an answer stays the same JSON. */
+export function withoutControls(line: string): string {
+  return line.replace(
+    /[\p{Cc}\p{Bidi_Control}]/gu,
+    (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
+}

@@ -410,3 +410,26 @@ export const machineSchema = z
   })
   .meta({ id: 'Machine' });
 export type MachineView = z.infer<typeof machineSchema>;
+
+export const waitingSchema = z
+  .object({
+    from: digestText,
+    /** Of its messages, in order. */
+    methods: z.array(z.string()),
+    budget: bigText,
+    /** Whether it is in the running turn. */
+    running: z.boolean(),
+  })
+  .meta({ id: 'WaitingBatch' });
+export type WaitingView = z.infer<typeof waitingSchema>;
+
+export const machineTurnSchema = z
+  .object({
+    job: digestText,
+    /** That of its job. A settled turn can have batches that failed. */
+    state: z.string(),
+    height: z.number().int(),
+    endedHeight: z.number().int().nullable(),
+  })
+  .meta({ id: 'Turn' });
+export type TurnView = z.infer<typeof machineTurnSchema>;

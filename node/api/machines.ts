@@ -2,9 +2,11 @@
 import { z } from '@hono/zod-openapi';
 import { hex, unhex } from '../../protocol/brand.ts';
 import { isRevoked } from '../../protocol/ledger/machines/delivery.ts';
-import type { MachineStore } from '../../protocol/ledger/machines/store.ts';
+import type { MachineRecord, MachineStore } from '../../protocol/ledger/machines/store.ts';
 import { type Capability, heldIn, ownedEntryCodec } from '../../protocol/machine/value.ts';
 import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
+import { heightMax } from '../../protocol/params.ts';
+import { wait } from '../async.ts';
 import { machineOf } from '../program/machine.ts';
 import {
   type EntryView,
@@ -13,7 +15,11 @@ import {
   holderSchema,
   type MachineView,
   machineSchema,
+  machineTurnSchema,
   pageOf,
+  type TurnView,
+  type WaitingView,
+  waitingSchema,
 } from './contract.ts';
 import { ApiServerError } from './error.ts';
 import type { ApiParts } from './parts.ts';
@@ -21,6 +27,10 @@ import { hex32, json, type Route, route } from './route.ts';
 
 /** Characters after which a page ends early: entries can be large. */
 const pageLengthMax = 500_000;
+/** How long a request waits for a message: below the deadline of an answer. */
+const waitMsMax = 20_000;
+/** Requests that wait; further ones are answered at once, so that connections stay free. */
+const waitingCountMax = 128;
 
 const name = z.string().max(256);
 const paging = {
@@ -31,7 +41,8 @@ const answer = (description: string, schema: z.ZodType) => ({
   200: { description, content: { 'application/json': schema } },
 });
 
-export function machineRoutes({ node: { machines } }: ApiParts): readonly Route[] {
+export function machineRoutes({ node }: ApiParts): readonly Route[] {
+  const { machines } = node;
   const params = z.strictObject({ address: hex32 });
   return [
     route({
@@ -73,35 +84,131 @@ export function machineRoutes({ node: { machines } }: ApiParts): readonly Route[
     }),
     route({
       method: 'get',
-      path: '/v1/accounts/{key}/entries',
-      summary: 'Entries of an account or a machine; with prefix=inbox/ the messages to an account',
-      params: z.strictObject({ key: hex32 }),
-      query: z.strictObject({
-        ...paging,
-        prefix: name.default(''),
-        context: name.optional(),
-        from: hex32.optional(),
-      }),
-      answers: answer('A page of entries.', pageOf(entrySchema)),
-      problems: [],
-      handle: ({ params: { key: owner }, query: { prefix, context, from, ...page } }) => {
-        const [store, address] = [machines.store(), unhex(owner)!];
-        const isWanted = (key: string): boolean => {
-          if (!key.startsWith(prefix)) return false;
-          if ((context ?? from) === undefined) return true;
-          const { envelope } = store.entry(address, key).get()!;
-          return (
-            envelope !== null &&
-            envelope.context === (context ?? envelope.context) &&
-            (from === undefined || hex(envelope.from) === from)
-          );
-        };
-        return pageFrom([...machines.keys(owner)].filter(isWanted), page, (key) =>
-          entryView(store, address, key),
+      path: '/v1/machines/{address}/inbox',
+      summary: 'Batches that wait for a machine, in the order of their arrival',
+      params,
+      query: z.strictObject(paging),
+      answers: answer('A page of batches.', pageOf(waitingSchema)),
+      problems: [404],
+      handle: ({ params: { address }, query }) => {
+        const store = machines.store();
+        const { inbox, turn } = machineAt(store, address);
+        const task = turn && store.task(turn).get();
+        return pageFrom(
+          inbox.map(({ batch }) => sortable(batch)),
+          query,
+          (number): WaitingView => {
+            const { from, messages, budget } = store.batch(Number(number)).get()!;
+            const running = task?.kind === 'turn' && task.batches.includes(Number(number));
+            return {
+              from: hex(from),
+              methods: messages.map(({ method }) => method),
+              budget: `${budget}`,
+              running,
+            };
+          },
         );
       },
     }),
+    route({
+      method: 'get',
+      path: '/v1/machines/{address}/turns',
+      summary: 'Turns of a machine whose jobs the state still has, the latest first',
+      params,
+      query: z.strictObject(paging),
+      answers: answer('A page of turns.', pageOf(machineTurnSchema)),
+      problems: [404],
+      handle: ({ params: { address }, query }) => {
+        const store = machines.store();
+        machineAt(store, address);
+        const turns = new Map<string, TurnView>();
+        for (const job of machines.turns(address)) {
+          const { state, includedHeight: height, ended } = store.cursor.job(unhex(job)!)!;
+          turns.set(sortable(heightMax - height), { job, state, height, endedHeight: ended });
+        }
+        return pageFrom(turns.keys(), query, (place) => turns.get(place));
+      },
+    }),
+    route({
+      method: 'get',
+      path: '/v1/accounts/{key}/entries',
+      summary: 'Entries of an account or a machine, in the order of their keys',
+      params: z.strictObject({ key: hex32 }),
+      query: z.strictObject({ ...paging, prefix: name.default('') }),
+      answers: answer('A page of entries.', pageOf(entrySchema)),
+      problems: [],
+      handle: ({ params: { key: owner }, query: { prefix, ...page } }) => {
+        const keys = [...machines.keys(owner)].filter((key) => key.startsWith(prefix));
+        return pageFrom(keys, page, (key) => entryView(machines.store(), unhex(owner)!, key));
+      },
+    }),
+    inboxRoute(node),
   ];
+}
+
+function inboxRoute({ machines, watch }: ApiParts['node']): Route {
+  let waiting = 0;
+  return route({
+    method: 'get',
+    path: '/v1/accounts/{key}/inbox',
+    summary: 'Messages to an account, the oldest first; waits up to waitMs if there is none',
+    params: z.strictObject({ key: hex32 }),
+    query: z.strictObject({
+      ...paging,
+      cursor: z
+        .string()
+        .regex(/^\d{1,16}$/)
+        .optional(),
+      context: name.optional(),
+      from: hex32.optional(),
+      waitMs: z.coerce.number().int().min(0).max(waitMsMax).default(0),
+    }),
+    answers: answer('A page of entries inbox/N. A cursor is the least N.', pageOf(entrySchema)),
+    problems: [],
+    handle: async ({
+      request,
+      params: { key },
+      query: { cursor, limit, context, from, waitMs },
+    }) => {
+      const address = unhex(key)!;
+      let least = Number(cursor ?? 0);
+      const look = (): Response | null => {
+        const store = machines.store();
+        const found = [...machines.received(key)].filter((serial) => {
+          if (serial < least) return false;
+          const sent = store.entry(address, `inbox/${serial}`).get()!.envelope!;
+          return (
+            sent.context === (context ?? sent.context) &&
+            (from === undefined || hex(sent.from) === from)
+          );
+        });
+        least = Math.max(least, store.counts().next);
+        if (found.length === 0) return null;
+        return pageFrom(found.map(sortable), { limit }, (serial) =>
+          entryView(store, address, `inbox/${Number(serial)}`),
+        );
+      };
+      let page = look();
+      if (page === null && waitMs > 0 && waiting < waitingCountMax) {
+        const arrived = new AbortController();
+        const unwatch = watch(({ kind }) => {
+          if (kind === 'final') page ??= look();
+          if (page !== null) arrived.abort();
+        });
+        waiting += 1;
+        await wait(waitMs, AbortSignal.any([arrived.signal, request.signal])).catch(
+          () => undefined,
+        );
+        waiting -= 1;
+        unwatch();
+      }
+      return page ?? json({ data: [], next: null });
+    },
+  });
+}
+
+function sortable(number: number): string {
+  return `${number}`.padStart(16, '0');
 }
 
 function pageFrom<T>(
@@ -120,11 +227,15 @@ function pageFrom<T>(
 }
 
 /** @throws ApiServerError API_MACHINE_UNKNOWN */
-function machineView(store: MachineStore, address: string): MachineView {
+function machineAt(store: MachineStore, address: string): MachineRecord {
   const machine = store.machine(unhex(address)!).get();
   if (machine === null) throw new ApiServerError({ code: 'API_MACHINE_UNKNOWN', address });
+  return machine;
+}
+
+function machineView(store: MachineStore, address: string): MachineView {
   const { program, suspended, published, lossExponent, revision, inbox, turn, lastFailure } =
-    machine;
+    machineAt(store, address);
   return {
     ...{ address, program: formatCid(program as Cid), suspended, published: [...published] },
     ...{ loss: `1e-${lossExponent}`, tokens: `${store.cursor.tokens(unhex(address)!)}` },

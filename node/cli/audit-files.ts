@@ -1,6 +1,7 @@
 /** Reads the files of an audit: a receipt or state proof, and the trust file. */
 import { createReadStream } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
+import { isAnswerProof } from '../../protocol/receipt/answer-proof.ts';
 import { proofKindOf } from '../../protocol/receipt/kind.ts';
 import {
   devTrust,
@@ -36,7 +37,8 @@ export async function readProof(file: string): Promise<Uint8Array> {
   if (found.size > proofFileBytesMax)
     throw other(`has ${found.size} bytes, more than any receipt or state proof`);
   const bytes = new Uint8Array(await readFile(file));
-  if (proofKindOf(bytes) === null) throw other('is neither a receipt nor a state proof');
+  if (proofKindOf(bytes) === null && !isAnswerProof(bytes))
+    throw other('is neither a receipt nor a state proof');
   return bytes;
 }
 

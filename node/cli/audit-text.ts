@@ -46,7 +46,7 @@ function findingLine({ status, code, because, ...looked }: Finding | StateFindin
 }
 
 /** What to do if no trust was given. */
-function trustLines({ code }: Pick<Conclusion, 'code'>): readonly string[] {
+export function trustLines({ code }: Pick<Conclusion, 'code'>): readonly string[] {
   if (code !== 'AUDIT_NO_TRUST') return [];
   return ['      To verify it, add --trust FILE, or --trust dev for a development network.'];
 }
@@ -64,7 +64,7 @@ function verdictLine({ verdict, code, failure }: Conclusion, { jobId }: Audit): 
   }
 }
 
-function verdictCode({ verdict }: Pick<Conclusion, 'verdict'>): number {
+export function verdictCode({ verdict }: Pick<Conclusion, 'verdict'>): number {
   return {
     verified: exitCodes.done,
     refuted: exitCodes.refuted,

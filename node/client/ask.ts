@@ -1,12 +1,21 @@
 /** Asks a machine without a block: runs its step here, on entries whose proofs are audited. */
-import { sameBytes } from '../../protocol/brand.ts';
-import { machineCodec, machineKeys } from '../../protocol/ledger/machines/store.ts';
-import { allows } from '../../protocol/machine/capability.ts';
-import { type Message, type OwnedEntry, ownedEntryCodec } from '../../protocol/machine/value.ts';
-import type { Cid } from '../../protocol/merkle/cid.ts';
-import { auditStateProof } from '../../protocol/receipt/state-audit.ts';
+import { concatBytes, hex, sameBytes } from '../../protocol/brand.ts';
+import { tryDecode } from '../../protocol/codec/codec.ts';
+import { accessFailure } from '../../protocol/ledger/machines/delivery.ts';
+import { machineCodec, machineKeys, machineStore } from '../../protocol/ledger/machines/store.ts';
+import { StateCursor } from '../../protocol/ledger/state.ts';
+import type { Message } from '../../protocol/machine/value.ts';
+import { blobCid, type Cid } from '../../protocol/merkle/blob.ts';
+import { emptyMap, mapUpdate } from '../../protocol/merkle/map.ts';
+import {
+  answerProofCodec,
+  answerProofMagic,
+  answerProofVersion,
+} from '../../protocol/receipt/answer-proof.ts';
+import { frontVersion } from '../../protocol/receipt/front.ts';
+import { auditStateProof, type ProvedEntry } from '../../protocol/receipt/state-audit.ts';
 import type { Trust } from '../../protocol/receipt/trust.ts';
-import type { Executor, Files } from '../ports.ts';
+import type { FiledExecutor } from '../executor/thread.ts';
 import { dataOf, driveTurn, MachineError, replyTo } from '../program/machine.ts';
 import type { Client } from './http.ts';
 
@@ -16,98 +25,197 @@ const runCountMax = 64;
 const plenty = 2n ** 48n;
 
 export type AskParts = {
-  readonly node: Client;
-  readonly trust: Trust;
-  readonly executor: Executor;
-  readonly files: Files;
+  readonly trust: Trust | null;
+  readonly executor: FiledExecutor;
   readonly signal: AbortSignal;
 };
 
-export type AskedAnswer = {
+type StepAnswer = {
   readonly answer: unknown;
   readonly height: number;
+  readonly timeMs: number;
   /** Whether the message would do more than answer. */
   readonly changes: boolean;
 };
 
+/** `proof` is a file for `anwansi verify`. */
+export type AskedAnswer = StepAnswer & { readonly proof: Uint8Array };
+
+/** A proof that is neither right nor wrong for this reader. */
+class Untold extends MachineError {}
+
+type HeldProof = ProvedEntry & { readonly bytes: Uint8Array };
+
 /** @throws MachineError */
-export async function askMachine(parts: AskParts, message: Message): Promise<AskedAnswer> {
-  const { node, executor, files, signal } = parts;
-  const { to: address } = message.to;
-  if (!allows(message.to, message.method))
-    throw new MachineError('MESSAGE_METHOD', `the capability does not allow ${message.method}`);
-  const prove = prover(parts);
-  const record = async () => {
-    const { value, height, timeMs } = await prove(machineKeys.machine(address));
-    if (value === null)
-      throw new MachineError('API_MACHINE_UNKNOWN', 'there is no such machine to ask');
-    return { ...machineCodec.decode(value), height, timeMs };
-  };
-  const asker = new Uint8Array(address.length);
-  const messages = [{ ...message, reply: replyTo(asker, '') }];
-  const batches = [{ from: asker, payer: asker, budget: plenty, messages, upgrade: null }];
-  const keys = new Set<string>();
-  let machine = await record();
-  const { program } = machine;
-  const programPath = await files.write(node.getBlob(program as Cid, { signal }));
-  const entries = new Map<string, OwnedEntry | null>();
-  const entry = (key: string): OwnedEntry | null => {
-    keys.add(key);
-    return entries.get(key) ?? null;
-  };
-  const owner = { address, isAccount: false, tokens: plenty, entry, price: 1n };
-  for (let run = 0; run < runCountMax && sameBytes(machine.program, program); run++) {
-    let reason = '';
-    const outcomes = await driveTurn(
-      { executor, programPath, signal },
-      { owner, batches, timeMs: machine.timeMs, rate: 1n },
-      (said) => {
-        reason = said.replace(/^anw_render trapped: /, '');
-      },
-    );
-    if ('kind' in outcomes) throw new MachineError('TURN_FAILED', outcomes.reason);
-    const outcome = outcomes[0]!;
-    if (entries.size === keys.size) {
-      if (outcome.kind === 'failed')
-        throw new MachineError(outcome.code, reason || outcome.detail || 'the step fails');
-      const { writes, sends, revokes } = outcome.update;
-      const answer = sends.find(({ to }) => sameBytes(to.to, asker));
-      if (answer === undefined)
-        throw new MachineError(
-          'MESSAGE_INVALID',
-          'the step does not answer at once: send the message',
-        );
-      return {
-        answer: dataOf(answer.value),
-        height: machine.height,
-        changes: writes.length + sends.length + revokes.length > 1,
-      };
+export async function askMachine(
+  node: Client,
+  message: Message,
+  parts: AskParts,
+): Promise<AskedAnswer> {
+  const { signal } = parts;
+  const prove = async (key: Uint8Array): Promise<HeldProof> =>
+    audited(await node.stateProof(key, { signal }), parts);
+  const record = machineKeys.machine(message.to.to);
+  let first = await prove(record);
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of node.getBlob(machineIn(first, message).program as Cid, { signal }))
+    chunks.push(chunk);
+  const program = concatBytes(...chunks);
+  let read: readonly HeldProof[] = [];
+  let missing: readonly Uint8Array[] = [];
+  for (let run = 0; run < runCountMax; run++) {
+    read = [...read, ...(await Promise.all(missing.map(prove)))];
+    const last = await prove(record);
+    const [before, after] = [machineIn(first, message), machineIn(last, message)];
+    if (!sameBytes(before.program, after.program)) break;
+    if (before.revision !== after.revision) {
+      [first, missing, read] = [last, read.map(({ key }) => key), []];
+      continue;
     }
-    for (const key of keys) {
-      if (entries.has(key)) continue;
-      const { value } = await prove(machineKeys.entry(address, key));
-      entries.set(key, value && ownedEntryCodec.decode(value));
+    const held = [first, ...read, last];
+    const ran = await runOn(held, program, message, parts);
+    if ('answer' in ran) {
+      const proofs = held.map(({ bytes }) => bytes);
+      const front = { magic: answerProofMagic, version: answerProofVersion };
+      return { ...ran, proof: answerProofCodec.encode({ ...front, message, program, proofs }) };
     }
-    const { revision } = machine;
-    machine = await record();
-    if (machine.revision !== revision) entries.clear();
+    ({ missing } = ran);
   }
   throw new MachineError('MACHINE_NO_ANSWER', 'the machine changes faster than it can be read');
 }
 
-/** Proves keys at heights that never fall: what lies between two equal revisions is of one state. */
-function prover({ node, trust, signal }: AskParts) {
-  let least = 0;
-  return async (key: Uint8Array) => {
-    const { proved, code } = auditStateProof(await node.stateProof(key, { signal }), trust, {
-      nowMs: Date.now(),
-    });
-    if (proved === null || !sameBytes(proved.key, key) || proved.height < least)
-      throw new MachineError(
-        code ?? 'CLIENT_PROOF_OTHER',
-        'the node gave no proof of what was asked',
-      );
-    least = proved.height;
-    return proved;
+export type AnswerAudit =
+  | ({
+      readonly verdict: 'verified';
+      readonly code: null;
+      readonly message: Message;
+      readonly loss: string;
+    } & StepAnswer)
+  | {
+      readonly verdict: 'refuted' | 'cannot-tell';
+      readonly code: string;
+      readonly because: string;
+    };
+
+/** Audits the proof of an answer, without a network. */
+export async function auditAnswer(bytes: Uint8Array, parts: AskParts): Promise<AnswerAudit> {
+  try {
+    const version =
+      frontVersion(bytes, answerProofMagic) ?? refute('this is no proof of an answer');
+    if (version !== answerProofVersion)
+      throw new Untold('ANSWER_PROOF_VERSION', `it has version ${version}`);
+    const { message, program, proofs } =
+      tryDecode(answerProofCodec, bytes) ?? refute('the file is damaged');
+    const held = proofs.map((proof) => audited(proof, parts));
+    const ran = await runOn(held, program, message, parts);
+    if ('missing' in ran) return refute('the step reads state that is not proved');
+    const loss = `1e-${machineIn(held[0]!, message).lossExponent}`;
+    return { verdict: 'verified', code: null, message, loss, ...ran };
+  } catch (error) {
+    if (!(error instanceof MachineError)) throw error;
+    return {
+      verdict: error instanceof Untold ? 'cannot-tell' : 'refuted',
+      code: error.code,
+      because: error.message,
+    };
+  }
+}
+
+function refute(because: string): never {
+  throw new MachineError('ANSWER_PROOF_WRONG', because);
+}
+
+function audited(bytes: Uint8Array, { trust }: AskParts): HeldProof {
+  const { proved, verdict, code, findings } = auditStateProof(bytes, trust, { nowMs: Date.now() });
+  if (proved !== null) return { ...proved, bytes };
+  const { because } = findings.find((finding) => finding.code === code)!;
+  throw new (verdict === 'refuted' ? MachineError : Untold)(code!, because);
+}
+
+function machineIn({ key, value }: ProvedEntry, { to }: Message) {
+  if (!sameBytes(key, machineKeys.machine(to.to))) refute('a proof is of another machine');
+  if (value === null)
+    throw new MachineError('API_MACHINE_UNKNOWN', 'there is no such machine to ask');
+  return tryDecode(machineCodec, value) ?? refute('the record of the machine is malformed');
+}
+
+/** What is proved between two equal revisions of a machine is of one state of it. */
+function checkOneState(held: readonly ProvedEntry[], program: Uint8Array, message: Message): void {
+  const [first, last] = [held[0]!, held.at(-1)!];
+  const machine = machineIn(last, message);
+  const isBetween = ({ network, height }: ProvedEntry): boolean =>
+    sameBytes(network, first.network) && height >= first.height && height <= last.height;
+  if (!held.every(isBetween) || machineIn(first, message).revision !== machine.revision)
+    refute('the proofs are not of one state');
+  if (!sameBytes(blobCid(program), machine.program)) refute("the program is not the machine's");
+}
+
+/** Runs the step, or names the keys of the state that it needs and that have no proof. */
+async function runOn(
+  held: readonly ProvedEntry[],
+  program: Uint8Array,
+  message: Message,
+  { executor, signal }: AskParts,
+): Promise<StepAnswer | { readonly missing: readonly Uint8Array[] }> {
+  checkOneState(held, program, message);
+  const { height, timeMs } = held.at(-1)!;
+  const store = machineStore(new StateCursor(mapUpdate(emptyMap, held)));
+  const needed = new Map<string, Uint8Array>();
+  const noted = (
+    kind: 'entry' | 'revoked',
+    owner: Uint8Array,
+    name: string,
+  ): [Uint8Array, string] => {
+    const key = machineKeys[kind](owner, name);
+    if (!held.some((one) => sameBytes(one.key, key))) needed.set(hex(key), key);
+    return [owner, name];
   };
+  const address = message.to.to;
+  const asker = new Uint8Array(address.length);
+  const messages = [{ ...message, tokens: 0n, reply: replyTo(asker, '') }];
+  const batch = { from: asker, payer: asker, budget: plenty, messages, upgrade: null };
+  const barred = accessFailure(
+    { ...store, timeMs, revoked: (...link) => store.revoked(...noted('revoked', ...link)) },
+    batch,
+  );
+  if (barred !== null)
+    throw new MachineError(barred.code, `${message.method} would not reach the machine`);
+  const entry = (key: string) => store.entry(...noted('entry', address, key)).get();
+  const owner = { address, isAccount: false, tokens: plenty, entry, price: 1n };
+  const programPath = await executor.files.write(program);
+  const drive = (explain?: (reason: string) => void) =>
+    driveTurn(
+      { executor, programPath, signal },
+      { owner, batches: [batch], timeMs, rate: 1n },
+      explain,
+    );
+  try {
+    const outcomes = await drive();
+    if ('kind' in outcomes) throw new Untold('TURN_FAILED', outcomes.reason);
+    if (needed.size > 0) return { missing: [...needed.values()] };
+    const outcome = outcomes[0]!;
+    if (outcome.kind === 'failed') {
+      // Only now: a program can tell that it is asked to explain, and answer otherwise than to seats.
+      let reason = outcome.detail || 'the step fails';
+      await drive((said) => {
+        reason = said.replace(/^anw_render trapped: /, '');
+      });
+      throw new MachineError(outcome.code, reason);
+    }
+    const { writes, sends, revokes } = outcome.update;
+    const answer = sends.find(({ to, method }) => sameBytes(to.to, asker) && method !== 'failed');
+    if (answer === undefined)
+      throw new MachineError(
+        'MESSAGE_INVALID',
+        'the step does not answer at once: send the message',
+      );
+    return {
+      answer: dataOf(answer.value),
+      height,
+      timeMs,
+      changes: writes.length + sends.length + revokes.length > 1,
+    };
+  } finally {
+    await executor.files.remove(programPath);
+  }
 }

@@ -42,6 +42,7 @@ import {
   jobSchema,
   type MachineView,
   machineSchema,
+  machineTurnSchema,
   type Peer,
   peerSchema,
   type StateEntry,
@@ -49,7 +50,10 @@ import {
   stateEntrySchema,
   statusSchema,
   type TransactionView,
+  type TurnView,
   transactionSchema,
+  type WaitingView,
+  waitingSchema,
 } from '../api/contract.ts';
 import {
   ApiError,
@@ -119,6 +123,8 @@ export {
   type StateEntry,
   type Status,
   type TransactionView,
+  type TurnView,
+  type WaitingView,
 };
 
 export type ClientOptions = TransportOptions;
@@ -163,13 +169,22 @@ export type Client = {
   readonly machine: (address: Uint8Array, asking?: Asking) => Promise<MachineView>;
   /** Entries with a capability to use or administer a machine. */
   readonly holders: (address: Uint8Array, options?: PageOptions) => Promise<Page<HolderView>>;
-  /** Entries of an account or machine; optionally by the prefix of their key, their context, their sender. */
+  /** Batches in the inbox of a machine. */
+  readonly waiting: (address: Uint8Array, options?: PageOptions) => Promise<Page<WaitingView>>;
+  /** The latest first. */
+  readonly turns: (address: Uint8Array, options?: PageOptions) => Promise<Page<TurnView>>;
+  /** Entries of an account or machine; optionally by the prefix of their key. */
   readonly entries: (
     address: Uint8Array,
+    options?: PageOptions & { readonly prefix?: string },
+  ) => Promise<Page<EntryView>>;
+  /** Messages to an account, the oldest first. If there is none, the node may wait `waitMs` for one. */
+  readonly inbox: (
+    address: Uint8Array,
     options?: PageOptions & {
-      readonly prefix?: string;
       readonly context?: string;
       readonly from?: string;
+      readonly waitMs?: number;
     },
   ) => Promise<Page<EntryView>>;
   /** The same transaction may be submitted again: it changes nothing. */
@@ -308,7 +323,16 @@ function jobQuestions(
 function accountQuestions(
   transport: Transport,
 ): Part<
-  'account' | 'submitTransaction' | 'transaction' | 'machines' | 'machine' | 'holders' | 'entries'
+  | 'account'
+  | 'submitTransaction'
+  | 'transaction'
+  | 'machines'
+  | 'machine'
+  | 'holders'
+  | 'entries'
+  | 'waiting'
+  | 'turns'
+  | 'inbox'
 > {
   return {
     machines: (options) => page(transport, 'v1/machines', machineSchema, options),
@@ -316,11 +340,17 @@ function accountQuestions(
       get(transport, `v1/machines/${hex(address)}`, machineSchema, asking),
     holders: (address, options) =>
       page(transport, `v1/machines/${hex(address)}/holders`, holderSchema, options),
-    entries: (address, { prefix, context, from, ...options } = {}) =>
-      page(transport, `v1/accounts/${hex(address)}/entries`, entrySchema, options, {
-        prefix,
+    waiting: (address, options) =>
+      page(transport, `v1/machines/${hex(address)}/inbox`, waitingSchema, options),
+    turns: (address, options) =>
+      page(transport, `v1/machines/${hex(address)}/turns`, machineTurnSchema, options),
+    entries: (address, { prefix, ...options } = {}) =>
+      page(transport, `v1/accounts/${hex(address)}/entries`, entrySchema, options, { prefix }),
+    inbox: (address, { context, from, waitMs = 0, ...options } = {}) =>
+      page(transport, `v1/accounts/${hex(address)}/inbox`, entrySchema, options, {
         context,
         from,
+        waitMs: `${waitMs}`,
       }),
     account: (key, asking) => get(transport, `v1/accounts/${hex(key)}`, accountSchema, asking),
     submitTransaction: async (signed, asking) => {

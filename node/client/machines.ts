@@ -2,7 +2,7 @@
 import { hex, unhex } from '../../protocol/brand.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
 import { machineKeys, machinePrice } from '../../protocol/ledger/machines/store.ts';
-import { narrowed, publicCapability } from '../../protocol/machine/capability.ts';
+import { capabilityName, narrowed, publicCapability } from '../../protocol/machine/capability.ts';
 import { isReserved, reserveOf } from '../../protocol/machine/update.ts';
 import {
   emptyUpdate,
@@ -17,10 +17,13 @@ import {
 import { formatCid } from '../../protocol/merkle/cid.ts';
 import { machineRules } from '../../protocol/params.ts';
 import { devAccount } from '../../protocol/receipt/dev.ts';
-import { wait } from '../async.ts';
+import { parseTrust } from '../../protocol/receipt/trust.ts';
+import { threadExecutor } from '../executor/thread.ts';
 import {
+  type Adapter,
   dataOf,
   draftUpdate,
+  endpointOf,
   MachineError,
   machineOf,
   noticeOf,
@@ -29,8 +32,10 @@ import {
   replyTo,
   unpacking,
 } from '../program/machine.ts';
+import { type AskedAnswer, askMachine } from './ask.ts';
 import { freshNonce } from './job.ts';
-import { outlast } from './patience.ts';
+import { type ListenOptions, listenTo, nextMessage } from './listen.ts';
+import type { RunOptions } from './run.ts';
 import { type TransactionRequest, transact } from './transaction.ts';
 
 /** The budget of a message and the tokens of a new machine, in the network's prices. */
@@ -53,6 +58,8 @@ export type SendOptions = {
   /** Names for the capabilities in the answer; those without one get a number. */
   readonly keep?: readonly string[] | undefined;
 };
+
+export type AskOptions = Pick<RunOptions, 'trust' | 'executor'> & Pick<SendOptions, 'capabilities'>;
 
 export type GiveOptions = {
   readonly methods?: readonly string[] | undefined;
@@ -84,6 +91,17 @@ export type MachineAccount = {
     value?: unknown,
     options?: SendOptions,
   ) => Promise<unknown>;
+  /** Runs a step here, on state whose proofs are audited. It changes and costs nothing. */
+  readonly ask: (
+    name: string,
+    method: string,
+    value?: unknown,
+    options?: AskOptions,
+  ) => Promise<AskedAnswer>;
+  /** Keeps under a name a capability to this account, unless the name has it already. */
+  readonly endpoint: (name: string) => Promise<void>;
+  /** Handles and answers what comes by an endpoint, in order, also what came while nobody listened. */
+  readonly listen: (name: string, adapter: Adapter, options?: ListenOptions) => Promise<void>;
   /** Sends another account a copy that can be revoked; or the capability itself, if it has no copies. */
   readonly give: (name: string, to: Uint8Array, options?: GiveOptions) => Promise<void>;
   /** Ends all copies of a name that were given to an account, and all copies of these. */
@@ -115,6 +133,7 @@ export async function openAccount(
   const address = (request.keys ?? devAccount(0)).publicKey;
   const price = machinePrice(genesis);
   const read: string[] = [];
+  const inbox = { node, address, patience: { ...patience, signal } };
 
   const entry: ReadEntry = async (key) => {
     const { value } = await node.state(machineKeys.entry(address, key), { signal });
@@ -156,11 +175,9 @@ export async function openAccount(
     filter: { context: string } | { from: string },
   ): Promise<readonly [string, OwnedEntry]> => {
     const start = performance.now();
-    const ask = () => node.entries(address, { prefix: 'inbox/', ...filter, signal });
     while (performance.now() - start < answerMsMax) {
-      const [found] = (await outlast(ask, { ...patience, signal })).data;
-      if (found !== undefined) return [found.key, ownedEntryCodec.decode(unhex(found.bytes)!)];
-      await wait(Math.min(25 + (performance.now() - start) / 10, 1_000), signal);
+      const found = await nextMessage(inbox, filter);
+      if (found !== null) return found;
     }
     throw new MachineError('MACHINE_NO_ANSWER', 'the message was sent, and has no answer yet');
   };
@@ -205,11 +222,50 @@ export async function openAccount(
       `this name was revoked from that account ${revocationCountMax} times`,
     );
   };
+  const endpoint = async (name: string): Promise<void> => {
+    const made = endpointOf(address, name);
+    await checkFree([name], [name]);
+    if (heldIn(await entry(name)).some((one) => capabilityName(one) === capabilityName(made)))
+      return;
+    await checkFree([name]);
+    await update({
+      ...emptyUpdate,
+      writes: [{ key: name, value: jsonValue({ $capability: 0 }, [made]) }],
+    });
+  };
   const upload = async (program: Uint8Array): Promise<string> =>
     formatCid(await node.putBlob(program, { signal }));
 
   return {
-    ...{ address, entry, send, accept, update },
+    ...{ address, entry, send, accept, update, endpoint },
+    listen: async (name, adapter, options) => {
+      await endpoint(name);
+      await listenTo(
+        { ...inbox, price, entry, update },
+        endpointOf(address, name).context,
+        adapter,
+        options,
+      );
+    },
+    ask: async (
+      name,
+      method,
+      data,
+      { trust, executor = threadExecutor(), capabilities = [] } = {},
+    ) => {
+      const draft = draftUpdate(entry);
+      const message = plainMessage(
+        await draft.take(name),
+        method,
+        await draft.value(data, capabilities),
+      );
+      checkLimits(draft.sending([message]));
+      return askMachine(node, message, {
+        executor,
+        signal,
+        trust: trust ?? parseTrust(await node.trust({ signal })),
+      });
+    },
     locate: async (name) => machineOf(await draftUpdate(entry).take(name)),
     create: async (name, program, { lossExponent, tokens = usualPrices * price } = {}) => {
       const wish = { program: await upload(program), lossExponent };
@@ -248,9 +304,8 @@ export async function openAccount(
     },
     redeem: async (keys, name) => {
       await checkFree([name]);
-      const { data } = await node.entries(keys.publicKey, { prefix: 'inbox/', signal });
       // The oldest is the gift, unless a stranger saw its transaction and overtook it.
-      const [first] = data.toSorted((a, b) => Number(a.key.slice(6)) - Number(b.key.slice(6)));
+      const [first] = (await node.inbox(keys.publicKey, { limit: 1, signal })).data;
       if (first === undefined)
         throw new MachineError('MACHINE_NAME', 'the invitation was used, or is of another network');
       const { key, bytes } = first;
@@ -275,7 +330,7 @@ export async function openAccount(
   };
 }
 
-export function checkLimits(update: Update): void {
+function checkLimits(update: Update): void {
   try {
     updateShape.write(update);
   } catch {

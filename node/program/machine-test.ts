@@ -17,7 +17,9 @@ import { closeTurn, openTurn, turnInput } from '../../protocol/ledger/machines/t
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { Unexpected, within } from '../../protocol/machine/json.ts';
 import {
+  emptyUpdate,
   heldIn,
+  jsonValue,
   plainMessage,
   textOf,
   type Update,
@@ -31,6 +33,7 @@ import {
   dataOf,
   draftUpdate,
   driveTurn,
+  endpointOf,
   MachineError,
   noticeOf,
   replyTo,
@@ -43,7 +46,7 @@ import { differenceText, type TestedCase } from './test-case.ts';
 /** Tokens of the machine, and of each message's budget. */
 const tokens = 2_000n;
 
-/** Sends each line of the input, `[@NAME] METHOD [JSON]` or `+SECONDS`, and compares what comes back. */
+/** Sends each line of the input, `[@NAME] [$TOKENS] METHOD [JSON]` or `+SECONDS`, and compares the answers. */
 export async function testMachine(
   sandboxed: SandboxedProgram,
   { name, inputPath, expected }: Case,
@@ -60,10 +63,11 @@ export async function testMachine(
   const world = await openWorld(sandboxed);
   const answers: string[] = [];
   for (const line of linesOf(await readFile(inputPath))) {
-    const [, to = 'machine', method = '', json] = /^(?:@(\S+)\s+)?(\S+)\s*(.*)$/s.exec(line)!;
+    const [, to = 'machine', brought = 0, method = '', json] =
+      /^(?:@(\S+)\s+)?(?:\$(\d+)\s+)?(\S+)\s*(.*)$/s.exec(line)!;
     try {
       if (/^\+\d{1,6}$/.test(line)) world.pass(1_000 * Number(line));
-      else await world.send(to, method, JSON.parse(json || 'null'));
+      else await world.send(to, method, JSON.parse(json || 'null'), BigInt(brought));
       answers.push(...(await world.settle()));
     } catch (error) {
       if (error instanceof SyntaxError || error instanceof Unexpected)
@@ -88,7 +92,7 @@ function linesOf(bytes: Uint8Array): readonly string[] {
     .filter((line) => line !== '');
 }
 
-/** A world at time 0 with one account, which holds `machine` and `machine.admin`. */
+/** A world at time 0 with one account, which holds `machine`, `machine.admin` and the endpoint `me`. */
 async function openWorld(sandboxed: SandboxedProgram) {
   const nonce = hash('dev', 'machine test');
   const genesis = devGenesis({ seats: 4, nonce, timeMs: 0, version: machineRules });
@@ -136,10 +140,16 @@ async function openWorld(sandboxed: SandboxedProgram) {
       const names = heldIn(entry).map(() => firstNames.shift() ?? `${++named}`);
       apply(unpacking(`inbox/${seen}`, entry, names));
       const { code, detail } = noticeOf(entry.value);
+      const { method, context, tokens: paid } = entry.envelope!;
+      const parts = [
+        paid > 0n && `$${paid}`,
+        context !== '' && method,
+        JSON.stringify(dataOf(entry.value, names)),
+      ];
       lines.push(
-        entry.envelope!.method === 'failed'
+        method === 'failed'
           ? `${code}${detail && `: ${detail}`}`
-          : JSON.stringify(dataOf(entry.value, names)),
+          : parts.filter((part) => part !== false).join(' '),
       );
     }
     return lines;
@@ -150,5 +160,9 @@ async function openWorld(sandboxed: SandboxedProgram) {
   };
   await send('create', 'create', { program: formatCid(blobCid(sandboxed.program.bytes)) }, tokens);
   await settle();
+  apply({
+    ...emptyUpdate,
+    writes: [{ key: 'me', value: jsonValue(null, [endpointOf(account, 'me')]) }],
+  });
   return { send, settle, pass };
 }

@@ -156,3 +156,24 @@ export function noticeOf(value: CarriedValue): {
     returned: typeof returned === 'string' && /^returned\/\d+$/.test(returned) ? returned : null,
   };
 }
+
+/** The N of `inbox/N` or `returned/N`. It rises with the time of arrival. */
+export function serialOf(key: string): number {
+  return Number(key.slice(key.indexOf('/') + 1));
+}
+
+/** The capability by which an account listens under a name. Nobody else can make it. */
+export function endpointOf(account: Uint8Array, name: string): Capability {
+  return madeBy(account, `listen ${name}`, 'listen');
+}
+
+/** A message that has reached an endpoint. */
+export type Delivery = {
+  /** Unique in the network, and the same if the message is handled again after a crash. */
+  readonly id: number;
+  readonly method: string;
+  readonly value: unknown;
+};
+
+/** Returns the answer, as JSON. If it throws, the sender gets `failed`. */
+export type Adapter = (delivery: Delivery, signal: AbortSignal) => unknown;

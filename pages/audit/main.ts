@@ -11,6 +11,7 @@
 import { foldAndRender } from '../../node/browser/executor.ts';
 import { hex, utf8 } from '../../protocol/brand.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
+import { isAnswerProof } from '../../protocol/receipt/answer-proof.ts';
 import { auditReceipt, concludeAudit } from '../../protocol/receipt/audit.ts';
 import { TrustError } from '../../protocol/receipt/error.ts';
 import { proofKindOf } from '../../protocol/receipt/kind.ts';
@@ -63,6 +64,7 @@ async function takeFile(file: File): Promise<string | null> {
     proof = { name: file.name, bytes };
     return null;
   }
+  if (isAnswerProof(bytes)) return 'proves the answer of a machine: check it with anwansi verify';
   const text = new TextDecoder().decode(bytes.subarray(0, trustTextLengthMax + 1));
   if (!text.trimStart().startsWith('{')) return 'is no receipt, state proof or trust file';
   try {

@@ -3,7 +3,7 @@
  *
  * - `network.ts` asks the node again and again, and hands on what changed.
  * - `overview.ts` shows the state, the seats and the blocks, `epoch.ts` who comes and goes.
- * - `jobs.ts` lists the jobs.
+ * - `jobs.ts` lists the jobs, `machines.ts` shows machines.
  * - `job.ts` shows one job: its lanes, its subtasks (`grid.ts`), a guess of its result, its receipt.
  * - `form.ts` runs one of the example programs (`programs.ts`) with a file of the reader's.
  * - `worker.ts` is what takes long: running a job and auditing a receipt. `tasks.ts` starts it.
@@ -13,11 +13,13 @@
  */
 import './strict.ts';
 
+import { machineRules } from '../../protocol/params.ts';
 import { byId } from '../elements.ts';
 import { showEpoch } from './epoch.ts';
 import { openForm } from './form.ts';
 import { openJobPanel } from './job.ts';
 import { openJobList } from './jobs.ts';
+import { openMachines } from './machines.ts';
 import { watchNetwork } from './network.ts';
 import { showBlocks, showStatus } from './overview.ts';
 import { openToken } from './token.ts';
@@ -28,6 +30,7 @@ function openConsole(): void {
   const network = watchNetwork(token.given());
   const panel = openJobPanel(network);
   const jobs = openJobList();
+  const showMachines = openMachines(network.node);
   const form = openForm(network, panel);
   byId('unlock').addEventListener('click', () => token.ask(false));
   network.watch((change) => {
@@ -44,9 +47,11 @@ function openConsole(): void {
       case 'blocks':
         return showBlocks(change.blocks);
       case 'jobs':
+        showMachines();
         jobs.show(change.jobs);
         return panel.offer(change.jobs);
       case 'network':
+        byId('machines-panel').hidden = change.rules < machineRules;
         return form.isFor(change.isDev);
       case 'refused':
         byId('columns').hidden = true;

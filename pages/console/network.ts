@@ -21,7 +21,7 @@ export type NetworkChange =
   | { readonly kind: 'blocks'; readonly blocks: readonly BlockView[] }
   /** The latest jobs, newest first. */
   | { readonly kind: 'jobs'; readonly jobs: readonly JobView[] }
-  | { readonly kind: 'network'; readonly isDev: boolean }
+  | { readonly kind: 'network'; readonly isDev: boolean; readonly rules: number }
   /** The node asks for a token, or for another one. */
   | { readonly kind: 'refused' }
   | { readonly kind: 'lost'; readonly reason: string };
@@ -77,8 +77,9 @@ async function follow(
       const status = await node.status();
       tell({ kind: 'status', status });
       if (isDev === null) {
-        isDev = isDevGenesis(await node.genesis());
-        tell({ kind: 'network', isDev });
+        const genesis = await node.genesis();
+        isDev = isDevGenesis(genesis);
+        tell({ kind: 'network', isDev, rules: genesis.version });
       }
       let hasNews = looks % quietLooks === 0;
       if (status.final.height !== height) {

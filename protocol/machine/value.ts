@@ -93,7 +93,7 @@ const valueShape = struct({
 export type CarriedValue = ShapeOf<typeof valueShape>;
 export const valueCodec: Codec<CarriedValue> = codec('value', storedBytesMax, valueShape);
 
-const messageShape = struct({
+export const messageShape = struct({
   to: capabilityShape,
   method: methodShape,
   value: valueShape,

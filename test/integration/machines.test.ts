@@ -45,13 +45,24 @@ test(
     const page = readFileSync(join(packageRoot, 'docs/machines.md'), 'utf8');
     const lines = [...page.matchAll(/^(anwansi .*?)(?: +# (.*))?$/gm)];
     expect(lines.length).toBeGreaterThan(20);
+    const beside: ReturnType<typeof run>[] = [];
+    await example('registry');
     for (const [, text = '', told = ''] of lines) {
+      if (text.endsWith(' &')) {
+        beside.push(run(wordsOf({ text: text.slice(0, -2) }, place.directory)));
+        continue;
+      }
       const { exitCode, out, err } = await run(wordsOf({ text }, place.directory));
       const fails = told.startsWith('error');
       expect(exitCode, `${text}\n${err}`).toBe(told === 'error STEP_' ? 8 : fails ? 7 : 0);
       if (/^\d+$/.test(told)) expect(out, text).toBe(`${told}\n`);
       else expect(fails ? err : out, text).toContain(told);
     }
+    expect(await Promise.all(beside)).toMatchObject([{ exitCode: 0 }]);
+    expect(readFileSync(join(place.directory, 'notes/a.txt'), 'utf8')).toBe('hello');
+    expect(
+      (await run(['machine', 'ask', 'counter', 'add', '1', '--account', 'dev1'])).err,
+    ).toContain('CAPABILITY_REVOKED');
     expect(page).toContain(
       readFileSync(join(place.directory, 'counter/source/program.ts'), 'utf8'),
     );
@@ -185,6 +196,12 @@ test(
     const sent = await run(['machine', 'send', 'null', 'a', '{"$capability":"create"}'], 1);
     expect(sent.out, 'what a person types is meant').toBe('null\n');
   },
+  msMax,
+);
+
+test.each(['auction', 'archivist'])(
+  'the example %s passes its tests',
+  async (name) => void (await example(name)),
   msMax,
 );
 

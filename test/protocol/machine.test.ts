@@ -170,6 +170,35 @@ test('a machine that floods itself comes to an end', () => {
   });
 });
 
+test('a machine that floods its neighbour delays others by one turn, and its administrator stops it', () => {
+  const world = new MachineWorld();
+  const victim = world.create(({ reply, value }) => ({
+    ...idle,
+    sends: reply ? [{ to: reply, method: 'answer', value }] : [],
+  }));
+  const { owner, admin } = world.create(
+    ({ value }) => {
+      const spam = { ...toSelf, to: value.capabilities[0], budget: '10' };
+      return { ...idle, sends: [{ ...toSelf, value }, ...Array(63).fill(spam)] };
+    },
+    {},
+    10n ** 8n,
+  );
+  const go = () =>
+    world.message(0, owner, 'go', 0, { value: jsonValue(0, [victim.owner]), reply: null });
+  world.step(...Array.from({ length: 16 }, () => world.sending(0, go())));
+  for (let blocks = 0; blocks < 16; blocks++) world.step();
+  expect(world.store.machine(victim.owner.to).get()!.inbox.length).toBeGreaterThan(8);
+  const other = world.message(0, victim.owner, 'add', 2);
+  world.step(world.sending(0, other));
+  for (let blocks = 0; blocks < 4; blocks++) world.step();
+  expect(world.fate(other)).toBe(2);
+  world.call(admin, 'suspend');
+  expect(world.store.machine(owner.to).get()!.lastFailure).toMatchObject({
+    code: 'MACHINE_SUSPENDED',
+  });
+});
+
 test("a full inbox returns the flood, and serves the other sender's message first", () => {
   const world = new MachineWorld();
   const { owner, admin } = world.create(({ reply, value }) => ({

@@ -5,11 +5,11 @@ import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { installHashes } from '../../node/runtime/hashes.ts';
-import { installPairHasher } from '../../protocol/merkle/map-node.ts';
 import { compareBytes, hex, unhex } from '../../protocol/brand.ts';
 import { codec, tryDecode } from '../../protocol/codec/codec.ts';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
 import * as map from '../../protocol/merkle/map.ts';
+import { installPairHasher } from '../../protocol/merkle/map-node.ts';
 import {
   type MapProof,
   mapDepthMax,

@@ -3,24 +3,17 @@ import { writeFile } from 'node:fs/promises';
 import { hex } from '../../../protocol/brand.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { machineKeys } from '../../../protocol/ledger/machines/store.ts';
-import { plainMessage } from '../../../protocol/machine/value.ts';
+import { capabilityText } from '../../client/capability-text.ts';
 import type { Client, EntryView, Page } from '../../client/http.ts';
 import type { MachineAccount } from '../../client/machines.ts';
-import { dataOf, draftUpdate } from '../../program/machine.ts';
+import { type Adapter, dataOf } from '../../program/machine.ts';
 import { loadProgram } from '../../program/program.ts';
-import { plainText } from '../../text.ts';
+import { plainText, withoutControls } from '../../text.ts';
 import { type Context, defineCommand } from '../command.ts';
-import {
-  askNode,
-  everyPage,
-  type NodeValues,
-  nodeOptions,
-  scratchFolder,
-  shortened,
-} from '../connect.ts';
+import { askNode, everyPage, type NodeValues, nodeOptions, shortened } from '../connect.ts';
 import { usageError } from '../error.ts';
 import { toldAway } from '../job-text.ts';
-import { checkAbsent, durationMs, parseLoss } from '../options.ts';
+import { checkAbsent, checkTarget, durationMs, parseLoss, writeTarget } from '../options.ts';
 import { orderActions } from '../transaction.ts';
 import { accountKey, keyFile, keyForms, ownKeys, parseTokens } from './account.ts';
 import { proved } from './state.ts';
@@ -35,6 +28,11 @@ const common = {
 const trust = {
   ...text('FILE|dev', 'Trust file for the proofs (default: that of the node).'),
   orSource: true,
+} as const;
+const proof = {
+  kind: 'target',
+  placeholder: 'FILE',
+  describe: 'Output file for the proof.',
 } as const;
 const name = {
   kind: 'text',
@@ -86,14 +84,6 @@ function acting(
   });
 }
 
-/** Escapes what a terminal would obey, as JSON does: an answer stays the same JSON. */
-function withoutControls(line: string): string {
-  return line.replace(
-    /[\p{Cc}\p{Bidi_Control}]/gu,
-    (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  );
-}
-
 async function keysOf(
   { account, keyFile: file }: AccountValues,
   genesis: Genesis,
@@ -138,27 +128,6 @@ async function all<T>(ask: (page: { readonly limit: number }) => Promise<Page<T>
   const found: T[] = [];
   for await (const one of everyPage(ask)) found.push(one);
   return found;
-}
-
-function capabilityText({
-  to,
-  context,
-  use,
-  methods,
-  expiresMs,
-  through,
-  revoked,
-}: EntryView['capabilities'][number]): string {
-  return [
-    `${shortened(to)} as ${plainText(context, 24)}`,
-    use !== 'many' && use,
-    methods !== null && `only ${methods.join(' ') || 'nothing'}`,
-    expiresMs !== null && `until ${new Date(expiresMs).toISOString()}`,
-    through.length > 1 && `through ${through.slice(1).map(shortened).join(' ')}`,
-    revoked && 'revoked',
-  ]
-    .filter((part) => part !== false)
-    .join(', ');
 }
 
 function entryText({ key, text: held, capabilities, envelope }: EntryView): string {
@@ -253,37 +222,25 @@ const ask = defineCommand({
   summary: 'Run a step on this computer, on proved state. It changes and costs nothing.',
   examples: [['anwansi machine ask counter tell', 'Prints the count.']],
   arguments: message,
-  options: { ...common, trust },
+  options: { ...common, trust, proof },
   run: (context, values) =>
-    acting(context, values, async ({ account, client: node }) => {
-      const [
-        { askMachine },
-        { createExecutor },
-        { folderFiles },
-        { chosenTrust },
-        { checkLimits },
-      ] = await Promise.all([
-        import('../../client/ask.ts'),
-        import('../../executor/pool.ts'),
-        import('../../program/files.ts'),
+    acting(context, values, async ({ account, client }) => {
+      const [{ sandboxFor }, { chosenTrust }] = await Promise.all([
+        import('../answer.ts'),
         import('../remote-job.ts'),
-        import('../../client/machines.ts'),
       ]);
-      const draft = draftUpdate(account.entry);
-      const asked = plainMessage(
-        await draft.take(values.name),
+      if (values.proof !== undefined) await checkTarget(values.proof);
+      const { proof: bytes, ...told } = await account.ask(
+        values.name,
         values.method,
-        await draft.value(parseValue(values.value)),
+        parseValue(values.value),
+        {
+          capabilities: 'any',
+          trust: await chosenTrust(client, values.trust, context),
+          executor: await sandboxFor(context),
+        },
       );
-      checkLimits(draft.sending([asked]));
-      const folder = scratchFolder(context);
-      const executor = await createExecutor({ readable: [folder] });
-      context.onExit(() => executor.close());
-      const parts = { node, executor, files: folderFiles(folder), signal: context.signal };
-      const told = await askMachine(
-        { ...parts, trust: await chosenTrust(node, values.trust, context) },
-        asked,
-      );
+      if (values.proof !== undefined) await writeTarget(values.proof, bytes);
       if (told.changes) context.output.warn('nothing was changed: use machine send for that');
       return [told, JSON.stringify(told.answer)];
     }),
@@ -294,11 +251,7 @@ const get = defineCommand({
   summary: 'Show an entry of a machine, and save a proof of it or of its absence.',
   examples: [['anwansi machine get counter count --proof count.proof', 'For `anwansi verify`.']],
   arguments: { name, key: { kind: 'text', describe: 'Key of the entry.' } },
-  options: {
-    ...common,
-    trust,
-    proof: { kind: 'target', placeholder: 'FILE', describe: 'Output file for the proof.' },
-  },
+  options: { ...common, trust, proof },
   run: (context, values) =>
     acting(context, values, async ({ account, client }) => {
       const { key, proof } = values;
@@ -455,12 +408,7 @@ const accept = defineCommand({
         // Anybody can send something under any name.
         const from = hex(await otherAccount(values.from, '--from', genesis));
         const inbox = await all((page) =>
-          client.entries(account.address, {
-            ...page,
-            prefix: 'inbox/',
-            from,
-            signal: context.signal,
-          }),
+          client.inbox(account.address, { ...page, from, signal: context.signal }),
         );
         const gift = inbox.find(
           (one) => dataOf(one) === key && one.capabilities[0]?.revoked === false,
@@ -522,6 +470,81 @@ const fund = defineCommand({
     }),
 });
 
+const listen = defineCommand({
+  name: 'machine listen',
+  summary: 'Print or answer the messages that reach you by a capability of your own.',
+  examples: [
+    ['anwansi machine listen news', 'Keeps the capability news, and prints what comes by it.'],
+    ['anwansi machine listen disk --files notes', 'Whoever you give disk can use that folder.'],
+  ],
+  arguments: {
+    name: { kind: 'text', describe: 'Your name for the capability; it is made if it is new.' },
+  },
+  options: {
+    ...common,
+    http: text('URL', 'Answer get {path} and post {path, body} by requests below this URL.'),
+    files: {
+      kind: 'path',
+      placeholder: 'DIR',
+      describe: 'Answer read, write and delete {name, text} in this folder.',
+    },
+    log: {
+      kind: 'path',
+      placeholder: 'FILE',
+      describe: 'Append each message to this file, as a line of JSON.',
+    },
+    count: {
+      kind: 'integer',
+      placeholder: 'N',
+      describe: 'End after N messages; 0 only makes the capability.',
+      min: 0,
+      max: 2 ** 32,
+    },
+  },
+  run: (context, values) =>
+    acting(context, values, async ({ account }) => {
+      const { output } = context;
+      const adapter = await chosenAdapter(values);
+      await account.endpoint(values.name);
+      output.note(`${values.count === 0 ? 'you hold' : 'listening to'} ${values.name}`);
+      const printing: Adapter = (delivery, signal) => {
+        output.event(
+          delivery,
+          withoutControls(`${delivery.method} ${JSON.stringify(delivery.value)}`),
+        );
+        return adapter?.(delivery, signal);
+      };
+      await account.listen(values.name, printing, {
+        count: values.count,
+        trouble: (key, reason) => output.note(`${key}: ${plainText(reason, 200)}`),
+      });
+      return undefined;
+    }),
+});
+
+async function chosenAdapter({
+  http,
+  files,
+  log,
+}: Readonly<Record<'http' | 'files' | 'log', string | undefined>>): Promise<Adapter | null> {
+  if ([http, files, log].filter((given) => given !== undefined).length > 1)
+    throw usageError(
+      '--http, --files and --log exclude each other',
+      'Listen under one name for each.',
+    );
+  const { fileAdapter, httpAdapter, logAdapter } = await import('../../operator/adapters.ts');
+  if (files !== undefined) return fileAdapter(files);
+  if (log !== undefined) return logAdapter(log);
+  if (http === undefined) return null;
+  const url = URL.parse(http);
+  if (url === null || !/^https?:$/.test(url.protocol) || url.href !== url.origin + url.pathname)
+    throw usageError(
+      '--http takes a URL without a user, query or fragment',
+      'Write it like https://example.org/api/.',
+    );
+  return httpAdapter(url);
+}
+
 export const machineCommands = [
   create,
   send,
@@ -529,6 +552,7 @@ export const machineCommands = [
   get,
   show,
   list,
+  listen,
   give,
   accept,
   revoke,

@@ -1,5 +1,6 @@
 /** The command `verify`: audits a receipt or a state proof offline. */
 import { randomBytes } from 'node:crypto';
+import { isAnswerProof } from '../../../protocol/receipt/answer-proof.ts';
 import {
   type Audit,
   type AuditOutcome,
@@ -78,6 +79,12 @@ export const verify = defineCommand({
       throw usageError('--renew needs a trust file', 'Name one with --trust FILE.');
     if (out !== null) await checkTarget(out);
     const bytes = await readProof(file);
+    if (isAnswerProof(bytes)) {
+      if (renew || (count ?? input ?? out) !== null)
+        throw usageError(`${file} proves the answer of a machine`, 'It takes only --trust.');
+      const { verifyAnswer } = await import('../answer.ts');
+      return verifyAnswer(bytes, await readTrust(trustName, context), context);
+    }
     const again = { count: count ?? 0, inputPath: input ?? null };
     const remember = async (trust: Trust | null, verified: SignedHistory): Promise<void> => {
       if (renew && trust?.kind === 'checkpoint')

@@ -75,7 +75,7 @@ export function isRevoked(
 
 /** Why a batch may not reach its target now, or null. @see spec/protocol/machine.md U15 */
 export function accessFailure(
-  ledger: MachineLedger,
+  ledger: Pick<MachineLedger, 'machine' | 'revoked' | 'timeMs'>,
   { messages, upgrade }: Batch,
 ): BatchFailure | null {
   mark('U15');

@@ -1,0 +1,54 @@
+/** Verifies the proof of a machine's answer, and prints what it shows. */
+import { hex } from '../../protocol/brand.ts';
+import type { Trust } from '../../protocol/receipt/trust.ts';
+import { auditAnswer } from '../client/ask.ts';
+import { createExecutor } from '../executor/pool.ts';
+import type { FiledExecutor } from '../executor/thread.ts';
+import { folderFiles } from '../program/files.ts';
+import { withoutControls } from '../text.ts';
+import { trustLines, verdictCode } from './audit-text.ts';
+import type { Context } from './command.ts';
+import { scratchFolder } from './connect.ts';
+
+/** A sandbox process that ends with the command. */
+export async function sandboxFor(context: Context): Promise<FiledExecutor> {
+  const folder = scratchFolder(context);
+  const executor = await createExecutor({ readable: [folder], children: 1 });
+  context.onExit(() => executor.close());
+  return { ...executor, files: folderFiles(folder) };
+}
+
+/** Returns the exit code. */
+export async function verifyAnswer(
+  bytes: Uint8Array,
+  trust: Trust | null,
+  context: Context,
+): Promise<number> {
+  const { signal, output } = context;
+  const audit = await auditAnswer(bytes, { trust, signal, executor: await sandboxFor(context) });
+  const tell = (document: object, ...lines: readonly string[]): number => {
+    output.result({ kind: 'answer-proof', ...document }, lines.map(withoutControls).join('\n'));
+    return verdictCode(audit);
+  };
+  if (audit.verdict !== 'verified') {
+    const verdict = audit.verdict === 'refuted' ? 'REFUTED' : 'CANNOT TELL';
+    return tell(audit, `      ${audit.because}`, ...trustLines(audit), `${verdict}: ${audit.code}`);
+  }
+  const {
+    message: { to, method, value },
+    ...found
+  } = audit;
+  const capabilities = value.capabilities.map((one) => ({ to: hex(one.to), context: one.context }));
+  return tell(
+    { ...found, machine: hex(to.to), context: to.context, method, text: value.text, capabilities },
+    `asked   ${JSON.stringify(method)} with ${value.text}`,
+    ...capabilities.map(
+      (one) => `        and a capability to ${one.to} as ${JSON.stringify(one.context)}`,
+    ),
+    `as      ${JSON.stringify(to.context)}; that anybody holds such a capability is not proved`,
+    `answer  ${JSON.stringify(found.answer)}`,
+    ...(found.changes ? ['        the message would change something, and was not sent'] : []),
+    `loss    ${found.loss}, without that of the machines that sent to it`,
+    `VERIFIED machine ${hex(to.to)} at height ${found.height}, ${new Date(found.timeMs).toISOString()}`,
+  );
+}

@@ -1,0 +1,131 @@
+/** The loop of every adapter: handles the messages to an endpoint, and takes each with its answer. */
+import { unhex, utf8 } from '../../protocol/brand.ts';
+import { reserveOf } from '../../protocol/machine/update.ts';
+import {
+  emptyUpdate,
+  jsonValue,
+  type Message,
+  type OwnedEntry,
+  ownedEntryCodec,
+  plainMessage,
+  textBytesMax,
+  type Update,
+} from '../../protocol/machine/value.ts';
+import { wait } from '../async.ts';
+import {
+  type Adapter,
+  type Delivery,
+  dataOf,
+  MachineError,
+  type ReadEntry,
+  serialOf,
+} from '../program/machine.ts';
+import type { Client } from './http.ts';
+import { outlast, type Patience } from './patience.ts';
+
+/** Milliseconds that the node is asked to wait for a message, and between questions if it does not. */
+const waitMs = 5_000;
+const pauseMs = 200;
+/** Transactions for one answer: one can run out of time while the network stands still. */
+const tryCountMax = 5;
+
+export type InboxParts = {
+  readonly node: Client;
+  readonly address: Uint8Array;
+  readonly patience: Patience;
+};
+
+/** The oldest message that fits, with its key; null if none has come for some seconds. */
+export async function nextMessage(
+  { node, address, patience }: InboxParts,
+  filter: { readonly context?: string; readonly from?: string; readonly cursor?: string },
+): Promise<readonly [string, OwnedEntry] | null> {
+  const { signal } = patience;
+  const ask = () => node.inbox(address, { ...filter, limit: 1, waitMs, signal });
+  const [found] = (await outlast(ask, patience)).data;
+  if (found !== undefined) return [found.key, ownedEntryCodec.decode(unhex(found.bytes)!)];
+  await wait(pauseMs, signal);
+  return null;
+}
+
+export type ListenOptions = {
+  /** Ends after so many messages. Default: only by the account's signal. */
+  readonly count?: number | undefined;
+  /** Hears of a message that failed, or that stays in the inbox. */
+  readonly trouble?: (key: string, reason: string) => void;
+};
+
+type ListenParts = InboxParts & {
+  readonly price: bigint;
+  readonly entry: ReadEntry;
+  readonly update: (update: Update) => Promise<void>;
+};
+
+/** A message is taken and answered exactly once. It is handled again if the process ends in between. */
+export async function listenTo(
+  parts: ListenParts,
+  context: string,
+  adapter: Adapter,
+  { count = Number.POSITIVE_INFINITY, trouble }: ListenOptions = {},
+): Promise<void> {
+  for (let [handled, least] = [0, 0]; handled < count; ) {
+    const found = await nextMessage(parts, { context, cursor: `${least}` });
+    if (found === null) continue;
+    const [key, { value, envelope }] = found;
+    least = serialOf(key) + 1;
+    if (value.capabilities.some(({ use }) => use !== 'many')) {
+      trouble?.(key, 'stays in the inbox: taking it would destroy a capability without copies');
+      continue;
+    }
+    const { method, reply, tokens } = envelope!;
+    const delivery = { id: serialOf(key), method, value: dataOf(value) };
+    const answer = await answerOf(adapter, delivery, parts.patience.signal, (reason) =>
+      trouble?.(key, reason),
+    );
+    const sends = (reply === null ? [] : [plainMessage(reply, answer.method, answer.value)]).map(
+      // The sender pays for the steps that follow, so that no loop can live on this account.
+      (one) => ({
+        ...one,
+        budget: tokens + reserveOf([{ ...one, budget: 2n ** 63n }], parts.price),
+      }),
+    );
+    await take(parts, key, sends);
+    handled += 1;
+  }
+}
+
+async function answerOf(
+  adapter: Adapter,
+  delivery: Delivery,
+  signal: AbortSignal,
+  tell: (reason: string) => void,
+): Promise<Pick<Message, 'method' | 'value'>> {
+  try {
+    const value = jsonValue((await adapter(delivery, signal)) ?? null);
+    if (utf8(value.text).length <= textBytesMax) return { method: 'answer', value };
+    throw new MachineError('ADAPTER_FAILED', `the answer has more than ${textBytesMax} bytes`);
+  } catch (error) {
+    signal.throwIfAborted();
+    tell(error instanceof Error ? error.message : String(error));
+    // The answer is public, and other errors name paths and hosts.
+    const { code, message: detail } =
+      error instanceof MachineError ? error : { code: 'ADAPTER_FAILED', message: '' };
+    return { method: 'failed', value: jsonValue({ code, detail, at: 0, returned: null }) };
+  }
+}
+
+async function take(
+  { entry, update, patience }: ListenParts,
+  key: string,
+  sends: readonly Message[],
+): Promise<void> {
+  const taking = { ...emptyUpdate, uses: [key], writes: [{ key, value: null }], sends };
+  for (let tries = 1; ; tries++)
+    try {
+      return await update(taking);
+    } catch (error) {
+      if ((await outlast(() => entry(key), patience)) === null) return;
+      if (tries === tryCountMax) throw error;
+      await wait(tries * pauseMs, patience.signal);
+    }
+}

@@ -1,0 +1,128 @@
+/** Lists the machines, and shows one: its state, inbox, turns and holders. All on the node's word. */
+
+import { capabilityText, short } from '../../node/client/capability-text.ts';
+import type { Client, EntryView, MachineView, Page } from '../../node/client/http.ts';
+import { plainText } from '../../node/text.ts';
+import { unhex } from '../../protocol/brand.ts';
+import { arrange, byId, count, element, visible } from '../elements.ts';
+import { failureText } from './words.ts';
+
+/** Rows of each list, and characters of an entry. */
+const limit = 20;
+const textLengthMax = 300;
+
+/** Returns what to call when there may be news. */
+export function openMachines(node: Client): () => void {
+  const search = byId('machine-search') as HTMLInputElement;
+  let chosen: string | undefined;
+  const show = async (): Promise<void> => {
+    const front = search.value.trim().toLowerCase();
+    const { data, next } = await node.machines({ limit, cursor: front });
+    const found = data.filter(({ address }) => address.startsWith(front));
+    chosen = /^#machine=([0-9a-f]{64})$/.exec(location.hash)?.[1] ?? chosen ?? found[0]?.address;
+    renew(
+      byId('machines'),
+      found.map((machine) => machineRow(machine, chosen)),
+    );
+    const more = next?.startsWith(front) ? 'There are more: type an address.' : '';
+    byId('machines-more').textContent = found.length === 0 ? 'No machine found.' : more;
+    if (chosen !== undefined) renew(byId('machine'), await machineParts(node, unhex(chosen)!));
+  };
+  // One look at a time, and at most one more that waits.
+  let [looking, isQueued] = [Promise.resolve(), false];
+  const look = (): void => {
+    if (isQueued || byId('machines-panel').hidden) return;
+    isQueued = true;
+    looking = looking.then(() => {
+      isQueued = false;
+      return show().catch((error: unknown) =>
+        renew(byId('machine'), [element('p', {}, failureText(error))]),
+      );
+    });
+  };
+  search.addEventListener('input', look);
+  addEventListener('hashchange', look);
+  return look;
+}
+
+/** Children that are as before stay, with their focus and selection. */
+function renew(parent: HTMLElement, children: readonly HTMLElement[]): void {
+  const old = [...parent.children] as HTMLElement[];
+  const focused = parent.querySelector<HTMLAnchorElement>('a:focus')?.hash;
+  arrange(
+    parent,
+    children.map((child, at) => (old[at]?.isEqualNode(child) ? old[at] : child)),
+  );
+  [...parent.querySelectorAll('a')]
+    .find(({ hash }) => hash === focused)
+    ?.focus({ preventScroll: true });
+}
+
+function stateText({ suspended, waiting }: MachineView): string {
+  if (suspended) return 'suspended';
+  return waiting === 0 ? 'idle' : `${count(waiting, 'batch', 'batches')} in its inbox`;
+}
+
+function machineRow(machine: MachineView, chosen: string | undefined): HTMLElement {
+  const { address } = machine;
+  const link = { href: `#machine=${address}`, ariaCurrent: address === chosen ? 'true' : null };
+  return element(
+    'li',
+    {},
+    element('a', link, short(address), element('span', { className: 'hint' }, stateText(machine))),
+  );
+}
+
+function capabilitiesText({ capabilities }: Pick<EntryView, 'capabilities'>): string {
+  return capabilities.map((one) => ` [${capabilityText(one)}]`).join('');
+}
+
+async function machineParts(node: Client, address: Uint8Array): Promise<readonly HTMLElement[]> {
+  const [machine, entries, waiting, turns, holders] = await Promise.all([
+    node.machine(address),
+    node.entries(address, { limit }),
+    node.waiting(address, { limit }),
+    node.turns(address, { limit: 5 }),
+    node.holders(address, { limit }),
+  ]);
+  const { tokens, loss, published, lastFailure: failure } = machine;
+  const open = published.length === 0 ? 'No public methods' : `Public: ${published.join(', ')}`;
+  const failed = failure === null ? '' : ` Last failure: ${failure.code} ${failure.detail}`;
+  const name = (text: string): HTMLElement => element('code', {}, visible(text));
+  return [
+    element('h2', {}, `Machine ${short(machine.address)}`),
+    element('p', { className: 'hint' }, machine.address),
+    element(
+      'p',
+      {},
+      visible(`${tokens} tokens, loss ${loss}, ${stateText(machine)}. ${open}.${failed}`),
+    ),
+    ...listed('State', entries, (entry) => [
+      name(entry.key),
+      `= ${plainText(entry.text, textLengthMax)}${capabilitiesText(entry)}`,
+    ]),
+    ...listed('Inbox', waiting, ({ from, methods, running }) => [
+      name(methods.join(' ')),
+      `from ${short(from)}, ${running ? 'running' : 'waiting'}`,
+    ]),
+    ...listed('Turns', turns, ({ job, state, height }) => [
+      element('a', { href: `#job=${job}` }, `Height ${height}`),
+      state,
+    ]),
+    ...listed('Holders', holders, (held) => [
+      name(held.key),
+      `of ${short(held.holder)}${capabilitiesText(held)}`,
+    ]),
+  ];
+}
+
+function listed<T>(
+  title: string,
+  { data, next }: Page<T>,
+  row: (one: T) => readonly [HTMLElement, string],
+): readonly HTMLElement[] {
+  const rows = data.map(row).map(([head, rest]) => element('li', {}, head, ` ${visible(rest)}`));
+  if (next !== null || data.length === 0)
+    rows.push(element('li', { className: 'hint' }, next === null ? 'Empty.' : 'And more.'));
+  return [element('h3', {}, title), element('ul', { ariaLabel: title }, ...rows)];
+}

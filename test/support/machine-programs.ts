@@ -1,0 +1,16 @@
+/** Builds the programs of machines, for tests and benchmarks. */
+import { fileURLToPath } from 'node:url';
+import { buildProgram } from '../../node/program/build.ts';
+
+/** @param folder - From the root of the project; it has a `program.ts`. */
+export function buildMachine(folder: string): Promise<Uint8Array> {
+  const sources = [fileURLToPath(new URL(`../../${folder}`, import.meta.url))] as const;
+  return buildProgram({
+    name: 'machine',
+    version: '1',
+    language: 'ts',
+    cut: { kind: 'whole' },
+    sources,
+    entry: 'program.ts',
+  });
+}
