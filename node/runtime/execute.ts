@@ -54,7 +54,11 @@ export type LaneParts = {
     absentMsMax: number,
   ) => Promise<void>;
   /** Brings those of many blobs here that a peer can send together; whatever else is left out. */
-  readonly fetchAll?: (cids: readonly Cid[], signal: AbortSignal) => Promise<void>;
+  readonly fetchAll?: (
+    cids: readonly Cid[],
+    signal: AbortSignal,
+    isRetry: boolean,
+  ) => Promise<void>;
   /** Items finished, for people who watch, and the fuel that they took here. */
   readonly progress: (key: string, items: number, fuel: bigint) => void;
   /** Keeps a result from being evicted: a receipt needs it. */
@@ -103,12 +107,15 @@ export async function runLane(
     }
     throw new Abstention('unavailable');
   };
-  const seek = async (cids: readonly Cid[]): Promise<void> => {
+  const seek = async (cids: readonly Cid[], isRetry = false): Promise<void> => {
     const missing: Cid[] = [];
     for (const cid of cids) if (!(await parts.blobs.has(cid))) missing.push(cid);
+    if (missing.length <= fewItemCount || parts.fetchAll === undefined) return;
+    // The connection may have been lost. Once one item has come, the others can come together.
+    if (isRetry) await bring(missing[0]!, itemBytesMax);
     // What fails here is tried again one by one, with a reason.
-    if (missing.length > fewItemCount)
-      await parts.fetchAll?.(missing, either).catch(() => undefined);
+    await parts.fetchAll(missing, either, isRetry).catch(() => undefined);
+    if (!isRetry) await seek(missing, true);
   };
   const find = (cids: readonly Cid[]): Promise<readonly (FileSource | null)[]> => {
     cids.forEach(pin);
@@ -130,7 +137,7 @@ export async function runLane(
 type Supply = {
   /** @throws Abstention */
   readonly bring: (cid: Uint8Array, bytesMax: number) => Promise<string>;
-  /** Brings together what can come together, and pins nothing. */
+  /** Brings together what can come together. @throws Abstention */
   readonly seek: (cids: readonly Cid[]) => Promise<void>;
   /** Null for what is not here. */
   readonly find: (cids: readonly Cid[]) => Promise<readonly (FileSource | null)[]>;

@@ -150,15 +150,20 @@ export function tell(
     }
 }
 
+/** How often a lane asks peers for many blobs again after they failed: each time can take 10 s. */
+const batchRetryCountMax = 2;
+
 /** What the execution of a lane needs from this node. */
 export function laneParts(parts: Parts, duty: Duty): LaneParts {
   const { options, blobs } = parts;
   const first = parts.origin(duty.job);
   const unfit = new Set<string>();
+  let retries = 0;
   return {
     blobs,
     executor: options.executor,
-    fetchAll: (cids, signal) => {
+    fetchAll: (cids, signal, isRetry) => {
+      if (isRetry && unfit.size > 0 && retries++ < batchRetryCountMax) unfit.clear();
       const { network } = parts;
       return fetchBatch({
         ...{ network, store: blobs, cids, unfit, signal },
