@@ -200,11 +200,14 @@ function laneEnd(lane: HiddenLane, rules: HiddenRules): LaneEnd {
 
 /** Slots that a hidden lane pays for, the first of each seat: those that voted for its claim. */
 export function paidHiddenSlots(lane: HiddenLane, rules: HiddenRules): readonly HiddenSlot[] {
-  const { accepted, slots } = lane;
+  const { accepted, slots, waves } = lane;
+  // Without a claim no proof can be checked, and a commit after the first names may be a copy.
+  const isBlind = (wave: number): boolean => waves[wave]!.commitClose === waves[0]!.commitClose;
   const worked =
     accepted !== null
       ? votesFor(lane, rules, accepted)
-      : ({ commit, equivocated }: HiddenSlot) => commit !== null && !equivocated;
+      : ({ commit, equivocated, wave }: HiddenSlot) =>
+          commit !== null && !equivocated && isBlind(wave);
   const seats = new Set<number>();
   return slots.filter((slot) => {
     if (!worked(slot) || seats.has(slot.seat)) return false;

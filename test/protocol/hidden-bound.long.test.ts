@@ -4,6 +4,7 @@
 // copying seats choose what they say and in which of several blocks a wave is drawn.
 import { describe, expect, test } from 'vitest';
 import { nativeSha256 } from '../../node/crypto.ts';
+import { sameBytes } from '../../protocol/brand.ts';
 import { hash, installSha256 } from '../../protocol/crypto/hash.ts';
 import { stream } from '../../protocol/crypto/stream.ts';
 import { hiddenVerdicts } from '../../protocol/hidden/votes.ts';
@@ -18,11 +19,22 @@ installSha256(nativeSha256);
  * honest: works. lazy: repeats the most common name, with a proof of its own, if there is one; else it
  * works. gossip: the same, but believes claims that are told outside. The others are adversarial. liar:
  * one common lie, always told at once. sly: the lie, but silent where it cannot win. leaker: a liar that
- * tells the lie outside. silent, keeper: keep back what the lane needs.
+ * tells the lie outside. silent, keeper: keep back what the lane needs. late: a liar that commits
+ * only once a further wave is drawn.
  */
-type Habit = 'honest' | 'lazy' | 'gossip' | 'liar' | 'sly' | 'leaker' | 'silent' | 'keeper';
+type Habit =
+  | 'honest'
+  | 'lazy'
+  | 'gossip'
+  | 'liar'
+  | 'sly'
+  | 'leaker'
+  | 'silent'
+  | 'keeper'
+  | 'late';
 
 const lie = claimOf(1);
+const madeUp = (seat: number, wave: number): Uint8Array => hash('dev', 'made up', seat, wave);
 const network = hash('dev', 'the bound of hidden claims');
 
 type Play = {
@@ -67,6 +79,7 @@ function play({ plan, habits, run, choices = 1, guessable = false }: Play): Hidd
     for (const { seat, wave } of [...scene.lane.slots]) {
       const habit = habits[seat]!;
       if (habit === 'silent' || (habit === 'sly' && canWin <= scene.lane.slots.length)) continue;
+      if (habit === 'late' && wave === scene.lane.waves.length - 1) continue;
       const key = `${wave}/${seat}`;
       if (!claimed.has(key)) {
         const hasName = scene.lane.names.length > 0;
@@ -78,7 +91,7 @@ function play({ plan, habits, run, choices = 1, guessable = false }: Play): Hidd
       }
       const claim = claimed.get(key)!;
       // Who copies can only repeat a name: its proof is made up.
-      const made = claim === 'copy' ? hash('dev', 'made up', seat, wave) : undefined;
+      const made = claim === 'copy' ? madeUp(seat, wave) : undefined;
       const told = claim === 'copy' ? truth : claim;
       scene.say(scene.commit(seat, told, made));
       names.push(() => scene.say(scene.name(seat, told, made)));
@@ -108,27 +121,31 @@ function cast(seats: number, run: number, ...groups: readonly [Habit, number][])
 describe('the bound', () => {
   const sizes = [16, 31, 64].flatMap((seats) => [1, 2].map((loss) => [seats, loss] as const));
   const attacks = [
-    ['lie at once', 'liar', 1],
-    ['lie where it pays', 'sly', 1],
-    ['lie, and choose among beacons', 'liar', 2],
+    ['lie at once', ['liar'], 1],
+    ['lie where it pays', ['sly'], 1],
+    ['lie, and choose among beacons', ['liar'], 2],
+    ['lie, delay, copy, are silent and choose', ['liar', 'late', 'leaker', 'gossip', 'silent'], 2],
   ] as const;
   const runs = 3_000;
   test.each(
     sizes.flatMap(([seats, loss]) => attacks.map((attack) => [seats, loss, ...attack] as const)),
-  )('of %i seats at a loss of 1e-%i holds where K seats %s', (seats, loss, _, habit, choices) => {
+  )('of %i seats at a loss of 1e-%i holds where K seats %s', (seats, loss, _, mix, choices) => {
     const plan = planFor({
       ...{ seats, lossExponent: loss, skippedViews: 0 },
       adversarial: Math.floor((seats + 4) / 5),
     });
     let lies = 0;
     for (let run = 0; run < runs; run++) {
-      const habits = cast(seats, run, [habit, plan.adversarial], ['honest', seats]);
+      const bad = Array.from({ length: plan.adversarial }, (_, at): [Habit, number] => [
+        mix[(run + at) % mix.length]!,
+        1,
+      ]);
+      const habits = cast(seats, run, ...bad, ['honest', seats]);
       if (isLie(play({ plan, habits, run, choices }))) lies += 1;
     }
     // The loss is of the whole job: its lanes share it.
     const allowed = Number(plan.loss.numerator) / Number(plan.loss.denominator) / plan.lanesMax;
-    const spread = 4 * Math.sqrt((allowed * (1 - allowed)) / runs);
-    expect(lies / runs).toBeLessThanOrEqual(allowed + spread);
+    expect(lies / runs).toBeLessThan(allowed);
   });
 });
 
@@ -142,15 +159,21 @@ describe('whoever copies', () => {
   ];
   test.each(cases)(
     'beside %s is not counted and not paid, and no lie is accepted',
-    (_, ...groups) => {
+    (name, ...groups) => {
+      let copies = 0;
       for (let run = 0; run < 1_000; run++) {
         const scene = play({ plan: seven, habits: cast(7, run, ...groups), run });
         expect(isLie(scene)).toBe(false);
         const verdicts = hiddenVerdicts(scene.lane, scene.rules);
         const paid = new Set(paidHiddenSlots(scene.lane, scene.rules));
-        for (const [at, slot] of scene.lane.slots.entries())
-          if (verdicts[at] === 'unproven') expect(paid.has(slot)).toBe(false);
+        for (const [at, slot] of scene.lane.slots.entries()) {
+          if (slot.proof === null || !sameBytes(slot.proof, madeUp(slot.seat, slot.wave))) continue;
+          copies += 1;
+          expect([verdicts[at] === 'agreed', paid.has(slot)]).toEqual([false, false]);
+        }
       }
+      // Only a lie leads to a wave after names, and so to something to copy.
+      expect(copies > 100).toBe(name.includes('liar'));
     },
   );
 

@@ -6,6 +6,7 @@ import { describe, expect, test } from 'vitest';
 import { utf8 } from '../../protocol/brand.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
 import { hiddenVerdicts } from '../../protocol/hidden/votes.ts';
+import { paidHiddenSlots } from '../../protocol/ledger/hidden-jobs.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { claimOf, HiddenScene, truth } from '../support/hidden-scene.ts';
 import { reachEveryLine } from '../support/lines.ts';
@@ -263,4 +264,12 @@ test('whatever K seats do, the others come to the truth, and to it alone', () =>
     ),
     { numRuns: 300, seed: 7 },
   );
+});
+
+test('a lane that accepts nothing pays nobody who could have repeated a name', () => {
+  const scene = committed(truth, truth, lie);
+  for (const seat of [0, 1, 2]) scene.say(scene.name(seat, seat === 2 ? lie : truth));
+  scene.end().draw();
+  expect(scene.say(scene.commit(3, truth, hash('dev', 'made up')))).toBe(null);
+  expect(paidHiddenSlots(scene.lane, scene.rules).map(({ seat }) => seat)).toEqual([0, 1, 2]);
 });
