@@ -20,6 +20,8 @@ export type MapInner = HashWords & {
   readonly right: MapNode | null;
   /** Leaves below. */
   readonly size: number;
+  /** A child that had its hash when this was made. In a large map, asking it would be a cache miss. */
+  readonly hashedChild: 'left' | 'right' | null;
 };
 
 /** Its hash is computed on first use. */
@@ -33,10 +35,15 @@ export function leafNode(path: Digest, key: Uint8Array, value: Uint8Array): MapL
   };
 }
 
-export function innerNode(left: MapNode | null, right: MapNode | null, size: number): MapInner {
+export function innerNode(
+  left: MapNode | null,
+  right: MapNode | null,
+  size: number,
+  hashedChild: MapInner['hashedChild'] = null,
+): MapInner {
   // biome-ignore format: one line for the hash
   return {
-    kind: 'inner', left, right, size,
+    kind: 'inner', left, right, size, hashedChild,
     isHashed: false, h0: 0, h1: 0, h2: 0, h3: 0, h4: 0, h5: 0, h6: 0, h7: 0,
   };
 }
@@ -114,8 +121,8 @@ function hashBelow(top: MapNode): void {
     if (node.kind === 'leaf') leaves.push(node);
     else {
       (levels[depth] ??= []).push(node);
-      gather(node.left, depth + 1);
-      gather(node.right, depth + 1);
+      if (node.hashedChild !== 'left') gather(node.left, depth + 1);
+      if (node.hashedChild !== 'right') gather(node.right, depth + 1);
     }
   };
   gather(top, 0);

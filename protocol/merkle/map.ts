@@ -128,20 +128,21 @@ export function turnsRight(path: Uint8Array, depth: number): boolean {
 type Turn = { readonly path: Digest; readonly leaf: MapLeaf | null };
 
 function arrange(changes: readonly MapChange[]): Turn[] {
-  const turns = changes.map(({ key, value }): Turn => {
-    const path = mapPath(key);
-    if (value === null) return { path, leaf: null };
-    // Copies, because the caller's bytes may be part of a larger buffer or change later.
-    const [ownKey, ownValue] = [new Uint8Array(key), new Uint8Array(value)];
-    return { path, leaf: leafNode(path, ownKey, ownValue) };
+  const sorted = changes.map((change) => {
+    const path = mapPath(change.key);
+    return { change, path, front: (path[0]! << 16) | (path[1]! << 8) | path[2]! };
   });
-  turns.sort((a, b) => compareBytes(a.path, b.path)); // stable: later changes stay later
-  return turns.filter(({ path }, at) => {
-    const next = turns[at + 1];
-    const counts = next === undefined || !sameBytes(path, next.path);
-    if (!counts) mark('M10');
-    return counts;
-  });
+  // Stable: later changes stay later.
+  sorted.sort((a, b) => a.front - b.front || compareBytes(a.path, b.path));
+  const turns: Turn[] = [];
+  for (const [at, { change, path, front }] of sorted.entries()) {
+    const { key, value } = change;
+    if (sorted[at + 1]?.front === front && sameBytes(path, sorted[at + 1]!.path)) mark('M10');
+    // Copies, because the caller's bytes may be part of a larger buffer or change later. Made in this
+    // order, neighbours in the tree are neighbours in memory.
+    else turns.push({ path, leaf: value && leafNode(path, new Uint8Array(key), new Uint8Array(value)) });
+  }
+  return turns;
 }
 
 function update(
@@ -157,9 +158,21 @@ function update(
     return grow(leaves, 0, leaves.length, depth);
   }
   const middle = firstRight(turns, from, to, depth);
-  const left = update(node.left, turns, from, middle, depth + 1);
-  const right = update(node.right, turns, middle, to, depth + 1);
-  return left === node.left && right === node.right ? node : join(left, right);
+  if (middle > from && middle < to) {
+    const left = update(node.left, turns, from, middle, depth + 1);
+    const right = update(node.right, turns, middle, to, depth + 1);
+    return left === node.left && right === node.right ? node : join(left, right);
+  }
+  // The half that stays is not read, not even for a comparison.
+  const isRight = middle === from;
+  const old = isRight ? node.right : node.left;
+  const next = update(old, turns, from, to, depth + 1);
+  if (next === old) return node;
+  const left = isRight ? node.left : next;
+  const right = isRight ? next : node.right;
+  if (left === null || right === null) return join(left, right);
+  const stays = isRight ? 'left' : 'right';
+  return innerNode(left, right, node.size + leafCount(next) - leafCount(old), node.isHashed ? stays : null);
 }
 
 /** The leaves, in order of path, after applying changes to a single leaf or an empty subtree. */
