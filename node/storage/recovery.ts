@@ -151,14 +151,17 @@ function certifiedHash(hash: Uint8Array, overrun: Overrun | null): Uint8Array {
   return link;
 }
 
+/** Entries that enter the map together: each update copies the paths of its keys. */
+const mapBatchCount = 65_536;
+
 async function readMap(store: Store): Promise<StateMap> {
   let map = emptyMap;
-  for await (const page of pages(store, 'state', new Uint8Array(0)))
-    map = mapUpdate(
-      map,
-      page.map(([key, value]): MapChange => ({ key, value })),
-    );
-  return map;
+  const held: MapChange[] = [];
+  for await (const page of pages(store, 'state', new Uint8Array(0))) {
+    for (const [key, value] of page) held.push({ key, value });
+    if (held.length >= mapBatchCount) map = mapUpdate(map, held.splice(0));
+  }
+  return mapUpdate(map, held);
 }
 
 /** The open jobs at the final block, our statements about them, and the beacons that drew them. */

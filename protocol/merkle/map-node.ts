@@ -8,9 +8,11 @@ type HashWords = Record<`h${0 | 1 | 2 | 3 | 4 | 5 | 6 | 7}`, number> & { isHashe
 
 export type MapLeaf = HashWords & {
   readonly kind: 'leaf';
-  readonly path: Digest;
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
+  /** Path, key and a short value, a character for each byte: an array has 200 bytes around its own. */
+  readonly packed: string;
+  readonly valueAt: number;
+  /** A long value, or a short one that was asked for by its key. */
+  value: Uint8Array | null;
 };
 
 /** A node with at least two leaves below it. */
@@ -27,12 +29,46 @@ export type MapInner = HashWords & {
 /** Its hash is computed on first use. */
 export type MapNode = MapLeaf | MapInner;
 
-export function leafNode(path: Digest, key: Uint8Array, value: Uint8Array): MapLeaf {
+export const pathBytes = 32;
+const packedValueBytesMax = 128;
+
+/** It has copies of the bytes. */
+export function leafNode(path: Digest, key: Uint8Array, bytes: Uint8Array): MapLeaf {
+  const value = bytes.length > packedValueBytesMax ? new Uint8Array(bytes) : null;
+  const packed = value === null ? pack(path, key, bytes) : pack(path, key);
   // biome-ignore format: one line for the hash
   return {
-    kind: 'leaf', path, key, value,
+    kind: 'leaf', packed, valueAt: pathBytes + key.length, value,
     isHashed: false, h0: 0, h1: 0, h2: 0, h3: 0, h4: 0, h5: 0, h6: 0, h7: 0,
   };
+}
+
+export function pack(...parts: readonly Uint8Array[]): string {
+  const codes = new Array<number>(parts.reduce((sum, { length }) => sum + length, 0));
+  let to = 0;
+  for (const part of parts) for (let at = 0; at < part.length; at++) codes[to++] = part[at]!;
+  return String.fromCharCode.apply(null, codes);
+}
+
+function unpack(packed: string, from: number, to: number): Uint8Array {
+  const bytes = new Uint8Array(to - from);
+  for (let at = from; at < to; at++) bytes[at - from] = packed.charCodeAt(at);
+  return bytes;
+}
+
+export const leafPath = ({ packed }: MapLeaf): Uint8Array => unpack(packed, 0, pathBytes);
+export const leafKey = ({ packed, valueAt }: MapLeaf): Uint8Array =>
+  unpack(packed, pathBytes, valueAt);
+export const leafValue = ({ packed, valueAt, value }: MapLeaf): Uint8Array =>
+  value ?? unpack(packed, valueAt, packed.length);
+
+export function isLeafAt({ packed }: MapLeaf, path: Uint8Array): boolean {
+  for (let at = 0; at < pathBytes; at++) if (packed.charCodeAt(at) !== path[at]) return false;
+  return true;
+}
+
+export function sameLeaves(a: MapLeaf, b: MapLeaf): boolean {
+  return a === b || (a.packed === b.packed && sameBytes(leafValue(a), leafValue(b)));
 }
 
 export function innerNode(
@@ -127,9 +163,9 @@ function hashBelow(top: MapNode): void {
   };
   gather(top, 0);
   mark('M15');
-  hashEach(leaves, ({ path, value }, place) => {
-    pairs.set(path, 64 * place);
-    pairs.set(sha256(value), 64 * place + 32);
+  hashEach(leaves, (leaf, place) => {
+    for (let at = 0; at < pathBytes; at++) pairs[64 * place + at] = leaf.packed.charCodeAt(at);
+    pairs.set(sha256(leafValue(leaf)), 64 * place + 32);
   });
   hashEach(leaves, (leaf, place) => {
     putHash(leaf, 16 * place);

@@ -1,8 +1,19 @@
 /** The state map: a compact sparse Merkle tree whose root depends on its content alone. */
 import { assert, mark } from '../assert.ts';
-import { compareBytes, sameBytes } from '../brand.ts';
 import { type Digest, hash } from '../crypto/hash.ts';
-import { innerNode, leafNode, type MapLeaf, type MapNode, nodeHash } from './map-node.ts';
+import {
+  innerNode,
+  isLeafAt,
+  leafKey,
+  leafNode,
+  leafValue,
+  type MapLeaf,
+  type MapNode,
+  nodeHash,
+  pack,
+  pathBytes,
+  sameLeaves,
+} from './map-node.ts';
 
 export {
   type MapInner,
@@ -44,7 +55,9 @@ export function mapGet(map: StateMap, key: Uint8Array): Uint8Array | null {
   let node = map.top;
   for (let depth = 0; node?.kind === 'inner'; depth++)
     node = turnsRight(path, depth) ? node.right : node.left;
-  return node !== null && sameBytes(node.path, path) ? node.value : null;
+  if (node === null || !isLeafAt(node, path)) return null;
+  node.value ??= leafValue(node);
+  return node.value;
 }
 
 /**
@@ -72,7 +85,7 @@ export function mapSize({ top }: StateMap): number {
 
 /** Every key with its value, in ascending order of path. */
 export function* mapEntries({ top }: StateMap): Generator<MapEntry, void, undefined> {
-  for (const { key, value } of leavesOf(top)) yield { key, value };
+  for (const leaf of leavesOf(top)) yield { key: leafKey(leaf), value: leafValue(leaf) };
 }
 
 /**
@@ -100,10 +113,10 @@ function leafChanges(
 ): void {
   for (let i = 0, k = 0; i < old.length || k < next.length; ) {
     const [was, is] = [old[i], next[k]];
-    const order = was === undefined ? 1 : is === undefined ? -1 : compareBytes(was.path, is.path);
-    if (order < 0) changes.push({ key: was!.key, value: null });
-    else if (order > 0 || !sameBytes(was!.value, is!.value))
-      changes.push({ key: is!.key, value: is!.value });
+    const order = was === undefined ? 1 : is === undefined ? -1 : comparePaths(was, is);
+    if (order < 0) changes.push({ key: leafKey(was!), value: null });
+    else if (order > 0 || !sameLeaves(was!, is!))
+      changes.push({ key: leafKey(is!), value: leafValue(is!) });
     if (order <= 0) i += 1;
     if (order >= 0) k += 1;
   }
@@ -124,25 +137,31 @@ export function turnsRight(path: Uint8Array, depth: number): boolean {
   return ((path[depth >> 3]! >> (7 - (depth & 7))) & 1) === 1;
 }
 
-/** A change: `leaf` is the new leaf at `path`, null to delete. */
-type Turn = { readonly path: Digest; readonly leaf: MapLeaf | null };
+/** What begins with a path: a leaf, or a path alone, which deletes. */
+type Turn = MapLeaf | { readonly kind: 'delete'; readonly packed: string };
+
+function comparePaths({ packed: a }: Turn, { packed: b }: Turn): number {
+  let order = 0;
+  for (let at = 0; at < pathBytes && order === 0; at++) order = a.charCodeAt(at) - b.charCodeAt(at);
+  return order;
+}
+
+function goesRight({ packed }: Turn, depth: number): boolean {
+  return ((packed.charCodeAt(depth >> 3) >> (7 - (depth & 7))) & 1) === 1;
+}
 
 function arrange(changes: readonly MapChange[]): Turn[] {
-  const sorted = changes.map((change) => {
-    const path = mapPath(change.key);
-    return { change, path, front: (path[0]! << 16) | (path[1]! << 8) | path[2]! };
+  const turns = changes.map(({ key, value }): Turn => {
+    const path = mapPath(key);
+    return value === null ? { kind: 'delete', packed: pack(path) } : leafNode(path, key, value);
   });
-  // Stable: later changes stay later.
-  sorted.sort((a, b) => a.front - b.front || compareBytes(a.path, b.path));
-  const turns: Turn[] = [];
-  for (const [at, { change, path, front }] of sorted.entries()) {
-    const { key, value } = change;
-    if (sorted[at + 1]?.front === front && sameBytes(path, sorted[at + 1]!.path)) mark('M10');
-    // Copies, because the caller's bytes may be part of a larger buffer or change later. Made in this
-    // order, neighbours in the tree are neighbours in memory.
-    else turns.push({ path, leaf: value && leafNode(path, new Uint8Array(key), new Uint8Array(value)) });
-  }
-  return turns;
+  turns.sort(comparePaths); // stable: later changes stay later
+  return turns.filter((turn, at) => {
+    const next = turns[at + 1];
+    const counts = next === undefined || comparePaths(turn, next) !== 0;
+    if (!counts) mark('M10');
+    return counts;
+  });
 }
 
 function update(
@@ -172,7 +191,12 @@ function update(
   const right = isRight ? next : node.right;
   if (left === null || right === null) return join(left, right);
   const stays = isRight ? 'left' : 'right';
-  return innerNode(left, right, node.size + leafCount(next) - leafCount(old), node.isHashed ? stays : null);
+  return innerNode(
+    left,
+    right,
+    node.size + leafCount(next) - leafCount(old),
+    node.isHashed ? stays : null,
+  );
 }
 
 /** The leaves, in order of path, after applying changes to a single leaf or an empty subtree. */
@@ -185,10 +209,10 @@ function merge(
   const leaves: MapLeaf[] = [];
   let waiting = old;
   for (let at = from; at < to; at++) {
-    const { path, leaf } = turns[at]!;
-    const order = waiting === null ? 1 : compareBytes(waiting.path, path);
+    const turn = turns[at]!;
+    const order = waiting === null ? 1 : comparePaths(waiting, turn);
     if (order < 0) leaves.push(waiting!);
-    if (leaf !== null) leaves.push(order === 0 ? kept(waiting!, leaf) : leaf);
+    if (turn.kind === 'leaf') leaves.push(order === 0 ? kept(waiting!, turn) : turn);
     if (order <= 0) waiting = null;
   }
   if (waiting !== null) leaves.push(waiting);
@@ -197,7 +221,7 @@ function merge(
 
 /** The old leaf if the new one is equal, so that it is not hashed again. */
 function kept(old: MapLeaf, next: MapLeaf): MapLeaf {
-  if (!sameBytes(old.value, next.value)) return next;
+  if (!sameLeaves(old, next)) return next;
   mark('M11');
   return old;
 }
@@ -228,17 +252,12 @@ function join(left: MapNode | null, right: MapNode | null): MapNode | null {
 }
 
 /** The first place in `from..to` whose path turns right; all to the left of it turn left. */
-function firstRight(
-  sorted: readonly { readonly path: Uint8Array }[],
-  from: number,
-  to: number,
-  depth: number,
-): number {
+function firstRight(sorted: readonly Turn[], from: number, to: number, depth: number): number {
   let low = from;
   let high = to;
   while (low < high) {
     const middle = (low + high) >> 1;
-    if (turnsRight(sorted[middle]!.path, depth)) high = middle;
+    if (goesRight(sorted[middle]!, depth)) high = middle;
     else low = middle + 1;
   }
   return low;

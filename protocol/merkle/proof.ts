@@ -13,6 +13,7 @@ import {
   type StateMap,
   turnsRight,
 } from './map.ts';
+import { isLeafAt, leafPath, leafValue } from './map-node.ts';
 
 /** Turns that a path can take: the bits of a digest. */
 export const mapDepthMax = 256;
@@ -51,8 +52,8 @@ export function proveKey(map: StateMap, key: Uint8Array): MapProof {
     }
     node = right ? node.right : node.left;
   }
-  const stranger = node !== null && !sameBytes(node.path, path) ? node : null;
-  const other = stranger && { path: stranger.path, valueHash: sha256(stranger.value) };
+  const stranger = node !== null && !isLeafAt(node, path) ? node : null;
+  const other = stranger && { path: leafPath(stranger), valueHash: sha256(leafValue(stranger)) };
   return { bitmap: Uint8Array.from(bitmap), siblings, other };
 }
 

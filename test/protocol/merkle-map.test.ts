@@ -212,6 +212,23 @@ describe('content', () => {
     expect(() => installPairHasher((_, digests) => digests.fill(1))).toThrow('SHA-256');
   });
 
+  test('values of every length around that of a packed one are told apart', () => {
+    const values = [0, 1, 127, 128, 129, 130].flatMap((size) =>
+      [0, 255].map((byte) => new Uint8Array(size).fill(byte, -1)),
+    );
+    const key = wide(1);
+    for (const old of values)
+      for (const value of values) {
+        const before = build([{ key, value: old }]);
+        const after = map.mapUpdate(before, [{ key, value }]);
+        expect(map.mapChanges(before, after)).toEqual(
+          hex(old) === hex(value) ? [] : [{ key, value }],
+        );
+        expect(hex(map.mapRoot(after))).toBe(modelRoot(new Map([[hex(key), value]])));
+        expect(map.mapGet(after, key)).toEqual(value);
+      }
+  });
+
   const wide = (n: number): Uint8Array => Uint8Array.of(n >> 8, n & 255);
 
   test('bytes that the caller writes to later do not reach the map', () => {
