@@ -52,7 +52,7 @@ const newcomers: AnwansiNode[] = [];
 let api: Listening;
 let app: Awaited<ReturnType<typeof served>>['app'];
 beforeAll(async () => {
-  ({ network, api, app } = await served(9_000));
+  ({ network, api, app } = await served(12_000));
   for (const name of ['owner', 'other'])
     writeFileSync(join(folder, `${name}.key`), `${hex(randomBytes(32))}\n`, { mode: 0o600 });
   writeFileSync(join(folder, 'seat0.key'), `${hex(devSeatSeed(0))}\n`, { mode: 0o600 });
