@@ -16,6 +16,8 @@ export const hasEtcd = existsSync(program);
 export type Etcd = {
   /** Writes one small entry through a member; returns when a quorum has it on disk. */
   readonly put: (member: number, key: string, value: Uint8Array) => Promise<void>;
+  /** Adds 1 to a counter by a transaction that fails unless it still is `from`. */
+  readonly increment: (from: number) => Promise<void>;
   readonly stop: () => Promise<void>;
 };
 
@@ -58,11 +60,18 @@ export async function startEtcd(members: number): Promise<Etcd> {
     if (!answer.ok) throw new Error(`etcd answers ${answer.status}`);
     await answer.arrayBuffer();
   };
+  const increment: Etcd['increment'] = async (from) => {
+    const [key, value] = ['count', `${from + 1}`].map((one) => text(Buffer.from(one)));
+    const compare = [{ key, target: 'VERSION', version: from }];
+    const body = JSON.stringify({ compare, success: [{ requestPut: { key, value } }] });
+    const answer = await fetch(`${client(0)}/v3/kv/txn`, { method: 'POST', body });
+    if (Object(await answer.json()).succeeded !== true) throw new Error('etcd has another count');
+  };
   const deadline = Date.now() + readyMsMax;
   for (;;) {
     try {
       await put(0, 'ready', new Uint8Array(1));
-      return { put, stop };
+      return { put, increment, stop };
     } catch (error) {
       if (Date.now() < deadline) await wait(100);
       else {

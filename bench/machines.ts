@@ -1,69 +1,150 @@
-/** Measure messages to machines beside jobs of the same network. */
-import { fileURLToPath } from 'node:url';
+/** Measure messages to machines: beside jobs of the same network, etcd, and a textbook replica. */
 import { localNode } from '../node/client/local-node.ts';
-import { openAccount } from '../node/client/machines.ts';
-import { nativeKeys, nativeSha256 } from '../node/crypto.ts';
-import { buildProgram } from '../node/program/build.ts';
-import { installSha256 } from '../protocol/crypto/hash.ts';
+import { type MachineAccount, openAccount } from '../node/client/machines.ts';
+import { nativeKeys } from '../node/crypto.ts';
 import { machineRules } from '../protocol/params.ts';
 import { devAccountSeed } from '../protocol/receipt/dev.ts';
+import { buildMachine } from '../test/support/machine-programs.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
+import { hasEtcd, startEtcd } from './etcd.ts';
 import { primesWish, putJob } from './job.ts';
-import { paired, take, wall } from './measure.ts';
-import { startMeasured } from './network.ts';
+import { paired, take } from './measure.ts';
+import { type MeasuredNetwork, startMeasured } from './network.ts';
+import { startTextbook } from './textbook.ts';
 
-/** Messages in flight: as many transactions as a pool keeps of one account. */
-const together = 64;
+/** Messages in flight: fewer than the transactions that a pool keeps of one account. */
+const together = 50;
+const incrementCount = 1_000;
+const machineCount = 100;
+const hopCount = 4;
 
 async function run(effort: Effort): Promise<readonly Row[]> {
-  installSha256(nativeSha256);
-  const source = fileURLToPath(new URL('../programs/template-machine/source', import.meta.url));
-  const counter = await buildProgram({
-    name: 'counter',
-    version: '1',
-    language: 'ts',
-    cut: { kind: 'whole' },
-    sources: [source],
-    entry: 'program.ts',
-  });
-  return [...(await rowsOf(4, counter, effort)), ...(await rowsOf(7, counter, effort))];
+  const counter = await buildMachine('programs/template-machine/source');
+  const rows: Row[] = [];
+  for (const seats of [4, 7]) {
+    const network = await startMeasured({ seats, rules: machineRules });
+    try {
+      const account = await openAccount({
+        node: localNode(network).node,
+        keys: nativeKeys(devAccountSeed(1)),
+      });
+      await account.create('counter', counter);
+      rows.push(await latencyRow(network, account, effort.runs(21)));
+      if (seats === 4)
+        rows.push(
+          await hopRow(account, effort.runs(5)),
+          ...(await rateRows(network, account, counter)),
+        );
+    } finally {
+      await network.stop();
+    }
+  }
+  return rows;
 }
 
-async function rowsOf(seats: number, counter: Uint8Array, effort: Effort): Promise<readonly Row[]> {
-  const network = await startMeasured({ seats, rules: machineRules });
-  try {
-    const account = await openAccount({
-      node: localNode(network).node,
-      keys: nativeKeys(devAccountSeed(1)),
-    });
-    await account.create('counter', counter);
-    const add = () => account.send('counter', 'add', 1);
-    const [single, jobs, many]: [number[], number[], number[]] = [[], [], []];
-    await add();
-    await putJob(network, primesWish(1));
-    for (let run = 0; run < effort.runs(9); run++) {
-      single.push(...wall([await take(add)]));
-      jobs.push((await putJob(network, primesWish(1))).settledMs);
-    }
-    for (let run = 0; run < effort.runs(3); run++)
-      many.push(...wall([await take(() => Promise.all(Array.from({ length: together }, add)))]));
-    if ((await add()) !== 2 + single.length + together * many.length)
-      throw new Error('the count is wrong');
-    return [
-      paired(`n = ${seats}: send to final answer`, 'ms', single, { name: 'a job', values: jobs }),
-      paired(
-        `n = ${seats}: ${together} in flight to one machine`,
-        'messages/s',
-        many.map((ms) => (1_000 * together) / ms),
-        {
-          name: 'one at a time',
-          values: single.slice(-many.length).map((ms) => 1_000 / ms),
-        },
-      ),
-    ];
-  } finally {
-    await network.stop();
+async function latencyRow(
+  network: MeasuredNetwork,
+  account: MachineAccount,
+  runs: number,
+): Promise<Row> {
+  const [sends, jobs]: [number[], number[]] = [[], []];
+  for (let run = 0; run <= runs; run++) {
+    sends.push((await take(() => account.send('counter', 'add', 1))).ms);
+    jobs.push((await putJob(network, primesWish(1))).settledMs);
   }
+  const what = `n = ${network.nodes.length}: send to final answer`;
+  return paired(what, 'ms', sends.slice(1), { name: 'a job', values: jobs.slice(1) });
+}
+
+/** A lookup through a chain of registries, less one in the last of them. */
+async function hopRow(account: MachineAccount, runs: number): Promise<Row> {
+  const registry = await buildMachine('programs/registry/source');
+  await inFlight(hopCount + 1, (at) => account.create(`r${at}`, registry));
+  await inFlight(hopCount, (at) =>
+    account.send(`r${at + 1}`, 'parent', { $capability: `r${at}` }, { capabilities: 'any' }),
+  );
+  await account.send('r0', 'register', { name: 'a', service: 1 });
+  const lookUp = async (from: number): Promise<number> => {
+    const { ms, value } = await take(() => account.send(`r${from}`, 'lookup', { name: 'a' }));
+    check(value, 1);
+    return ms;
+  };
+  const [hops, sends]: [number[], number[]] = [[], []];
+  for (let run = 0; run < runs; run++) {
+    sends.push(await lookUp(0));
+    hops.push(((await lookUp(hopCount)) - sends[run]!) / hopCount);
+  }
+  return paired('n = 4: a hop from machine to machine', 'ms', hops, {
+    name: 'send to answer',
+    values: sends,
+  });
+}
+
+async function rateRows(
+  network: MeasuredNetwork,
+  account: MachineAccount,
+  counter: Uint8Array,
+): Promise<readonly Row[]> {
+  await account.send('counter', 'reset');
+  const one = await rateOf(incrementCount, () =>
+    inFlight(incrementCount, () => account.send('counter', 'add', 1)),
+  );
+  check(await account.send('counter', 'tell'), incrementCount);
+  const against = (name: string, values: readonly number[]): Row =>
+    paired(`n = 4: ${incrementCount} increments, ${together} in flight`, 'messages/s', one, {
+      name,
+      values,
+    });
+  const rows = [against('all seats execute', await textbookRate(network, counter))];
+  if (hasEtcd) rows.push(against('etcd, one transaction at a time', await etcdRate()));
+  await inFlight(machineCount, (at) => account.create(`m${at}`, counter), 16);
+  const sends = 3 * machineCount;
+  const many = await rateOf(sends, () =>
+    inFlight(sends, (at) => account.send(`m${at % machineCount}`, 'add', 1)),
+  );
+  check(await account.send('m0', 'tell'), 3);
+  return [
+    ...rows,
+    paired(`n = 4: ${sends} increments of ${machineCount} machines`, 'messages/s', many, {
+      name: 'of one',
+      values: one,
+    }),
+  ];
+}
+
+async function textbookRate(
+  network: MeasuredNetwork,
+  counter: Uint8Array,
+): Promise<readonly number[]> {
+  const { add, stop } = await startTextbook(network, counter);
+  const batch = async (at: number) => check(await add(together), (at + 1) * together);
+  return rateOf(incrementCount, () => inFlight(incrementCount / together, batch, 1)).finally(stop);
+}
+
+/** Transactions on one key conflict, so more in flight would only be repeated. */
+async function etcdRate(): Promise<readonly number[]> {
+  const { increment, stop } = await startEtcd(4);
+  return rateOf(incrementCount, () => inFlight(incrementCount, increment, 1)).finally(stop);
+}
+
+async function rateOf(count: number, act: () => Promise<void>): Promise<readonly number[]> {
+  return [(1_000 * count) / (await take(act)).ms];
+}
+
+async function inFlight(
+  count: number,
+  act: (at: number) => Promise<unknown>,
+  width = together,
+): Promise<void> {
+  let next = 0;
+  const work = async (): Promise<void> => {
+    while (next < count) await act(next++);
+  };
+  await Promise.all(Array.from({ length: width }, work));
+}
+
+function check(found: unknown, expected: number): void {
+  if (found !== expected) throw new Error(`expected ${expected}, found ${found}`);
 }
 
 export const machines: Benchmark = {

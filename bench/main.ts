@@ -26,6 +26,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   errors: async () => (await import('./errors.ts')).errorRates,
   rules: async () => (await import('./rules.ts')).rulesVersions,
   machines: async () => (await import('./machines.ts')).machines,
+  scale: async () => (await import('./scale.ts')).scale,
   restart: async () => (await import('./restart.ts')).restart,
 };
 

@@ -1,23 +1,11 @@
-/** Measure how long a start takes by the size of the state, and how fast a node catches up. */
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { wait } from '../node/async.ts';
-import { nativeSha256, nativeSuite } from '../node/crypto.ts';
-import { createKeeper } from '../node/runtime/driver.ts';
-import { contractsOf } from '../node/runtime/parts.ts';
-import { openLevelStore } from '../node/storage/level.ts';
-import { readKept } from '../node/storage/recovery.ts';
+import { nativeSha256 } from '../node/crypto.ts';
 import { utf8 } from '../protocol/brand.ts';
 import { installSha256, sha256, uint64 } from '../protocol/crypto/hash.ts';
-import { childHistory, genesisChain, ledgerRules } from '../protocol/ledger/chain.ts';
-import { headerHash } from '../protocol/ledger/header.ts';
-import { frontierRoot } from '../protocol/merkle/list.ts';
-import { mapRoot, mapUpdate } from '../protocol/merkle/map.ts';
-import { devGenesis } from '../protocol/receipt/dev.ts';
 import { type Fleet, startFleet } from '../test/support/fleet.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { exactly, growthRow, spread, take, wall } from './measure.ts';
+import { withStoredState } from './stored-state.ts';
 
 const stateSizes = [1_000, 10_000, 100_000];
 /** Blocks that a node is away for. */
@@ -44,50 +32,19 @@ async function run(effort: Effort): Promise<readonly Row[]> {
 }
 
 /** Milliseconds to read back a final chain whose state has so many entries of 64 bytes. */
-async function startOf(keys: number, runs: number): Promise<number[]> {
-  const directory = await mkdtemp(join(tmpdir(), 'anwansi-restart-'));
-  const genesis = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 0 });
-  const rules = ledgerRules(genesis, nativeSuite, contractsOf(genesis));
-  const below = genesisChain(rules);
+function startOf(keys: number, runs: number): Promise<number[]> {
   const entries = Array.from({ length: keys }, (_, index) => ({
     key: utf8(`entry ${index}`),
     value: new Uint8Array([...sha256(uint64(index)), ...sha256(uint64(index + 1))]),
   }));
-  const map = mapUpdate(below.map, entries);
-  const history = childHistory(below);
-  const header = {
-    ...below.header,
-    height: 1,
-    view: 1,
-    historyRoot: frontierRoot(history),
-    stateRoot: mapRoot(map),
-  };
-  const hash = headerHash(header);
-  const chain = { header, hash, map, history };
-  // Signatures are not looked at again when a store is read: whoever wrote them had checked them.
-  const signatures = [0, 1, 2].map(() => new Uint8Array(64));
-  const front = { kind: 'final', epoch: 0, view: 1, block: hash } as const;
-  const certificate = { ...front, seats: [0, 1, 2], signatures };
-  const store = await openLevelStore({ directory, network: rules.network });
-  try {
-    const block = { header, signature: new Uint8Array(64), items: [] };
-    const effect = {
-      kind: 'finalize',
-      overrun: [],
-      blocks: [block],
-      certificate,
-      chain,
-      ended: [],
-    } as const;
-    const changes = createKeeper(null, below, () => []).changes([effect]);
-    await store.batch(changes, { durable: true });
-    const taken = [];
-    for (let i = 0; i < runs; i++) taken.push(await take(() => readKept(store, directory)));
-    return wall(taken);
-  } finally {
-    await store.close();
-    await rm(directory, { recursive: true, force: true });
-  }
+  return withStoredState(
+    () => entries,
+    async (read) => {
+      const taken = [];
+      for (let i = 0; i < runs; i++) taken.push(await take(read));
+      return wall(taken);
+    },
+  );
 }
 
 /** One of four machines starts when the others are far ahead, and jobs go on meanwhile. */

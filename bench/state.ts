@@ -41,7 +41,9 @@ async function run(effort: Effort): Promise<readonly Row[]> {
 
 async function updateRow(map: StateMap, keys: number, batch: number, effort: Effort): Promise<Row> {
   // Other keys each time, so that their nodes are not in the processor's cache.
-  const made = Array.from({ length: preparedCount / batch }, (_, turn) => changes(keys, batch, turn));
+  const made = Array.from({ length: preparedCount / batch }, (_, turn) =>
+    changes(keys, batch, turn),
+  );
   let turn = 0;
   const change = (): number => mapRoot(mapUpdate(map, made[turn++ % made.length]!))[0]!;
   const sizes = await hashedSizes(change);

@@ -1,0 +1,71 @@
+/** A database whose final chain has a made-up state, to measure a start. */
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { nativeSuite } from '../node/crypto.ts';
+import type { Store } from '../node/ports.ts';
+import { createKeeper } from '../node/runtime/driver.ts';
+import { contractsOf } from '../node/runtime/parts.ts';
+import { openLevelStore } from '../node/storage/level.ts';
+import { readKept } from '../node/storage/recovery.ts';
+import {
+  type ChainState,
+  childHistory,
+  genesisChain,
+  ledgerRules,
+} from '../protocol/ledger/chain.ts';
+import { headerHash } from '../protocol/ledger/header.ts';
+import { frontierRoot } from '../protocol/merkle/list.ts';
+import { type MapChange, mapRoot, mapUpdate } from '../protocol/merkle/map.ts';
+import { devGenesis } from '../protocol/receipt/dev.ts';
+
+/** @param entries - A function, so that nothing keeps them in memory while `use` runs. */
+export async function withStoredState<T>(
+  entries: () => readonly MapChange[],
+  use: (read: () => ReturnType<typeof readKept>) => Promise<T>,
+): Promise<T> {
+  const directory = await mkdtemp(join(tmpdir(), 'anwansi-restart-'));
+  const genesis = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 0 });
+  const rules = ledgerRules(genesis, nativeSuite, contractsOf(genesis));
+  const store = await openLevelStore({ directory, network: rules.network });
+  try {
+    await write(store, genesisChain(rules), entries);
+    return await use(() => readKept(store, directory));
+  } finally {
+    await store.close();
+    await rm(directory, { recursive: true, force: true });
+  }
+}
+
+async function write(
+  store: Store,
+  below: ChainState,
+  entries: () => readonly MapChange[],
+): Promise<void> {
+  const map = mapUpdate(below.map, entries());
+  const history = childHistory(below);
+  const header = {
+    ...below.header,
+    height: 1,
+    view: 1,
+    historyRoot: frontierRoot(history),
+    stateRoot: mapRoot(map),
+  };
+  const hash = headerHash(header);
+  const chain = { header, hash, map, history };
+  // Signatures are not looked at again when a store is read: whoever wrote them had checked them.
+  const signatures = [0, 1, 2].map(() => new Uint8Array(64));
+  const front = { kind: 'final', epoch: 0, view: 1, block: hash } as const;
+  const certificate = { ...front, seats: [0, 1, 2], signatures };
+  const block = { header, signature: new Uint8Array(64), items: [] };
+  const effect = {
+    kind: 'finalize',
+    overrun: [],
+    blocks: [block],
+    certificate,
+    chain,
+    ended: [],
+  } as const;
+  const changes = createKeeper(null, below, () => []).changes([effect]);
+  await store.batch(changes, { durable: true });
+}

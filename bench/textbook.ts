@@ -1,0 +1,125 @@
+/**
+ * A counter that all seats execute: the normal case of PBFT, as a peer for machines.
+ *
+ * Requests and votes are signed, votes are flushed to disk, seats talk over TCP, and each runs the same
+ * program in the same sandbox. It has no view change, encryption, Merkle state, tokens or proofs.
+ */
+import { once } from 'node:events';
+import { open, writeFile } from 'node:fs/promises';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { nativeKeys, nativeSha256, nativeSuite } from '../node/crypto.ts';
+import { hex, unhex, utf8 } from '../protocol/brand.ts';
+import { faultyMax, quorum } from '../protocol/consensus/seats.ts';
+import { madeBy } from '../protocol/machine/capability.ts';
+import { stepCall } from '../protocol/machine/step.ts';
+import { batchFuelMax } from '../protocol/machine/turn.ts';
+import { type CarriedValue, jsonValue, plainMessage } from '../protocol/machine/value.ts';
+import { devSeatSeed } from '../protocol/receipt/dev.ts';
+import type { MeasuredNetwork } from './network.ts';
+
+export type Textbook = {
+  /** Orders a batch of increments. Returns the count once f + 1 seats have it. */
+  readonly add: (requests: number) => Promise<number>;
+  readonly stop: () => Promise<void>;
+};
+
+type Said = {
+  readonly kind: 'propose' | 'prepare' | 'commit';
+  readonly digest: string;
+  readonly batch?: string[];
+};
+
+export async function startTextbook(
+  { nodes, executor, scratch }: MeasuredNetwork,
+  program: Uint8Array,
+): Promise<Textbook> {
+  const seats = nodes.length;
+  const programPath = join(scratch, 'textbook.wasm');
+  await writeFile(programPath, program);
+  // The last key is the client's.
+  const keys = Array.from({ length: seats + 1 }, (_, seat) => nativeKeys(devSeatSeed(seat)));
+  const seal = (from: number, data: unknown): string =>
+    JSON.stringify([from, data, hex(keys[from]!.sign(utf8(JSON.stringify(data))))]);
+  const unseal = (line: string): unknown => {
+    const [from, data, signature] = JSON.parse(line);
+    if (nativeSuite.verify(keys[from]!.publicKey, utf8(JSON.stringify(data)), unhex(signature)!))
+      return data;
+    throw new Error('a wrong signature');
+  };
+  const step = async (count: CarriedValue): Promise<CarriedValue> => {
+    const machine = keys[0]!.publicKey;
+    const message = plainMessage(madeBy(machine, '', ''), 'add', jsonValue(1));
+    const { input, read } = stepCall({
+      machine,
+      message,
+      timeMs: 0,
+      isUpgrade: false,
+      entries: new Map([['count', count]]),
+    });
+    const ran = await executor.render(
+      programPath,
+      utf8(''),
+      input,
+      batchFuelMax,
+      AbortSignal.timeout(60_000),
+    );
+    const output = ran.kind === 'ok' ? read(ran.value) : null;
+    if (output?.kind !== 'done') throw new Error('the step fails');
+    return output.update.writes[0]!.value!;
+  };
+  const lines: Socket[] = [];
+  const broadcast = (line: string): void => {
+    for (const socket of lines) socket.write(`${line}\n`);
+  };
+  const tally = new Map<string, number>();
+  const counted = (name: string): number => tally.set(name, (tally.get(name) ?? 0) + 1).get(name)!;
+  let answer = (_: number): void => undefined;
+
+  const startSeat = async (seat: number) => {
+    const log = await open(join(scratch, `textbook-${seat}.log`), 'w');
+    const server = createServer().listen(0, '127.0.0.1');
+    await once(server, 'listening');
+    lines.push(
+      connect({ host: '127.0.0.1', port: (server.address() as AddressInfo).port, noDelay: true }),
+    );
+    const [input] = await once(server, 'connection');
+    const sizes = new Map<string, number>();
+    let count = jsonValue(0);
+    const run = async (): Promise<void> => {
+      for await (const line of createInterface({ input })) {
+        const { kind, digest, batch } = unseal(line) as Said;
+        if (batch !== undefined) sizes.set(digest, batch.map(unseal).length);
+        else if (counted(`${seat} ${kind} ${digest}`) !== quorum(seats)) continue;
+        if (kind === 'commit') {
+          for (let left = sizes.get(digest)!; left > 0; left--) count = await step(count);
+          if (counted(count.text) === faultyMax(seats) + 1) answer(Number(count.text));
+          continue;
+        }
+        await log.write(line);
+        await log.datasync();
+        broadcast(seal(seat, { kind: kind === 'propose' ? 'prepare' : 'commit', digest }));
+      }
+      server.close();
+      await log.close();
+    };
+    return { ended: run() };
+  };
+  const running = await Promise.all(nodes.map((_, seat) => startSeat(seat)));
+  let serial = 0;
+  return {
+    add: (requests) =>
+      new Promise((resolve) => {
+        answer = resolve;
+        const batch = Array.from({ length: requests }, () => seal(seats, serial++));
+        broadcast(
+          seal(0, { kind: 'propose', digest: hex(nativeSha256(utf8(batch.join()))), batch }),
+        );
+      }),
+    stop: async () => {
+      for (const socket of lines.splice(0)) socket.end();
+      await Promise.all(running.map(({ ended }) => ended));
+    },
+  };
+}
