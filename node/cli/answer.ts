@@ -35,19 +35,32 @@ export async function verifyAnswer(
     return tell(audit, `      ${audit.because}`, ...trustLines(audit), `${verdict}: ${audit.code}`);
   }
   const {
-    message: { to, method, value },
+    message: { to, method, value, reply },
     ...found
   } = audit;
   const capabilities = value.capabilities.map((one) => ({ to: hex(one.to), context: one.context }));
   return tell(
-    { ...found, machine: hex(to.to), context: to.context, method, text: value.text, capabilities },
+    {
+      ...found,
+      machine: hex(to.to),
+      asker: hex(reply!.to),
+      context: to.context,
+      method,
+      text: value.text,
+      capabilities,
+    },
     `asked   ${JSON.stringify(method)} with ${value.text}`,
     ...capabilities.map(
       (one) => `        and a capability to ${one.to} as ${JSON.stringify(one.context)}`,
     ),
     `as      ${JSON.stringify(to.context)}; that anybody holds such a capability is not proved`,
+    `for     ${hex(reply!.to)}`,
     `answer  ${JSON.stringify(found.answer)}`,
-    ...(found.changes ? ['        the message would change something, and was not sent'] : []),
+    ...(found.changes
+      ? [
+          '        the message would change something, and was not sent; that the machine can pay for it is not proved',
+        ]
+      : []),
     `loss    ${found.loss}, without that of the machines that sent to it`,
     `VERIFIED machine ${hex(to.to)} at height ${found.height}, ${new Date(found.timeMs).toISOString()}`,
   );

@@ -4,7 +4,8 @@ import { tryDecode } from '../../protocol/codec/codec.ts';
 import { accessFailure } from '../../protocol/ledger/machines/delivery.ts';
 import { machineCodec, machineKeys, machineStore } from '../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
-import type { Message } from '../../protocol/machine/value.ts';
+import { capabilityName } from '../../protocol/machine/capability.ts';
+import { type Capability, heldIn, type Message } from '../../protocol/machine/value.ts';
 import { blobCid, type Cid } from '../../protocol/merkle/blob.ts';
 import { emptyMap, mapUpdate } from '../../protocol/merkle/map.ts';
 import {
@@ -16,7 +17,7 @@ import { frontVersion } from '../../protocol/receipt/front.ts';
 import { auditStateProof, type ProvedEntry } from '../../protocol/receipt/state-audit.ts';
 import type { Trust } from '../../protocol/receipt/trust.ts';
 import type { FiledExecutor } from '../executor/thread.ts';
-import { dataOf, driveTurn, MachineError, replyTo } from '../program/machine.ts';
+import { dataOf, driveTurn, MachineError } from '../program/machine.ts';
 import type { Client } from './http.ts';
 
 /** Runs of a step: one for each entry that it may read, and some for a state that changes meanwhile. */
@@ -31,6 +32,7 @@ export type AskParts = {
 };
 
 type StepAnswer = {
+  /** A capability in it is shown as `ADDRESS as CONTEXT`. */
   readonly answer: unknown;
   readonly height: number;
   readonly timeMs: number;
@@ -171,8 +173,12 @@ async function runOn(
     return [owner, name];
   };
   const address = message.to.to;
-  const asker = new Uint8Array(address.length);
-  const messages = [{ ...message, tokens: 0n, reply: replyTo(asker, '') }];
+  const { reply } = message;
+  const isReply = (one: Capability): boolean => capabilityName(one) === capabilityName(reply!);
+  if (reply?.use !== 'once' || message.value.capabilities.some(isReply))
+    refute('the message has no reply of its own');
+  const asker = reply.to;
+  const messages = [{ ...message, tokens: 0n }];
   const batch = { from: asker, payer: asker, budget: plenty, messages, upgrade: null };
   const barred = accessFailure(
     { ...store, timeMs, revoked: (...link) => store.revoked(...noted('revoked', ...link)) },
@@ -203,17 +209,26 @@ async function runOn(
       throw new MachineError(outcome.code, reason);
     }
     const { writes, sends, revokes } = outcome.update;
-    const answer = sends.find(({ to, method }) => sameBytes(to.to, asker) && method !== 'failed');
+    const answer = sends.find(({ to, method }) => isReply(to) && method !== 'failed');
+    if (
+      outcome.update.uses
+        .concat(writes.map(({ key }) => key))
+        .some((key) => heldIn(store.entry(address, key).get()).some(isReply))
+    )
+      refute('the machine holds the reply already');
     if (answer === undefined)
       throw new MachineError(
         'MESSAGE_INVALID',
         'the step does not answer at once: send the message',
       );
     return {
-      answer: dataOf(answer.value),
+      answer: dataOf(
+        answer.value,
+        answer.value.capabilities.map(({ to, context }) => `${hex(to)} as ${context}`),
+      ),
       height,
       timeMs,
-      changes: writes.length + sends.length + revokes.length > 1,
+      changes: writes.length + sends.length + revokes.length > 1 || answer.tokens > 0n,
     };
   } finally {
     await executor.files.remove(programPath);

@@ -4,6 +4,7 @@ import { reserveOf } from '../../protocol/machine/update.ts';
 import {
   emptyUpdate,
   jsonValue,
+  lesser,
   type Message,
   type OwnedEntry,
   ownedEntryCodec,
@@ -28,6 +29,8 @@ const waitMs = 5_000;
 const pauseMs = 200;
 /** Transactions for one answer: one can run out of time while the network stands still. */
 const tryCountMax = 5;
+/** What the account adds to the deposit of an answer, in prices: enough for about 1 KiB. */
+const freePrices = 12n;
 
 export type InboxParts = {
   readonly node: Client;
@@ -77,21 +80,38 @@ export async function listenTo(
       trouble?.(key, 'stays in the inbox: taking it would destroy a capability without copies');
       continue;
     }
+    if (value.capabilities.length > 0) trouble?.(key, 'the capabilities in its value are not kept');
     const { method, reply, tokens } = envelope!;
     const delivery = { id: serialOf(key), method, value: dataOf(value) };
     const answer = await answerOf(adapter, delivery, parts.patience.signal, (reason) =>
       trouble?.(key, reason),
     );
-    const sends = (reply === null ? [] : [plainMessage(reply, answer.method, answer.value)]).map(
-      // The sender pays for the steps that follow, so that no loop can live on this account.
-      (one) => ({
-        ...one,
-        budget: tokens + reserveOf([{ ...one, budget: 2n ** 63n }], parts.price),
-      }),
-    );
+    const sends =
+      reply === null
+        ? []
+        : [funded(plainMessage(reply, answer.method, answer.value), tokens, parts.price)];
     await take(parts, key, sends);
     handled += 1;
   }
+}
+
+/** The sender pays for a long answer, whose deposit it gets, and for the steps that follow. */
+function funded(answer: Message, tokens: bigint, price: bigint): Message {
+  const reserve = (one: Message): bigint => reserveOf([{ ...one, budget: 2n ** 63n }], price);
+  const own = lesser(reserve(answer), freePrices * price);
+  if (tokens + own >= reserve(answer)) return { ...answer, budget: tokens + own };
+  const notice = {
+    ...answer,
+    ...failure(
+      'ADAPTER_FAILED',
+      `the answer is long: send ${reserve(answer) - own} tokens with the message`,
+    ),
+  };
+  return { ...notice, budget: tokens + reserve(notice) };
+}
+
+function failure(code: string, detail: string): Pick<Message, 'method' | 'value'> {
+  return { method: 'failed', value: jsonValue({ code, detail, at: 0, returned: null }) };
 }
 
 async function answerOf(
@@ -108,9 +128,9 @@ async function answerOf(
     signal.throwIfAborted();
     tell(error instanceof Error ? error.message : String(error));
     // The answer is public, and other errors name paths and hosts.
-    const { code, message: detail } =
-      error instanceof MachineError ? error : { code: 'ADAPTER_FAILED', message: '' };
-    return { method: 'failed', value: jsonValue({ code, detail, at: 0, returned: null }) };
+    return error instanceof MachineError
+      ? failure(error.code, error.message)
+      : failure('ADAPTER_FAILED', '');
   }
 }
 

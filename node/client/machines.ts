@@ -260,11 +260,15 @@ export async function openAccount(
         await draft.value(data, capabilities),
       );
       checkLimits(draft.sending([message]));
-      return askMachine(node, message, {
-        executor,
-        signal,
-        trust: trust ?? parseTrust(await node.trust({ signal })),
-      });
+      return askMachine(
+        node,
+        { ...message, reply: replyTo(address, `${freshNonce()}`) },
+        {
+          executor,
+          signal,
+          trust: trust ?? parseTrust(await node.trust({ signal })),
+        },
+      );
     },
     locate: async (name) => machineOf(await draftUpdate(entry).take(name)),
     create: async (name, program, { lossExponent, tokens = usualPrices * price } = {}) => {

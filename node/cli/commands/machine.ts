@@ -423,7 +423,7 @@ const accept = defineCommand({
 const revoke = defineCommand({
   name: 'machine revoke',
   summary: 'Take back a capability that you gave, with all copies that were made of it.',
-  examples: [['anwansi machine revoke counter --from dev1', 'Messages that still wait fail too.']],
+  examples: [['anwansi machine revoke counter --from dev1', 'Messages that wait for it fail too.']],
   arguments: { name },
   options: { ...common, from: text('KEY', `Who got it: ${keyForms}.`) },
   run: (context, values) =>

@@ -1,24 +1,26 @@
 /// <reference path="../../template-machine/source/machine.d.ts" />
 
-type Sale = { endMs: number; highest: string; isCollected: boolean };
+type Sale = { endMs: number; highest: string };
 
 /**
- * Sells one lot for tokens. A bid is answered with a linear ticket, by which its holder later claims the
- * lot or the tokens. Nothing is sent unasked, so no bidder can hold up another.
+ * Sells one lot for tokens. The seller and each bid get a linear ticket, by which its holder later claims
+ * the lot or the tokens. Nothing is sent unasked, so no bidder can hold up another. An administrator
+ * can take everything: bid only where you trust all who hold that capability.
  */
 export function step(state: State, message: Message): unknown {
   const { method, context, value, tokens, timeMs } = message;
   const sale = state.get<Sale>('sale');
   const ticket = /^bid (\d+)$/.exec(context)?.[1];
   // Any message that succeeds uses its ticket up.
-  need((method === 'claim') === (ticket !== undefined), 'claim with a ticket, and do nothing else with it');
+  need((method === 'claim') === (ticket !== undefined || context === 'seller'), 'claim with a ticket, and do nothing else with it');
   need(tokens === 0n || method === 'bid', 'only a bid takes tokens');
   if (!sale) {
     const { lot, forMs } = Object(value);
     const isSound = lot !== undefined && Number.isSafeInteger(forMs) && forMs > 0;
     need(context === 'owner' && method === 'open' && isSound, 'expected open {lot, forMs} from the owner');
     state.set('lot', lot);
-    return state.set('sale', { endMs: timeMs + forMs, highest: '0', isCollected: false });
+    state.set('sale', { endMs: timeMs + forMs, highest: '0' });
+    return state.capability('seller', { use: 'linear' });
   }
   need(value === null, 'expected no value');
   const isOver = timeMs >= sale.endMs;
@@ -29,15 +31,11 @@ export function step(state: State, message: Message): unknown {
     state.set('sale', { ...sale, highest: `${tokens}` });
     return state.capability(`bid ${tokens}`, { use: 'linear' });
   }
+  need(method === 'claim', 'expected tell, bid or claim');
   const reply = message.takeReply();
   need(reply !== null, 'expected a reply');
   const pay = (amount: string) => reply.send('answer', null, { tokens: BigInt(amount) });
   if (ticket !== undefined && ticket !== sale.highest) return pay(ticket);
-  if (ticket === undefined) {
-    need(context === 'owner' && method === 'collect', 'expected tell, bid, claim or collect');
-    need(!sale.isCollected, 'collected already');
-    state.set('sale', { ...sale, isCollected: true });
-  }
   need(isOver, 'the auction is not over');
   if (ticket === undefined && sale.highest !== '0') return pay(sale.highest);
   reply.send('answer', state.get('lot'));

@@ -9,8 +9,8 @@ const watcherCountMax = 16;
 
 /**
  * Names for services: capabilities, or any JSON around them. Whoever registers a name gets the
- * capability to `set` it. Watchers get the whole listing with its version, so that a notice which is
- * lost or repeated does no harm. Names that are not here are looked up in the parent, if there is one.
+ * capability to `set` it. Watchers are told the version, as is each renewal, so a notice that is lost
+ * or repeated does no harm. Names that are not here are looked up in the parent, if there is one.
  */
 export function step(state: State, message: Message): unknown {
   const { method, context, value, timeMs } = message;
@@ -20,7 +20,8 @@ export function step(state: State, message: Message): unknown {
     const version = (state.get<Listing>(`name/${name}`)?.version ?? 0) + 1;
     state.set(`name/${name}`, { service, version });
     checkCopies(state, `name/${name}`);
-    for (const { to } of watchersOf(name)) to.send('changed', { name, service, version });
+    // By a step of its own: in one batch with the answer, a revoked watcher would make that fail.
+    if (watchersOf(name).length > 0) state.capability('notify').send('notify', { name, version });
     return version;
   };
   if (context.startsWith('name/')) return list(context.slice('name/'.length), value);
@@ -32,10 +33,15 @@ export function step(state: State, message: Message): unknown {
   if (typeof name !== 'string' || !/^[a-z0-9.-]{1,48}$/.test(name))
     throw new Error('expected {name} of small letters, digits, . and -');
   const listing = state.get<Listing>(`name/${name}`);
+  if (context === 'notify') {
+    for (const watcher of watchersOf(name)) watcher.to.send('changed', value);
+    return null;
+  }
   if (method === 'register') {
-    if (listing) throw new Error('the name is taken');
+    const reply = message.takeReply();
+    if (listing || !reply) throw new Error(listing ? 'the name is taken' : 'expected a reply');
     list(name, service);
-    return state.capability(`name/${name}`, { tag: `name/${name}`, methods: ['set'] });
+    return reply.send('answer', state.capability(`name/${name}`, { tag: `name/${name}`, methods: ['set'] }));
   }
   if (method === 'lookup') {
     const parent = listing ? undefined : state.get<Capability>('parent');

@@ -103,6 +103,7 @@ test(
       ['one state', { proofs: old.proofs.with(2, proofs[2]!) }],
       ['another machine', { message: { ...message, to: { ...message.to, to: owner.address } } }],
       ['not reach', { message: { ...message, to: { ...message.to, expiresMs: 1 } } }],
+      ['no reply', { message: { ...message, value: jsonValue(0, [message.reply!]) } }],
       ['the program', { program: program.subarray(1) }],
     ];
     for (const [because, change] of forged)
@@ -147,17 +148,19 @@ test('an error of an adapter reaches the sender, and its text stays private', sl
   await account.endpoint('in');
   const listening = account.listen(
     'in',
-    ({ method }) => {
-      if (method === 'long') return 'x'.repeat(20_000);
+    ({ method, value }) => {
+      if (method === 'long') return 'x'.repeat(value as number);
       throw new Error('a secret');
     },
-    { count: 2 },
+    { count: 4 },
   );
   await expect(account.send('in', 'a')).rejects.toMatchObject({
     code: 'ADAPTER_FAILED',
     message: expect.not.stringContaining('secret'),
   });
-  await expect(account.send('in', 'long')).rejects.toThrow('16384 bytes');
+  await expect(account.send('in', 'long', 20_000)).rejects.toThrow('16384 bytes');
+  await expect(account.send('in', 'long', 8_000)).rejects.toThrow('send 54 tokens');
+  expect(await account.send('in', 'long', 8_000, { tokens: 54n })).toHaveLength(8_000);
   await listening;
 });
 
@@ -172,8 +175,18 @@ test(
       'archivist',
       'save',
       { disk: { $capability: 'disk' } },
+      { capabilities: ['disk'], tokens: 20n },
+    );
+    const asked = await account.ask(
+      'archivist',
+      'save',
+      { disk: { $capability: 'disk' } },
       { capabilities: ['disk'] },
     );
+    expect(asked, 'another message to the asker is not the answer').toMatchObject({
+      answer: null,
+      changes: true,
+    });
     const ids: number[] = [];
     const crash = new AbortController();
     const dying = (await accountOf(7, crash.signal)).listen('disk', ({ id }) =>
