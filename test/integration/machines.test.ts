@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { openAccount } from '../../node/client/index.ts';
 import { formatCid } from '../../protocol/merkle/cid.ts';
 import { devAccount } from '../../protocol/receipt/dev.ts';
-import { anwansi, newPlace, packageRoot } from '../support/anwansi-process.ts';
+import { anwansi, newPlace, packageRoot, startAnwansi } from '../support/anwansi-process.ts';
 import { type Fleet, startFleet } from '../support/fleet.ts';
 import { wordsOf } from '../support/page-commands.ts';
 
@@ -23,8 +23,9 @@ afterAll(async () => {
   place.remove();
 });
 
-async function run(words: readonly string[], seat = 0) {
-  const api = words[0] === 'machine' ? ['--api', fleet.client(seat).url] : [];
+async function run(words: readonly string[], seat: number | string = 0) {
+  const url = typeof seat === 'string' ? seat : fleet.client(seat).url;
+  const api = words[0] === 'machine' ? ['--api', url] : [];
   const { exitCode, out, err } = await anwansi([...words, ...api], { place });
   return { exitCode, out: new TextDecoder().decode(out), err };
 }
@@ -41,18 +42,26 @@ async function example(name: string): Promise<Uint8Array> {
 
 test(
   'each command of the page prints what its comment says',
-  async () => {
+  async ({ onTestFinished }) => {
     const page = readFileSync(join(packageRoot, 'docs/machines.md'), 'utf8');
     const lines = [...page.matchAll(/^(anwansi .*?)(?: +# (.*))?$/gm)];
     expect(lines.length).toBeGreaterThan(20);
+    const [, start = ''] = /`anwansi (dev [^`]*)`/.exec(page)!;
+    const dev = startAnwansi([...start.split(' '), '--api-port', '0', '--json'], { place });
+    onTestFinished(async () => {
+      dev.child.kill();
+      await dev.ended;
+    });
+    await expect.poll(dev.out, { timeout: 120_000 }).toContain('\n');
+    const { api } = JSON.parse(dev.out().split('\n')[0]!);
     const beside: ReturnType<typeof run>[] = [];
     await example('registry');
     for (const [, text = '', told = ''] of lines) {
       if (text.endsWith(' &')) {
-        beside.push(run(wordsOf({ text: text.slice(0, -2) }, place.directory)));
+        beside.push(run(wordsOf({ text: text.slice(0, -2) }, place.directory), api));
         continue;
       }
-      const { exitCode, out, err } = await run(wordsOf({ text }, place.directory));
+      const { exitCode, out, err } = await run(wordsOf({ text }, place.directory), api);
       const fails = told.startsWith('error');
       expect(exitCode, `${text}\n${err}`).toBe(told === 'error STEP_' ? 8 : fails ? 7 : 0);
       if (/^\d+$/.test(told)) expect(out, text).toBe(`${told}\n`);
@@ -61,12 +70,12 @@ test(
     expect(await Promise.all(beside)).toMatchObject([{ exitCode: 0 }]);
     expect(readFileSync(join(place.directory, 'notes/a.txt'), 'utf8')).toBe('hello');
     expect(
-      (await run(['machine', 'ask', 'counter', 'add', '1', '--account', 'dev1'])).err,
+      (await run(['machine', 'ask', 'counter', 'add', '1', '--account', 'dev1'], api)).err,
     ).toContain('CAPABILITY_REVOKED');
     expect(page).toContain(
       readFileSync(join(place.directory, 'counter/source/program.ts'), 'utf8'),
     );
-    expect((await run(['machine', 'ask', 'counter', 'other'])).err).toContain('program.ts:6');
+    expect((await run(['machine', 'ask', 'counter', 'other'], api)).err).toContain('program.ts:6');
   },
   msMax,
 );

@@ -10,6 +10,7 @@ import {
   ownedEntryCodec,
   valueCodec,
 } from '../../protocol/machine/value.ts';
+import { answerProofCodec, answerProofMagic } from '../../protocol/receipt/answer-proof.ts';
 import { type Draw, wireType } from './wire-cases.ts';
 
 const tokens = (d: Draw) => d.big(2n ** 64n - 1n);
@@ -71,6 +72,10 @@ export const machineTypes = [
       isUpgrade: d.flag(),
     })),
     lastFailure: d.maybe(() => failure(d)),
+  })),
+  wireType(answerProofCodec, (d) => ({
+    ...{ magic: answerProofMagic, version: 1, message: message(d), program: d.bytes(8) },
+    proofs: d.many(3, () => d.bytes(4), 2),
   })),
   wireType(transactionCodec, (d) => ({
     ...{ network: d.digest(), account: d.digest(), nonce: tokens(d), price: tokens(d) },
