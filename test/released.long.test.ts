@@ -7,7 +7,9 @@ import { broken, type Reopened, released, reopen } from './support/released.ts';
 let network: Reopened;
 beforeAll(async () => {
   network = await reopen();
-});
+  // The answers were recorded after the open job had ended.
+  await network.ask(['job', 'watch', released.jobs.open, '--api', '{api}']);
+}, 120_000);
 afterAll(() => network?.close());
 
 test.each(released.answers)('$words', async (answer) => {
