@@ -1,11 +1,17 @@
 /** Tunes the garbage collector of a process that runs nodes. Libraries leave it to their host. */
 import { setFlagsFromString } from 'node:v8';
 
-/**
- * Lets the heap grow by V8's own largest factor between full collections. With a small heap, the
- * buffers of 8 MB of input otherwise cause two of them, which take a tenth of the job's time.
- */
+const flags: Readonly<Record<string, string>> = {
+  // V8's own largest factor between full collections. With a small heap, the buffers of 8 MB of
+  // input otherwise cause two of them, which take a tenth of the job's time.
+  'heap-growing-percent': '--heap-growing-percent=300',
+  // After a large state is loaded, V8 would allocate each later node of the map as long-lived.
+  // Most die with the next block, and updates take a third longer that way.
+  'allocation-site-pretenuring': '--no-allocation-site-pretenuring',
+};
+
+/** Sets each flag that the operator has not set. */
 export function tuneHeap(): void {
-  if (process.execArgv.some((flag) => flag.startsWith('--heap-growing-percent'))) return;
-  setFlagsFromString('--heap-growing-percent=300');
+  for (const [name, flag] of Object.entries(flags))
+    if (!process.execArgv.some((given) => given.includes(name))) setFlagsFromString(flag);
 }
