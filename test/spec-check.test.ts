@@ -214,7 +214,7 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
   test('jobs of version 2, among seats of all kinds', () => {
     const chance = stream(hash('dev', 'hidden claims'));
     const roles = ['lie', 'silent', 'abstain', 'equivocate', 'late', 'unproven', 'keeper'] as const;
-    const jobs = [{}, { spare: 1 }, { tier: 'none' }, { lossExponent: 2 }] as const;
+    const jobs = [{}, { spare: 1 }, { tier: 'none' }, { lossExponent: 2 }, { spare: 16 }] as const;
     const made = Array.from({ length: 12 }, (_, at) => {
       const seats = 7 + chance.below(7);
       const bad = [0, 1].map(() => [chance.below(seats), roles[chance.below(roles.length)]!]);

@@ -42,6 +42,7 @@ import {
   waveCountMax,
 } from '../params.ts';
 import { ratio } from '../ratio.ts';
+import { withoutSpare } from '../sampling/plan.ts';
 import { type NetworkParameters, tokensMax } from './genesis.ts';
 
 /** The state of a job. The last four are final. */
@@ -215,7 +216,7 @@ export function hiddenRules(
     ...laneRules(record, plan, parameters, lane),
     job: id,
     needsValue: record.tier === 'ledger',
-    perLane: plan.perLane - spare,
+    perLane: withoutSpare(plan.perLane, spare),
     commitWindowMs: parameters.commitWindowMs + slowWindowFactor * slowItemMs * itemsOfLane,
   };
 }

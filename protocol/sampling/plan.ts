@@ -152,12 +152,9 @@ export function planFor(question: SeatsQuestion): DrawPlan {
   const votes = lanePlan(seats, adversarial, loss, draws);
   const perLane = spare === 0 ? votes : withSpare(question, votes, loss, draws, spare);
   const lanesMax = Math.floor(seats / perLane);
+  const least = withoutSpare(perLane, spare);
   const bound = (bad: number): Ratio =>
-    jointBound(
-      laneBound({ seats, adversarial: bad, votes: perLane - spare, others: 0 }),
-      lanesMax,
-      draws,
-    );
+    jointBound(laneBound({ seats, adversarial: bad, votes: least, others: 0 }), lanesMax, draws);
   return {
     seats,
     adversarial,
@@ -165,10 +162,15 @@ export function planFor(question: SeatsQuestion): DrawPlan {
     skippedViews,
     perLane,
     lanesMax,
-    certain: perLane - spare > adversarial,
+    certain: least > adversarial,
     bound: bound(adversarial),
     boundAtFaulty: bound(adversarialMax(seats)),
   };
+}
+
+/** Seats of a lane that are not spare: one even if a job asks for more spare seats than there are. */
+export function withoutSpare(perLane: number, spare: number): number {
+  return Math.max(1, perLane - spare);
 }
 
 /** Seats of a lane that accepts while so many of them are silent; all seats if there are no more. */

@@ -344,7 +344,7 @@ class Receipt(Proof):
         kind = Lane if self.version == 1 else HiddenLane
         return kind(
             job=self.job_id, n=self.n, k=self.k, loss=self.loss,
-            size=plan.perLane - self.spare, lanes_max=plan.lanesMax,
+            size=max(1, plan.perLane - self.spare), lanes_max=plan.lanesMax,
             number=number, lanes=plan.lanes, items=told.items, subtasks=told.subtasks,
             fuel_item=told.fuelItem, waves_max=told.waves, drawn_ms=plan.drawnMs,
             commit_ms=windows.commitWindowMs + 8 * told.slowItemMs * share,

@@ -4,12 +4,12 @@
 import { describe, expect, test } from 'vitest';
 import { hex } from '../../protocol/brand.ts';
 import { endHidden } from '../../protocol/hidden/phases.ts';
-import { jobId } from '../../protocol/job/job.ts';
+import { type Job, jobId } from '../../protocol/job/job.ts';
 import type { SignedStatement } from '../../protocol/job/statement.ts';
 import { recordStayBlocks } from '../../protocol/ledger/hidden-jobs.ts';
 import { hiddenRules } from '../../protocol/ledger/record.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
-import { openJobCountMax } from '../../protocol/params.ts';
+import { openJobCountMax, spareCountMax } from '../../protocol/params.ts';
 import { startDuties } from '../../protocol/replica/duty.ts';
 import type { Effect } from '../../protocol/replica/effect.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
@@ -176,3 +176,19 @@ test('a block may end a job while another lane of it asks for more seats: the ch
   expect(new StateCursor(world.tip.map).undrawn()).toEqual([]);
   expect(world.block()).toEqual([]);
 });
+
+test.each([4, 7, 16])(
+  'any number of spare seats is drawn among %i, and outvotes a liar',
+  (seats) => {
+    const world = hiddenWorld(seats);
+    const jobs = Array.from({ length: spareCountMax + 1 }, (_, spare) => spare);
+    const run = (changes: Partial<Job>) =>
+      world
+        .run(jobs.map((spare) => world.job(smallProgram, { spare, subtasks: 1, ...changes })))
+        .map((id) => world.record(id)!);
+    const truth = run({ tier: 'none' })[0]!.lanes[0]!.claim!.valueCid;
+    world.roles.set(0, 'lie');
+    for (const { state, lanes } of run({}))
+      expect([state, lanes[0]!.claim!.valueCid]).toEqual(['settled', truth]);
+  },
+);
