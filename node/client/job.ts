@@ -46,6 +46,8 @@ export type Wish = {
   /** `none`: one seat a lane runs the job, and nothing is checked. `exact` if it is left out. */
   readonly tier?: 'none' | 'exact';
   readonly adversary: AdversaryWord;
+  /** Seats of a lane that may be silent without a further wave. Default: 0. */
+  readonly spare?: number | undefined;
   /** Tokens per million units of fuel of one execution; more if the network asks for more. */
   readonly fee: bigint;
   /** The most that the network may ask for. Default: {@link usualFeeFactor} times its least fee. */
@@ -148,7 +150,7 @@ export async function prepareJob(
     tier: wish.tier ?? 'exact',
     lossExponent: wish.lossExponent,
     adversary: wish.adversary,
-    spare: 0,
+    spare: wish.spare ?? 0,
     fuelItem: limits.item,
     fuelCombine: limits.combine,
     fuelFold: limits.fold,

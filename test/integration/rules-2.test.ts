@@ -68,3 +68,19 @@ test(
   },
   patienceMs,
 );
+
+test.each([
+  ['1', 3],
+  ['16', 4],
+])(
+  'with --spare %s a lane has %i seats',
+  async (spare, perLane) => {
+    const ran = await words(...primes, '--receipt', 'c.receipt', '--spare', spare);
+    expect(ran.exitCode, ran.err).toBe(0);
+    expect(ran.document.data.loss).toMatchObject({
+      perLane,
+      condition: 'more than 1 of 4 collude',
+    });
+  },
+  patienceMs,
+);

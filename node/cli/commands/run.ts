@@ -5,6 +5,7 @@ import {
   adversaryDenominators,
   adversaryWords,
 } from '../../../protocol/job/job.ts';
+import { spareCountMax } from '../../../protocol/params.ts';
 import { defaultAdversary } from '../../../protocol/sampling/plan.ts';
 import type { Client } from '../../client/http.ts';
 import type { Wish } from '../../client/job.ts';
@@ -74,6 +75,14 @@ const options = {
     kind: 'text',
     placeholder: 'SHARE',
     describe: 'Share of seats assumed to collude: 0.05, 0.1, 0.2, max.',
+  },
+  spare: {
+    kind: 'integer',
+    placeholder: 'N',
+    describe:
+      'Seats of a lane that may be silent without a further draw; those that work are paid. Default: 0.',
+    min: 0,
+    max: spareCountMax,
   },
   ...fuelOptions,
   feeMax: {
@@ -229,6 +238,7 @@ type JobValues = FuelValues & {
   readonly subtasks: number | undefined;
   readonly loss: string;
   readonly adversary: string | undefined;
+  readonly spare: number | undefined;
   readonly feeMax: number | undefined;
   readonly out: string | undefined;
   readonly receipt: string | undefined;
@@ -313,6 +323,7 @@ async function wishOf(values: JobValues, seats: number, context: Context): Promi
     subtasks: values.subtasks ?? null,
     ...parseTier(values.loss),
     adversary: adversaryWord(values.adversary, seats, context),
+    spare: values.spare,
     fee: usualFee,
     feeMax: values.feeMax === undefined ? undefined : BigInt(values.feeMax),
     fuel: fuelWish(values),
