@@ -134,7 +134,9 @@ function verifiedWords({ assurance }: Audit, { failure, result, findings }: Conc
   return `The program cannot show the result of this job (${fold.because}). ${worth}`;
 }
 
-function assuranceWords(what: string, { bound, seats, adversarial }: Assurance): string {
+function assuranceWords(what: string, { tier, bound, seats, adversarial }: Assurance): string {
+  if (tier === 'none')
+    return `Nothing was checked. ${what} is wrong if a single validator that ran the job lied or erred.`;
   const colluding = `${adversarial} of the network’s ${seats} validators collude`;
   return bound === null
     ? `${what} is right unless more than ${colluding}.`

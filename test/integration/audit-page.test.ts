@@ -17,9 +17,11 @@ import { pageRoutes } from '../../node/api/pages.ts';
 import { json, route } from '../../node/api/route.ts';
 import { type Listening, startApi } from '../../node/api/server.ts';
 import { auditPageText } from '../../packaging/bundle.ts';
-import { formatTrust } from '../../protocol/receipt/trust.ts';
+import { utf8 } from '../../protocol/brand.ts';
+import { checkpointOf, devPolicy, formatTrust, type Policy } from '../../protocol/receipt/trust.ts';
 import { type Browser, chromiumPath, startChromium } from '../fixtures/browser/chromium.ts';
 import { flipped } from '../fixtures/browser/mutants.ts';
+import { program } from '../fixtures/programs/assemble.ts';
 import { ask } from '../support/api.ts';
 import { devWorld } from '../support/ledger-world.ts';
 import { scene } from '../support/receipt-scene.ts';
@@ -210,6 +212,24 @@ describe('the page', () => {
     const shown = await report(page, { name: 'copied.receipt', bytes });
     expect(shown).toContain('repeated the accepted result without proof that it had it');
     expect(await page.locator('.lane .unproven').count()).toBeGreaterThan(0);
+    await page.close();
+  });
+
+  browse('says that nothing was checked, also to a reader who accepts that', async () => {
+    const network = (seats: number) => devWorld(seats, 2);
+    const { bytes, world } = scene({
+      seats: 4,
+      job: { tier: 'none' },
+      program: { program: program() },
+      network,
+    });
+    const page = await openPage();
+    const told = (tiers: Policy['tiers']) => {
+      const trust = formatTrust(checkpointOf(world.genesis, { ...devPolicy, tiers }));
+      return report(page, { name: 'trust.json', bytes: utf8(trust) }, { name: 'a.receipt', bytes });
+    };
+    expect(await told(['exact'])).toMatch(/^CANNOT TELL\n/);
+    expect(await told(['exact', 'none'])).toMatch(/^VERIFIED.*\n.*Nothing was checked\./);
     await page.close();
   });
 
