@@ -10,7 +10,7 @@ import { stream } from '../../protocol/crypto/stream.ts';
 import { hiddenVerdicts } from '../../protocol/hidden/votes.ts';
 import { paidHiddenSlots } from '../../protocol/ledger/hidden-jobs.ts';
 import { cutLane, drawSeats } from '../../protocol/sampling/draw.ts';
-import { type DrawPlan, planFor } from '../../protocol/sampling/plan.ts';
+import { acceptedRisk, type DrawPlan, planFor } from '../../protocol/sampling/plan.ts';
 import { claimOf, HiddenScene, truth } from '../support/hidden-scene.ts';
 
 installSha256(nativeSha256);
@@ -143,9 +143,12 @@ describe('the bound', () => {
       const habits = cast(seats, run, ...bad, ['honest', seats]);
       if (isLie(play({ plan, habits, run, choices }))) lies += 1;
     }
-    // The loss is of the whole job: its lanes share it.
-    const allowed = Number(plan.loss.numerator) / Number(plan.loss.denominator) / plan.lanesMax;
-    expect(lies / runs).toBeLessThan(allowed);
+    // What a quote and a receipt print is of the whole job: its lanes share it.
+    const printed = acceptedRisk({ ...plan, skippedViews: [0] }, plan.adversarial);
+    const allowed = Number(printed.numerator) / Number(printed.denominator) / plan.lanesMax;
+    expect(lies / runs).toBeLessThanOrEqual(allowed);
+    if (loss === 1 && seats < 64 && mix.length === 1)
+      expect(lies, 'liars do win some lanes').toBeGreaterThan(0);
   });
 });
 
