@@ -54,6 +54,7 @@ describe('from submit to settled', () => {
 
   test('one silent seat of seven costs no more than two seconds', () => {
     expect(medianMs(2, 7, true)).toBeLessThan(2_000);
+    expect(medianMs(1, 7, true), 'in version 1 it does').toBeGreaterThan(2_000);
   });
 });
 
