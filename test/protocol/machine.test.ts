@@ -237,6 +237,30 @@ test('a turn that nobody can run fails, and the machine goes on', () => {
   expect(world.call(owner, 'add', 2)).toBe(2);
 });
 
+test('two accepted results suspend a machine, and neither is applied', () => {
+  const world = new MachineWorld();
+  const { owner, admin } = world.create(logging);
+  const message = world.message(0, owner, 'add', 1);
+  for (const seat of [0, 1, 2, 3]) world.roles.set(seat, 'silent');
+  world.step(world.sending(0, message));
+  const turn = world.store.machine(owner.to).get()!.turn!;
+  const drawn = () => world.store.cursor.hidden(turn, 0)?.slots.length ?? 0;
+  for (let blocks = 0; blocks < 40 && drawn() < 4; blocks++) world.step();
+  // One liar more than K, in one round with the honest seats.
+  world.roles.clear();
+  world.roles.set(0, 'lie').set(1, 'lie');
+  world.settle();
+  world.roles.clear();
+  expect([world.record(turn)!.reason, world.fate(message)]).toEqual([
+    'LANE_CONTRADICTION',
+    'TURN_FAILED',
+  ]);
+  expect(world.entries(owner.to)).toEqual([]);
+  expect(world.call(owner, 'add', 2)).toBe('MACHINE_SUSPENDED');
+  world.call(admin, 'resume');
+  expect(world.call(owner, 'add', 3)).toBe(3);
+});
+
 test('the result of a turn cannot be published without its bytes', () => {
   const world = new MachineWorld();
   world.step(world.sending(0, world.message(0, world.create(logging).owner, 'add')));
