@@ -1,5 +1,5 @@
 // Goal: whatever accounts and captured machines do, tokens and linear capabilities are conserved and no
-// right grows; with K bad seats, batches count wholly, in order, and once.
+// right grows; with K bad seats, batches count wholly, in order, and once. A restart changes nothing.
 // Method: seeded worlds of real blocks, judged by their raw state. Each law catches a planted bug.
 // Runs with `npm run test:whole`.
 import { expect, test } from 'vitest';
@@ -130,6 +130,7 @@ function thieves(seed: number, transition?: Transition): number {
       everywhere.filter((one) => one.context === context).length + cameBy(context).length,
       'a note is in one place',
     ).toBe(1);
+  world.restartEverywhere();
   return applied;
 }
 
@@ -195,6 +196,7 @@ function writers(seed: number, transition?: Transition): void {
     expect(numbersOf(account).length).toBeGreaterThan(0);
     expect(numbersOf(account), 'order holds').toEqual(numbersOf(account).sort((a, b) => a - b));
   }
+  world.restartEverywhere();
 }
 
 test.each(seeds)('thieves gain nothing: seed %i', (seed) => {
@@ -242,6 +244,13 @@ test.each([
     'waiting.priority',
   ],
   ['every message ends', writers, delivery, 'if (reply === null) ledger', 'if (true) ledger'],
+  [
+    'a restart changes nothing',
+    thieves,
+    'ledger/machines/built-in.ts',
+    'changeMachine(ledger, address, { published });',
+    'Object.assign(machine, { published });',
+  ],
 ] as const)('a planted bug is caught: %s', async (law, play, file, text, by) => {
   const twin = await loadTwin<Transition>([{ file, text, by }], ['ledger/transition.ts']);
   expect(() => {

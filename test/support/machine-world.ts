@@ -10,6 +10,7 @@ import type { Genesis } from '../../protocol/ledger/genesis.ts';
 import { type MachineStore, machineCodec } from '../../protocol/ledger/machines/store.ts';
 import { turnInput } from '../../protocol/ledger/machines/turns.ts';
 import { recordCodec } from '../../protocol/ledger/record.ts';
+import { rulesOnParent } from '../../protocol/ledger/succession.ts';
 import {
   type BuiltInName,
   builtInAddress,
@@ -37,7 +38,13 @@ import {
   type Update,
 } from '../../protocol/machine/value.ts';
 import { blobCid, type Cid, formatCid } from '../../protocol/merkle/blob.ts';
-import { mapEntries } from '../../protocol/merkle/map.ts';
+import {
+  emptyMap,
+  type MapChange,
+  mapChanges,
+  mapEntries,
+  mapUpdate,
+} from '../../protocol/merkle/map.ts';
 import { fakeKeys, hiddenWorld, LedgerWorld } from './ledger-world.ts';
 import { signedTransfer } from './transactions.ts';
 
@@ -142,6 +149,23 @@ export class MachineWorld extends LedgerWorld {
       ...this.allEntries().map(({ deposit }) => deposit),
     ];
     expect(total(tokens) + this.#burnt, 'tokens are conserved').toBe(BigInt(accountCount) * funds);
+  }
+
+  /** Checks that a node which is killed at any height goes on from the bytes on its disk alone. */
+  restartEverywhere(): void {
+    const disk = new Map<string, MapChange>();
+    for (const [height, chain] of this.chains.slice(0, -1).entries()) {
+      for (const change of mapChanges(this.chains[height - 1]?.map ?? emptyMap, chain.map))
+        if (change.value === null) disk.delete(hex(change.key));
+        else disk.set(hex(change.key), change);
+      // Copies, because what was decoded is remembered by the identity of its bytes.
+      const read = [...disk.values()].map(({ key, value }) => ({ key, value: value!.slice() }));
+      const started = { ...chain, map: mapUpdate(emptyMap, read) };
+      const { header } = this.chains[height + 1]!;
+      const rules = rulesOnParent(started, header.epoch, this.rules)!;
+      const { ok } = this.transition.applyBlock(started, header, this.bodies[height + 1]!, rules);
+      expect(ok, 'a restart changes nothing').toBe(true);
+    }
   }
 
   batches(): readonly Batch[] {
