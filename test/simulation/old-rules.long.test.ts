@@ -1,0 +1,255 @@
+// Goal: what version 2 has changed was needed: the old behaviour fails where the new one does not.
+// Method: each seeded scenario runs twice, under version 1 or without the rule, and under today's
+// rules. Both outcomes are asserted.
+import crypto from 'node:crypto';
+import { syncBuiltinESMExports } from 'node:module';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { nativeSha256 } from '../../node/crypto.ts';
+import type { Executor } from '../../node/ports.ts';
+import { type LaneParts, runLane } from '../../node/runtime/execute.ts';
+import { jobBytesPerSecondMax, judgeByChain } from '../../node/runtime/relay.ts';
+import { hex } from '../../protocol/brand.ts';
+import { hash, installSha256, sha256, uint64 } from '../../protocol/crypto/hash.ts';
+import { evaluatePlan } from '../../protocol/execution/evaluate.ts';
+import { jobId, signedJobCodec } from '../../protocol/job/job.ts';
+import type { SignedStatement } from '../../protocol/job/statement.ts';
+import { genesisChain } from '../../protocol/ledger/chain.ts';
+import { recordStayBlocks } from '../../protocol/ledger/hidden-jobs.ts';
+import { StateCursor } from '../../protocol/ledger/state.ts';
+import { blobCid } from '../../protocol/merkle/blob.ts';
+import { boot, nothingKept } from '../../protocol/replica/boot.ts';
+import type { LaneOutcome } from '../../protocol/replica/input.ts';
+import { judgeGossip } from '../../protocol/replica/judge.ts';
+import { loadCutFile } from '../support/cut-file.ts';
+import { HiddenScene } from '../support/hidden-scene.ts';
+import { fakeWorld, hiddenWorld, type LedgerWorld, smallProgram } from '../support/ledger-world.ts';
+import { simulatedJob, simulatedNetwork, strangerJob } from './network.ts';
+import { chance } from './random.ts';
+
+installSha256(nativeSha256);
+
+const seeds = Array.from({ length: 12 }, (_, seed) => seed);
+const worldOf = (version: number, seats: number, seed: number): LedgerWorld =>
+  (version === 1 ? fakeWorld : hiddenWorld)(seats, seed);
+
+/** A job of one lane, just drawn. */
+function drawnJob(world: LedgerWorld) {
+  const signed = world.job(smallProgram, { subtasks: 1, fee: 1_000n });
+  const id = jobId(signed.job);
+  world.block([{ kind: 'job', signed }]);
+  world.block();
+  const lane = () => {
+    const cursor = new StateCursor(world.tip.map);
+    return world.genesis.version === 1 ? cursor.lane(id, 0)! : cursor.hidden(id, 0)!;
+  };
+  const finish = (said: () => readonly SignedStatement[]) => {
+    for (let block = 0; block < 400 && world.record(id)!.ended === null; block++)
+      world.block(said().map((one) => ({ kind: 'statement', signed: one })));
+    return world.record(id)!;
+  };
+  return { lane, finish, first: lane().slots.map(({ seat }) => seat) };
+}
+
+describe('one liar, one late seat, and later seats that copy what they can', () => {
+  /** The sum of the squares below 16, and what a liar makes of it. */
+  const [truth, lie] = [1_240, 1_241];
+
+  function play(version: number, seed: number) {
+    const world = worldOf(version, 7, seed);
+    const { lane, finish, first } = drawnJob(world);
+    const [liar, , late] = first;
+    const copiers = new Set<number>();
+    const execute = world.execute.bind(world);
+    // A copier repeats the liar: in version 1 his claim, with items that are made up; in version 2,
+    // where the state shows no more than a name, that name with a proof that is made up.
+    world.execute = (id, record, number, slot, drawId, own) =>
+      execute(id, record, number, slot, drawId, copiers.has(slot.seat) ? 'value' : own);
+    world.roles.set(liar!, 'lie');
+    const record = finish(() => {
+      const state = lane();
+      const isShown = ('claims' in state ? state.claims : state.names).length > 0;
+      for (const { seat, commit } of state.slots)
+        if (isShown && commit === null && !first.includes(seat)) {
+          copiers.add(seat);
+          if (version === 2) world.roles.set(seat, 'unproven');
+        }
+      world.roles.set(late!, state.waves.some(({ reopened }) => reopened) ? 'honest' : 'silent');
+      return world.due();
+    });
+    const valueCid = hex(record.lanes[0]!.claim!.valueCid!);
+    const cursor = new StateCursor(world.tip.map);
+    expect(copiers.size).toBeGreaterThan(0);
+    return {
+      accepted: [truth, lie].find((value) => hex(blobCid(uint64(value))) === valueCid),
+      isCopyPaid: [...copiers].some((seat) => cursor.tokens(world.keys.seat(seat).publicKey) > 0n),
+    };
+  }
+
+  test.each(seeds)('settle the lie in version 1 and the truth in version 2: seed %i', (seed) => {
+    expect(play(1, seed)).toEqual({ accepted: lie, isCopyPaid: true });
+    expect(play(2, seed)).toEqual({ accepted: truth, isCopyPaid: false });
+  });
+});
+
+describe('a program with one item in each subtask', () => {
+  type Combine = (a: Uint8Array, b: Uint8Array) => Uint8Array;
+  const keepsFirst: Combine = (a) => a;
+  const keepsLarger: Combine = (a, b) => (hex(a) > hex(b) ? a : b);
+
+  function executorOf(seed: number, combine: Combine): Executor {
+    const executor: Partial<Executor> = {
+      runSubtask: async ({ items, plan, fuel }) => ({
+        ...{ kind: 'done', slowestItemMs: 1 },
+        spent: { itemMax: 0n, combineMax: 0n, combineSum: 0n, memoryBytesMax: 0 },
+        ...evaluatePlan(plan, items.length, fuel.item, {
+          map: (at) => ({
+            ok: true,
+            value: hash('dev', seed, JSON.stringify(items[at])),
+            fuel: 1n,
+          }),
+          combine: (a, b) => ({ ok: true, value: combine(a, b), fuel: 1n }),
+          sha256,
+        }),
+      }),
+      fold: async (_path, values) => ({
+        ...{ kind: 'ok', wallMs: 1, fuel: BigInt(values.length) },
+        value: values.reduce((a, b) => combine(a, b)),
+      }),
+    };
+    return executor as Executor;
+  }
+
+  /** How a lane of real seats ends. */
+  async function play(seed: number, combine: Combine, foldsAgain: boolean): Promise<string> {
+    // Seats take the orders of their own folds from the host.
+    let draws = 0;
+    const random = vi.spyOn(crypto, 'randomBytes');
+    random.mockImplementation(() => Buffer.from(hash('dev', 'own order', seed, draws++)));
+    syncBuiltinESMExports();
+    onTestFinished(() => {
+      random.mockRestore();
+      syncBuiltinESMExports();
+    });
+    const nothing = () => undefined;
+    const blobs = { pin: nothing, release: nothing, putAs: nothing, path: () => 'a', put: blobCid };
+    const parts: LaneParts = {
+      ...{ blobs: blobs as never, executor: executorOf(seed, combine), fetch: async () => {} },
+      ...{ progress: nothing, keep: nothing, lie: false, refused: foldsAgain ? nothing : null },
+    };
+    const items = 4 + chance(seed, 'items').below(60);
+    const network = simulatedNetwork(7, seed, 2);
+    const signed = simulatedJob(network, genesisChain(network.rules).header, {
+      ...{ input: { kind: 'generated', items }, subtasks: items },
+    });
+    const scene = new HiddenScene({ items, subtasks: items, lanes: 1 }).draw([0, 1, 2]);
+    const outcomes = new Map<number, LaneOutcome>();
+    for (let block = 0; block < 20 && scene.lane.outcome === 'open'; block++) {
+      if (scene.wave.closed !== null) scene.draw();
+      for (const { seat } of scene.lane.slots) {
+        const own = { beacon: hash('dev', 'beacon', seed), saltKey: hash('dev', 'salt', seat) };
+        const duty = { ...scene.subject(seat), ...own, signed, key: '', lanes: 1, patienceMs: 1 };
+        if (!outcomes.has(seat))
+          outcomes.set(seat, await runLane(duty, parts, new AbortController().signal));
+      }
+      for (const word of ['commit', 'name', 'publish'] as const)
+        for (const [seat, one] of outcomes)
+          scene.say(
+            one.kind === 'done' ? scene[word](seat, one.claim) : scene.abstain(seat, one.class),
+          );
+      scene.end(1_000);
+    }
+    expect(draws).toBe(outcomes.size);
+    const reasons = new Set(scene.lane.slots.flatMap(({ abstained }) => abstained ?? []));
+    return [scene.lane.outcome, ...reasons].join(' ');
+  }
+
+  test.each(seeds)(
+    'that minds the order settles unless seats fold again: seed %i',
+    async (seed) => {
+      expect(await play(seed, keepsFirst, false)).toBe('accepted');
+      expect(await play(seed, keepsFirst, true)).toBe('abstained lawless');
+      expect(await play(seed, keepsLarger, true)).toBe('accepted');
+    },
+  );
+});
+
+test.each([0, 1])('ended jobs stay in the state of version 1 only: seed %i', (seed) => {
+  const [first, second] = [1, 2].map((version) => {
+    const { below } = chance(seed, 'growth');
+    const world = worldOf(version, 4 + below(4), seed);
+    const ids = Array.from({ length: 20 }, () =>
+      world.run([world.job(smallProgram, { subtasks: 1 + below(8) })]),
+    ).flat();
+    for (let block = 0; block < recordStayBlocks; block++) world.block([], { stepMs: 250 });
+    return ids.filter((id) => world.record(id) !== null).length;
+  });
+  expect([first, second]).toEqual([20, 0]);
+});
+
+describe('a relay', () => {
+  const floodMs = 1_000;
+
+  /** What passes while a stranger sends large jobs, an account floods, and another sends a few. */
+  function play(seed: number, relay: typeof judgeByChain) {
+    const network = simulatedNetwork(7, seed, 2);
+    const { rules, startMs } = network;
+    const { header } = genesisChain(rules);
+    const paces = { repeatMs: 1_000, retryMs: 300, standstillMs: 3_000 };
+    const { state } = boot(
+      { ledger: rules, seat: null, keys: null, ...paces },
+      nothingKept,
+      startMs,
+    );
+    const { below, percent } = chance(seed, 'relay');
+    let now = 0;
+    const judge = relay(
+      (topic, bytes) => judgeGossip(topic, bytes, rules),
+      () => state,
+      () => now,
+    );
+    const passed = { stranger: 0, flooder: 0, modest: 0 };
+    let modest = 0;
+    for (; now < floodMs; now++) {
+      const from = percent(85) ? 'flooder' : percent(50) ? 'stranger' : 'modest';
+      const changes = { nonce: BigInt(now), parameters: new Uint8Array(32_768 - below(4_096)) };
+      const signed = (from === 'stranger' ? strangerJob : simulatedJob)(network, header, changes);
+      const bytes = signedJobCodec.encode(signed);
+      if (from === 'modest') modest += bytes.length;
+      if (judge('jobs', bytes, from).verdict === 'accept') passed[from] += bytes.length;
+    }
+    expect(passed.modest).toBe(modest);
+    // Two seconds' worth at once, one more for the second that passes, and the job that overdraws it.
+    const floodBytesMax = 3 * jobBytesPerSecondMax + signedJobCodec.bytesMax;
+    return { unpaid: passed.stranger > 0, flood: passed.flooder > floodBytesMax };
+  }
+
+  const without = async (text: string, by: string) =>
+    (await loadCutFile<{ judgeByChain: typeof judgeByChain }>({ file, text, by })).judgeByChain;
+  const file = 'node/runtime/relay.ts';
+
+  test.each([0, 1, 2])('needs the balance and a rate for each peer: seed %i', async (seed) => {
+    const noBalance = await without('paymentFault(state(), item.signed.job)', 'null');
+    const noRate = await without('!jobs(from, bytes.length)', 'false');
+    expect(play(seed, noBalance)).toEqual({ unpaid: true, flood: false });
+    expect(play(seed, noRate)).toEqual({ unpaid: false, flood: true });
+    expect(play(seed, judgeByChain)).toEqual({ unpaid: false, flood: false });
+  });
+});
+
+test.each(seeds)('K + 1 slow seats void an honest job in version 1 only: seed %i', (seed) => {
+  const reasons = [1, 2].map((version) => {
+    const world = worldOf(version, 4 + seed, seed);
+    const { finish, first } = drawnJob(world);
+    for (const seat of first) world.roles.set(seat, 'abstain');
+    const record = finish(() =>
+      world.due().map((signed) => {
+        const { statement } = signed;
+        if (statement.kind !== 'abstain') return signed;
+        return world.sign({ ...statement, class: 'unavailable' });
+      }),
+    );
+    expect(first.length).toBe(record.plan!.adversarial + 1);
+    return record.reason;
+  });
+  expect(reasons).toEqual(['INPUT_UNAVAILABLE', 'JOB_SETTLED']);
+});

@@ -1,0 +1,24 @@
+/** Load one source file with a planted bug. All that it imports stays as it is. */
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import type { Cut } from '../simulation/mutant.ts';
+
+/** @param cut - Its file is named from the root of the project. */
+export async function loadCutFile<T>({ file, text, by }: Cut): Promise<T> {
+  const url = new URL(`../../${file}`, import.meta.url);
+  const parts = readFileSync(url, 'utf8').split(text);
+  if (parts.length !== 2) throw new Error(`${file} does not say once: ${text}`);
+  const source = parts
+    .join(by)
+    .replace(/from '(\.[^']*)'/g, (_, path) => `from '${new URL(path, url).href}'`);
+  const folder = mkdtempSync(join(tmpdir(), 'cut-file-'));
+  try {
+    const path = join(folder, 'twin.ts');
+    writeFileSync(path, source);
+    return await import(/* @vite-ignore */ pathToFileURL(path).href);
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
