@@ -48,12 +48,15 @@ import {
 import { fakeKeys, hiddenWorld, LedgerWorld } from './ledger-world.ts';
 import { signedTransfer } from './transactions.ts';
 
-type ShownValue = { text: string; capabilities: { handle: number }[] };
+type ShownCapability = { handle: number; use: Capability['use'] };
+type ShownValue = { text: string; capabilities: ShownCapability[] };
 export type Step = (input: {
+  timeMs: number;
   method: string;
+  context: string;
   upgrade: boolean;
   value: ShownValue;
-  reply: { handle: number } | null;
+  reply: ShownCapability | null;
   entries: [string, ShownValue | null][];
 }) => object | 'trap' | 'out-of-fuel';
 
@@ -84,6 +87,8 @@ export class MachineWorld extends LedgerWorld {
   #burnt = 0n;
   /** What all seats say of a turn instead of running it. */
   captured: ((turn: TurnInput) => readonly BatchOutcome[]) | null = null;
+  /** A test can put a twin in its place. */
+  runTurn = runTurn;
 
   constructor(seats = 4, seed = 1, changes: Partial<Genesis> = {}) {
     const keys = fakeKeys(seed);
@@ -264,7 +269,7 @@ export class MachineWorld extends LedgerWorld {
     const turn = turnInput(this.store, task, 1n);
     if (this.captured !== null) return turnResultCodec.encode(this.captured(turn));
     const step = this.#programs.get(formatCid(task.job.program as Cid))!;
-    const steps = runTurn(turn);
+    const steps = this.runTurn(turn);
     let next = steps.next();
     while (!next.done) {
       const said = step(JSON.parse(textOf(next.value.input)));

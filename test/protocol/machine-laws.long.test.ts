@@ -1,0 +1,60 @@
+// Goal: as in machine-laws.test.ts, for many more seeds; random programs alone catch a bug for each law.
+// Method: the same worlds from SEED on, WORLDS of them with random programs.
+import { expect, test } from 'vitest';
+import { nativeSha256 } from '../../node/crypto.ts';
+import { installSha256 } from '../../protocol/crypto/hash.ts';
+import {
+  loadMachineTwin,
+  plantedBugs,
+  programs,
+  thieves,
+  writers,
+} from '../support/machine-laws.ts';
+
+installSha256(nativeSha256);
+
+const first = Number(process.env.SEED ?? 1_000);
+const seeds = Array.from({ length: Number(process.env.WORLDS ?? 100) }, (_, at) => first + at);
+
+test('random programs, people and faulty seats keep the laws', () => {
+  const worlds = seeds.map((seed) => {
+    try {
+      return programs(seed);
+    } catch (cause) {
+      throw new Error(`seed ${seed}`, { cause });
+    }
+  });
+  for (const name of ['applied', 'uses', 'spentNotes', 'forwarded'] as const) {
+    const sum = worlds.reduce((all, one) => all + one[name], 0);
+    console.info(name, sum);
+    expect(sum, name).toBeGreaterThan(seeds.length);
+  }
+  expect([...new Set(worlds.flatMap(({ failures }) => failures))]).toEqual(
+    expect.arrayContaining([
+      ...['STEP_REFUSED', 'STEP_TRAPPED', 'STEP_OUTPUT', 'MESSAGE_BUDGET'],
+      ...['CAPABILITY_NOT_HELD', 'CAPABILITY_DROPPED', 'CAPABILITY_REVOKED'],
+    ]),
+  );
+});
+
+test.each(seeds.filter((seed) => seed % 8 === 0))('thieves and writers: seed %i', (seed) => {
+  expect(thieves(seed)).toBeGreaterThan(0);
+  writers(seed);
+});
+
+test.each([
+  // A program has no way to write the context of another's capability; it can try another method.
+  ...plantedBugs.filter(([law]) => law !== 'no right comes from nowhere'),
+  [
+    'no right comes from nowhere',
+    programs,
+    'ledger/machines/delivery.ts',
+    ' || !allows(to, method)',
+    '',
+  ] as const,
+])('random programs catch a planted bug: %s', async (law, _, file, text, by) => {
+  const twin = await loadMachineTwin({ file, text, by });
+  expect(() => {
+    for (let seed = 0; seed < 12; seed++) programs(seed, twin);
+  }).toThrow(law);
+});
