@@ -5,8 +5,13 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import * as dagCbor from '@ipld/dag-cbor';
 import { expect, test } from 'vitest';
+import { concatBytes, utf8 } from '../protocol/brand.ts';
 import { type Codec, tryDecode } from '../protocol/codec/codec.ts';
 import type { Wire } from '../protocol/codec/schema.ts';
+import { hash, uint64 } from '../protocol/crypto/hash.ts';
+import { machineStore } from '../protocol/ledger/machines/store.ts';
+import { keyShape, methodsShape, tagShape } from '../protocol/machine/value.ts';
+import { machineTypes } from './support/machine-cases.ts';
 import { wireTypes } from './support/wire-cases.ts';
 
 type Step = string | number;
@@ -24,6 +29,14 @@ const within: Readonly<Record<string, readonly [string, ...Step[]]>> = {
   transaction: ['signed transaction', 'transaction'],
   member: ['members', 0],
   opening: ['signed statement', 'statement', 'openings', 0],
+  link: ['capability', 'links', 0],
+  update: ['turn result', 0, 'update'],
+  write: ['turn result', 0, 'update', 'writes', 0],
+  envelope: ['entry', 'envelope'],
+  'applied outcome': ['turn result', 0],
+  'failed outcome': ['turn result', 0],
+  'waiting batch': ['machine', 'inbox', 0],
+  failure: ['machine', 'lastFailure'],
 };
 
 type Row = { readonly name: string; readonly values: string };
@@ -52,12 +65,18 @@ type Fields = Record<Step, unknown>;
 
 function find(type: string): Found {
   const [name, ...way] = within[type] ?? [type];
-  const { codec, value } = wireTypes.find((one) => one.name === name)!;
+  const { codec, value } = [...wireTypes, ...machineTypes].find((one) => one.name === name)!;
   const read = (from: unknown): Fields | null =>
     way.reduce<Fields | null>((at, step) => (at?.[step] ?? null) as Fields | null, from as Fields);
-  const sample = Array.from({ length: 256 }, (_, index) => codec.encode(value(index))).find(
-    (bytes) => read(codec.decode(bytes)) !== null,
-  )!;
+  // A table of one kind of a union is named after that kind.
+  const kind = /^(\w+) outcome$/.exec(type)?.[1];
+  const samples = Array.from({ length: 256 }, (_, index) => value(index)).filter(
+    (one) => read(one) !== null && (kind === undefined || read(one)!.kind === kind),
+  );
+  // The limits of a list can only be tried with one of its entries.
+  const isFull = (one: unknown): boolean =>
+    Object.values(read(one)!).every((field) => field !== null && `${field}` !== '');
+  const sample = codec.encode(samples.find(isFull) ?? samples[0]);
   const whole = dagCbor.decode<Wire>(sample);
   const path: number[] = [];
   let [at, wire] = [codec.decode(sample) as Fields, whole as readonly Wire[]];
@@ -70,10 +89,11 @@ function find(type: string): Found {
     wire = (isUnion ? (wire[1] as readonly Wire[]) : wire)[place] as readonly Wire[];
     at = at[step] as Fields;
   }
+  if (kind !== undefined) path.push(1);
   return {
     codec,
-    names: Object.keys(at),
-    fields: wire,
+    names: Object.keys(at).slice(kind === undefined ? 0 : 1),
+    fields: kind === undefined ? wire : (wire[1] as readonly Wire[]),
     write: (place, field) => dagCbor.encode(replaced(whole, [...path, place], field)),
     read: (from) => read(from)!,
   };
@@ -157,6 +177,7 @@ test('there is a table of every struct that a stranger has to read', () => {
     'lane claim',
     'log entry',
     'handover',
+    ...['capability', 'value', 'message', 'batch', 'entry', 'machine'],
   ];
   const named = [...types, 'receipt', 'state proof', ...Object.keys(within)];
   expect(tables.map(({ type }) => type).sort()).toEqual(named.sort());
@@ -164,6 +185,48 @@ test('there is a table of every struct that a stranger has to read', () => {
 
 test.each(tables)('$type', (table) => {
   expect(differences(table)).toEqual([]);
+});
+
+const machinePage = readFileSync(`${folder}machine.md`, 'utf8');
+
+test('the keys of machines in the state, and the bytes of their values', () => {
+  // Without a state behind it, each place of the store tells its codec and its key.
+  const places: { key: Uint8Array; bytesMax: number }[] = [];
+  const place = ({ bytesMax }: Codec<unknown>, key: Uint8Array) => places.push({ key, bytesMax });
+  const { cursor, counts, count, credit, ...named } = machineStore({ place } as never);
+  const digest = hash('dev', 'a name');
+  /** For each name on the page: what the store is asked with, and the bytes that follow the text. */
+  const names: Readonly<Record<string, readonly [unknown[], ...Uint8Array[]]>> = {
+    '': [[]],
+    address: [[digest], digest],
+    id: [[digest], digest],
+    number: [[258], uint64(258)],
+    second: [[258], uint64(258)],
+    'address, key': [[digest, 'é'], digest, utf8('é')],
+    'H(`link`, maker, tag)': [[digest, 'é'], hash('link', digest, 'é')],
+  };
+  const rows = [...machinePage.matchAll(/^\| `(\w+)(\/?)` ?([^|]*?) ?\| .* \| ([\d,]+) \|$/gm)];
+  expect(rows.map(([, word]) => word)).toEqual([...Object.keys(named), 'counters']);
+  for (const [, word, slash, name, most] of rows) {
+    const [asked, ...parts] = names[name!]!;
+    if (word !== 'counters') Reflect.apply(named[word as keyof typeof named], null, asked);
+    expect(word === 'counters' ? places[0] : places.at(-1), word).toEqual({
+      key: concatBytes(utf8(`${word}${slash}`), ...parts),
+      bytesMax: Number(integer(most!)),
+    });
+  }
+});
+
+test.each([
+  ['method', (text: string) => methodsShape.write([text])],
+  ['key', keyShape.write],
+  ['tag', tagShape.write],
+] as const)('the bytes of a %s', (name, write) => {
+  const said = new RegExp(`\\*${name}\\* (?:is )?(\\d+)\\.\\.(\\d+) bytes`).exec(machinePage)!;
+  const [least, most] = [Number(said[1]), Number(said[2])];
+  for (const size of [least, most]) expect(() => write('x'.repeat(size))).not.toThrow();
+  for (const size of [least - 1, most + 1].filter((one) => one >= 0))
+    expect(() => write('x'.repeat(size))).toThrow();
 });
 
 test('each difference is told', () => {
