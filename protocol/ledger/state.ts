@@ -9,7 +9,6 @@ import { uint64 } from '../crypto/hash.ts';
 import { type HiddenLane, hiddenLaneCodec } from '../hidden/lane.ts';
 import { mapGet, mapUpdate, type StateMap } from '../merkle/map.ts';
 import {
-  blockJobCountMax,
   digestBytes,
   heightMax,
   openJobCountMax,
@@ -58,13 +57,16 @@ const idsCodec = codec(
 const laneRefShape = struct({ job: fixedBytes(digestBytes), lane: uint(seatCountMax - 1) });
 /** A lane of an open job, by its place in it. */
 export type LaneRef = ShapeOf<typeof laneRefShape>;
-/** Lanes that one block can draw, at most: each of its jobs has one for each seat. */
-const laneRefCountMax = blockJobCountMax * seatCountMax;
+/**
+ * As many as an array holds. No rule bounds these lists: the lanes of all open jobs can be due in one
+ * tick, beside deadlines that ended lanes have left behind, and a block cannot refuse them.
+ */
+const laneRefCountMax = 2 ** 32 - 1;
 const laneRefsCodec = codec(
   'lanes',
   laneRefCountMax * 48,
   list(laneRefShape, laneRefCountMax),
-  2 ** 21,
+  3 * laneRefCountMax + 1,
 );
 const countCodec = codec('count', 16, uint(2 ** 32));
 const nonceNameCodec = codec('nonce name', 64, fixedBytes(publicKeyBytes + 8));

@@ -1,0 +1,40 @@
+// Goal: as in ledger-limits.test.ts, also where seats lie, abstain or are silent; and no number of
+// lanes that are due together stops the chain.
+// Method: the same jobs from more seeds; a state whose agenda is crowded already.
+import { expect, test } from 'vitest';
+import { nativeSha256 } from '../../node/crypto.ts';
+import { hash, installSha256 } from '../../protocol/crypto/hash.ts';
+import { jobId } from '../../protocol/job/job.ts';
+import { tickMs } from '../../protocol/ledger/agenda.ts';
+import { StateCursor } from '../../protocol/ledger/state.ts';
+import { blockJobCountMax, seatCountMax } from '../../protocol/params.ts';
+import { runJobsAtLimits } from '../support/job-limits.ts';
+import { hiddenWorld, smallProgram } from '../support/ledger-world.ts';
+
+installSha256(nativeSha256);
+
+test('jobs at their limits are drawn and end, in each way that a job can', () => {
+  const seeds = Array.from({ length: Number(process.env.WORLDS ?? 36) }, (_, seed) => seed);
+  const states = seeds.flatMap((seed) => runJobsAtLimits(seed, 10));
+  expect(states.length).toBeGreaterThan(3 * seeds.length);
+  expect(new Set(states)).toEqual(new Set(['settled', 'failed', 'voided', 'expired']));
+});
+
+test('more lanes can be due in one tick than one block can draw', () => {
+  const world = hiddenWorld(4);
+  const signed = world.job(smallProgram, { subtasks: 1, slowItemMs: 0 });
+  world.block([{ kind: 'job', signed }]);
+  const { header, map } = world.tip;
+  const tick = Math.ceil(
+    (header.timeMs + 1_000 + world.genesis.parameters.commitWindowMs) / tickMs,
+  );
+  // As many as 4,096 open jobs of the tier `none` have among 64 seats.
+  const count = blockJobCountMax * seatCountMax;
+  const crowded = new StateCursor(map);
+  crowded.setDue(tick, new Array(count).fill({ job: hash('dev', 'another job'), lane: 0 }));
+  world.chains[header.height] = { ...world.tip, map: crowded.finish() };
+  world.block();
+  expect(new StateCursor(world.tip.map).due(tick).length).toBe(count + 1);
+  world.block(world.due().map((one) => ({ kind: 'statement', signed: one })));
+  expect(world.record(jobId(signed.job))!.state).toBe('settled');
+});
