@@ -11,7 +11,7 @@
  *
  * The rules are in spec/protocol/codec.md.
  */
-import * as dagCbor from '@ipld/dag-cbor';
+import { decode as decodeCbor, encode as encodeCbor } from 'cborg';
 import { mark } from '../assert.ts';
 import { sameBytes } from '../brand.ts';
 import { CodecError } from './error.ts';
@@ -29,6 +29,17 @@ export type Codec<T> = {
 
 /** Items of an encoding where a codec says nothing else: some milliseconds of work. */
 const headsMaxDefault = 65_536;
+
+/** The rules of dag-cbor. Its links are never used, and reading them would cost a page 4 kB. */
+const strictly = {
+  strict: true,
+  allowIndefinite: false,
+  allowNaN: false,
+  allowInfinity: false,
+  allowBigInt: true,
+  coerceUndefinedToNull: true,
+  rejectDuplicateMapKeys: true,
+};
 
 /** The value type of a codec. */
 export type CodecOf<C> = C extends Codec<infer T> ? T : never;
@@ -63,7 +74,7 @@ export function codec<T>(
       throw new CodecError({ code: 'CODEC_TOO_MANY', headsMax });
     }
     const value = shaped(shape, parse(bytes), name);
-    if (!sameBytes(dagCbor.encode(shape.write(value)), bytes)) {
+    if (!sameBytes(encodeCbor(shape.write(value)), bytes)) {
       mark('E4');
       throw new CodecError({ code: 'CODEC_NOT_CANONICAL' });
     }
@@ -75,7 +86,7 @@ export function codec<T>(
 
 function parse(bytes: Uint8Array): Wire {
   try {
-    return dagCbor.decode<Wire>(bytes);
+    return decodeCbor(bytes, strictly);
   } catch (cause) {
     mark('E2');
     const reason = cause instanceof RangeError ? 'nested too deeply' : (cause as Error).message;
@@ -94,7 +105,7 @@ function shaped<T>(shape: Shape<T>, wire: Wire, name: string): T {
 
 /** The library may hand out a Buffer, whose `slice` shares memory: ours are plain bytes. */
 function written(wire: Wire): Uint8Array {
-  const { buffer, byteOffset, byteLength } = dagCbor.encode(wire);
+  const { buffer, byteOffset, byteLength } = encodeCbor(wire);
   return new Uint8Array(buffer, byteOffset, byteLength);
 }
 

@@ -59,7 +59,7 @@ describe('the bundle', () => {
     expect(text.match(networkWords)).toBeNull();
     expect('fetch(a); import("b")'.match(networkWords)).toHaveLength(2);
     const own = /(^|\/)(protocol\/|<stdin>$)/;
-    const packages = /\/node_modules\/(@ipld\/dag-cbor|cborg|multiformats|@noble\/\w+)\//;
+    const packages = /\/node_modules\/(cborg|@noble\/\w+)\//;
     expect(inputs.filter((path) => !own.test(path) && !packages.test(path))).toEqual([]);
     const twin = bundle({ stdin: { contents: "import 'node:fs';", resolveDir: '.' } });
     await expect(twin).rejects.toThrow('node:fs');
