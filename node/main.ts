@@ -2,9 +2,13 @@
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { accountSend, accountShow } from './cli/commands/account.ts';
+import { collectionCommands } from './cli/commands/collection.ts';
+import { collectionDemo } from './cli/commands/collection-demo.ts';
+import { collectionCut, collectionProve } from './cli/commands/collection-prove.ts';
 import { dataGet, dataPut } from './cli/commands/data.ts';
 import { demo, dev } from './cli/commands/dev.ts';
 import { explain } from './cli/commands/explain.ts';
+import { folderSync } from './cli/commands/folder.ts';
 import { genesisNew } from './cli/commands/genesis.ts';
 import {
   jobCancel,
@@ -22,6 +26,7 @@ import { programBuild, programNew, programTest } from './cli/commands/program.ts
 import { programBench } from './cli/commands/program-bench.ts';
 import { programCheck } from './cli/commands/program-check.ts';
 import { quote } from './cli/commands/quote.ts';
+import { rulesCheck } from './cli/commands/rules.ts';
 import { run } from './cli/commands/run.ts';
 import { spec } from './cli/commands/spec.ts';
 import { stateGet } from './cli/commands/state.ts';
@@ -43,6 +48,12 @@ const commands = [
   accountShow,
   accountSend,
   ...machineCommands,
+  ...collectionCommands,
+  collectionCut,
+  collectionProve,
+  collectionDemo,
+  folderSync,
+  rulesCheck,
   stateGet,
   verify,
   quote,

@@ -78,6 +78,8 @@ export const buckets = {
   overrun: 21,
   /** Proofs of the seats that follow an epoch, by its number, where they are others. */
   handover: 22,
+  /** Records of collections, in a database of their own. */
+  collection: 23,
 } as const;
 export type Bucket = keyof typeof buckets;
 

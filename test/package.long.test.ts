@@ -99,6 +99,14 @@ describe('the command', () => {
     const anwansi = (...words: string[]) => run('node_modules/.bin/anwansi', ...words);
     expect((await anwansi('explain', 'STORE_LOCKED')).stdout).toMatch(/^STORE_LOCKED$/m);
     expect((await anwansi('spec', 'consistency')).stdout).toMatch(/^# D1: Consistency$/m);
+    expect((await anwansi('collection', 'demo')).stdout).toContain('proved 23.5');
+    write(
+      'rules.mjs',
+      `import { rules } from 'anwansi/react';
+       export const all = rules({ drop: { takes: ['a'], gives: () => [] } });
+       export const examples = [['a', 1]];`,
+    );
+    expect((await anwansi('rules', 'check', 'rules.mjs')).stdout).toMatch(/^drop: any order/);
     await anwansi('program', 'new', 'my-sum', '--lang', 'as');
     expect(readdirSync(join(project, 'my-sum', 'source'))).toContain('program.ts');
   });
@@ -132,6 +140,10 @@ describe('the libraries', () => {
        import { foldAndRender } from 'anwansi/browser';
        import { workerSource } from 'anwansi/browser/worker-source';
        import { type Client, createClient } from 'anwansi/client';
+       export { reactor } from 'anwansi/react';
+       export { openPeer } from 'anwansi/replicate';
+       export { readDocument } from 'anwansi/replicate/merge';
+       export { provedResults } from 'anwansi/replicate/prove';
        import { type Audit, auditReceipt, devTrust } from 'anwansi/verify';
        export const audit: Audit = auditReceipt(new Uint8Array(), devTrust);
        export const client: Client = createClient({ url: 'http://127.0.0.1:1' });

@@ -30,6 +30,7 @@ const letters: Readonly<Record<string, string>> = {
   storage: 'B',
   sync: 'Y',
   laws: 'T',
+  replication: 'P',
 };
 
 type Texts = ReadonlyMap<string, string>;

@@ -17,7 +17,7 @@ const protocolRows = [
   ['codec'],
   ['crypto'],
   ['merkle'],
-  ['algebra', 'sampling'],
+  ['algebra', 'sampling', 'replication'],
   ['execution', 'machine'],
   ['job', 'account'],
   ['consensus', 'aggregation'],
@@ -36,6 +36,7 @@ const nodeRows = [
   ['runtime'],
   ['api'],
   ['operator', 'client'],
+  ['replicate'],
   ['cli'],
 ];
 
@@ -44,7 +45,7 @@ const nodeEntry = 'node/main.ts';
 
 /** External packages that a room of protocol/ may import; the other rooms import none. */
 const roomPackages: Readonly<Record<string, RegExp>> = {
-  codec: /^(@ipld\/dag-cbor|multiformats)(\/|$)/,
+  codec: /^cborg$/,
   crypto: /^@noble\//,
 };
 
@@ -53,6 +54,7 @@ const packagePlaces: readonly (readonly [packages: RegExp, place: string])[] = [
   [/^@chainsafe\/hashtree$/, 'node/runtime/hashes.ts'],
   [/^(libp2p|@libp2p\/.*|@chainsafe\/.*|@multiformats\/.*)$/, 'node/network/'],
   [/^classic-level$/, 'node/storage/'],
+  [/^(idb|ws|node-diff3)$/, 'node/replicate/'],
   [/^commander$/, 'node/cli/'],
   [/^merkletreejs$/, 'node/runtime/receipts.ts'],
   [/^(hono|@hono\/.*|prom-client)$|^hono\//, 'node/api/'],
@@ -224,7 +226,10 @@ function sources(): string[] {
         join(room, name.replaceAll('\\', '/')),
       ),
     )
-    .filter((path) => /\.m?[tj]s$/.test(path) && !/^programs\/[^/]+\/source\//.test(path));
+    .filter(
+      (path) =>
+        /\.m?[tj]s$/.test(path) && !/^programs\/[^/]+\/source\/|\/node_modules\//.test(path),
+    );
 }
 
 const texts = new Map(sources().map((path) => [path, readFileSync(join(root, path), 'utf8')]));

@@ -59,6 +59,18 @@ export const configSchema = z.strictObject({
   metrics: z.strictObject({
     port: port.default(26_923).describe('Port of the metrics, on loopback.'),
   }),
+  collections: z.strictObject({
+    serve: z
+      .boolean()
+      .default(false)
+      .describe('Whether the node also replicates the collections of its data directory.'),
+    host: place.default('127.0.0.1').describe('Address for WebSockets of their peers.'),
+    port: port.default(26_924).describe('Port for these WebSockets.'),
+    token_file: place
+      .optional()
+      .describe('File with the token that peers need; required on any but a loopback address.'),
+    peers: z.array(place).max(64).default([]).describe('URLs of peers to stay connected to.'),
+  }),
   blobs: z.strictObject({
     quota_bytes: z
       .int()

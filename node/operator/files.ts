@@ -239,7 +239,10 @@ export async function makeKeys(paths: OperatorPaths): Promise<MadeKeys> {
 }
 
 /** Reads a key file. @throws OperatorError `KEY_MISSING`, `KEY_MODE`, `KEY_MALFORMED` */
-export async function readKey(paths: OperatorPaths, file: string): Promise<Uint8Array> {
+export async function readKey(
+  paths: Pick<OperatorPaths, 'keys'>,
+  file: string,
+): Promise<Uint8Array> {
   const bytes = await readBounded(file, keyFileBytesMax);
   if (bytes === null) throw new OperatorError({ code: 'KEY_MISSING', file });
   await checkPrivate(paths.keys);

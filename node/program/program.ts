@@ -87,6 +87,14 @@ export function bundledProgram(name: string): string {
   return join(programsFolder, name, `${name}.wasm`);
 }
 
+/** The example programs that come built. */
+export async function exampleNames(): Promise<string[]> {
+  const names: string[] = [];
+  for (const name of await readdir(programsFolder).catch(() => []))
+    if (await exists(bundledProgram(name))) names.push(name);
+  return names;
+}
+
 /**
  * The file of a program: that of an example program, of a folder with program.json, or a path. If a
  * name could be an example program or such a folder, it is refused.
@@ -151,9 +159,7 @@ async function meantBy(
     if (name.endsWith('.wasm')) add(name.slice(0, -'.wasm'.length), `${typed}${name}`);
     else if (await exists(join(folder, name, projectFile))) add(name, `${typed}${name}`);
   }
-  if (typed === '')
-    for (const name of await readdir(programsFolder).catch(() => []))
-      if (await exists(bundledProgram(name))) add(name, name);
+  if (typed === '') for (const name of await exampleNames()) add(name, name);
   const nearest = nearestWord(basename(written).replace(/\.wasm$/, ''), [...words.keys()]);
   return nearest === null ? null : words.get(nearest)!;
 }

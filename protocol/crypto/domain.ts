@@ -35,7 +35,14 @@ export type HashDomain =
   | 'transaction'
   | 'machine'
   | 'link'
-  | 'random';
+  | 'random'
+  | 'collection'
+  | 'entry'
+  | 'seal'
+  | 'region'
+  | 'incarnation'
+  | 'piece'
+  | 'fact';
 
 /** Purposes for which a key signs. */
 export type SignatureDomain =
@@ -51,7 +58,8 @@ export type SignatureDomain =
   | 'name'
   | 'publish'
   | 'transaction'
-  | 'consent';
+  | 'consent'
+  | 'entries';
 
 /**
  * The bytes of a tag: `anwansi/1/`, its name, and a zero byte as its end.

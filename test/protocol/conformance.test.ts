@@ -10,11 +10,12 @@ import { concatBytes, hex, sameBytes } from '../../protocol/brand.ts';
 import { tryDecode } from '../../protocol/codec/codec.ts';
 import { installSha256, sha256, uint64 } from '../../protocol/crypto/hash.ts';
 import { machineTypes } from '../support/machine-cases.ts';
+import { replicationTypes } from '../support/replication-cases.ts';
 import { wireTypes as sealedTypes } from '../support/wire-cases.ts';
 
 installSha256(nativeSha256);
 
-const wireTypes = [...sealedTypes, ...machineTypes];
+const wireTypes = [...sealedTypes, ...machineTypes, ...replicationTypes];
 const caseCount = 1_024;
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const file = join(root, 'spec/vectors/conformance.json');

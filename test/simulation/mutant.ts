@@ -9,7 +9,14 @@ import type { Machine } from './machine.ts';
 export type Cut = { readonly file: string; readonly text: string; readonly by: string };
 
 /** Rooms that are copied, so that a cut in one of them is seen by all. */
-const rooms = ['consensus', 'aggregation', 'machine', 'ledger', 'ledger/machines', 'replica'];
+const replicaRooms = [
+  'consensus',
+  'aggregation',
+  'machine',
+  'ledger',
+  'ledger/machines',
+  'replica',
+];
 
 /** The replica without some rules. @throws if the source no longer says what is cut out. */
 export async function loadMachine(cuts: readonly Cut[]): Promise<Machine> {
@@ -19,7 +26,11 @@ export async function loadMachine(cuts: readonly Cut[]): Promise<Machine> {
 }
 
 /** What some files of `protocol/` export, without some rules. */
-export async function loadTwin<T>(cuts: readonly Cut[], files: readonly string[]): Promise<T> {
+export async function loadTwin<T>(
+  cuts: readonly Cut[],
+  files: readonly string[],
+  rooms: readonly string[] = replicaRooms,
+): Promise<T> {
   const protocol = new URL('../../protocol/', import.meta.url);
   const folder = mkdtempSync(join(tmpdir(), 'replica-twin-'));
   try {

@@ -52,6 +52,10 @@ export const nodeStart = defineCommand({
     },
     apiPort: { ...port, describe: 'Port of the HTTP API. Default: 26922.' },
     metricsPort: { ...port, describe: 'Port of the metrics. Default: 26923.' },
+    collectionsServe: {
+      kind: 'flag',
+      describe: 'Also replicate the collections of the data directory, on port 26924.',
+    },
     logLevel: { kind: 'text', placeholder: 'LEVEL', describe: 'Minimum log level.' },
     validator: {
       kind: 'flag',
@@ -80,6 +84,7 @@ export const nodeStart = defineCommand({
         'api.host': values.apiHost,
         'api.port': values.apiPort,
         'metrics.port': values.metricsPort,
+        'collections.serve': values.collectionsServe || undefined,
         'log.level': values.logLevel,
       },
       environment,
@@ -94,7 +99,9 @@ export const nodeStart = defineCommand({
       genesisFile: values.genesis ?? null,
       role: values.observer ? 'observer' : values.validator ? 'validator' : 'any',
       log,
-      servers,
+      servers: settled.config.collections.serve
+        ? [...servers, (await import('../../replicate/host.ts')).collectionsServer]
+        : servers,
     });
     context.onExit(() => validator.stop());
     if (!signal.aborted) sayReady(context, validator, values.genesis ?? paths.genesis);

@@ -1,0 +1,148 @@
+/** The commands `collection cut` and `collection prove`. */
+import type { Trust } from '../../../protocol/receipt/trust.ts';
+import type { Client } from '../../client/http.ts';
+import type { Sequencer } from '../../replicate/cuts.ts';
+import { type Context, defineCommand } from '../command.ts';
+import { askNode, findNode, nodeOptions, openClient, shortened, toldError } from '../connect.ts';
+import { usageError } from '../error.ts';
+import { checkTarget, parseLoss, programArgument, writeTarget } from '../options.ts';
+import { keyFile, ownKeys } from './account.ts';
+import { local, machineOption, name, openNamed, printLines, trustOption } from './collection.ts';
+
+const options = {
+  ...local,
+  ...nodeOptions,
+  keyFile,
+  trust: trustOption,
+  machine: { ...machineOption, default: 'sequencer' },
+} as const;
+
+type NetworkAccess = {
+  readonly keys: Awaited<ReturnType<typeof ownKeys>>;
+  readonly trust: Trust;
+  readonly sequencer: Sequencer | undefined;
+};
+
+async function accessTo(
+  node: Client,
+  values: { keyFile: string | undefined; trust: string | undefined; machine: string },
+  isOrdered: boolean,
+  context: Context,
+): Promise<NetworkAccess> {
+  const [{ chosenTrust }, { openAccount }, { machineOrder }] = await Promise.all([
+    import('../remote-job.ts'),
+    import('../../client/machines.ts'),
+    import('../../replicate/prove.ts'),
+  ]);
+  const { signal } = context;
+  const keys = await ownKeys(await node.genesis({ signal }), values.keyFile, context);
+  const trust = await chosenTrust(node, values.trust, context);
+  if (!isOrdered) return { keys, trust, sequencer: undefined };
+  const account = await openAccount({ node, keys, signal });
+  return { keys, trust, sequencer: machineOrder(trust, { node, account, name: values.machine }) };
+}
+
+export const collectionCut = defineCommand({
+  name: 'collection cut',
+  summary: 'Fix which entries count so far, for all peers.',
+  examples: [['anwansi collection cut orders', 'On the peer whose key is its order.']],
+  arguments: { name },
+  options,
+  run: async (context, values) => {
+    const collection = await openNamed(context, values);
+    const { makeCut } = await import('../../replicate/cuts.ts');
+    const cuts = collection.definition.order?.startsWith('machine:')
+      ? await askNode(values, context, async (node) =>
+          makeCut(collection, (await accessTo(node, values, true, context)).sequencer),
+        )
+      : await makeCut(collection);
+    const { number, id, entries } = cuts.at(-1)!;
+    const line = `cut ${number} has ${entries.length} entries`;
+    return printLines(context, { number, id, entries: entries.length }, [line]);
+  },
+});
+
+export const collectionProve = defineCommand({
+  name: 'collection prove',
+  summary: 'Make a cut, run a program over it as a job, and put the receipt into the collection.',
+  examples: [
+    [
+      'anwansi collection prove readings --program mean',
+      'Through the node of this machine, or else on a network inside this command.',
+    ],
+  ],
+  arguments: { name },
+  options: {
+    ...options,
+    program: { kind: 'text', placeholder: 'PROGRAM', describe: programArgument },
+    params: {
+      kind: 'text',
+      placeholder: 'JSON',
+      describe: 'Its parameters. Default for a program that takes a column: the first one.',
+    },
+    loss: {
+      kind: 'text',
+      placeholder: 'P',
+      default: '1e-9',
+      describe: 'Accepted probability of a wrong result.',
+    },
+    receipt: { kind: 'target', placeholder: 'FILE', describe: 'Also save the receipt as a file.' },
+  },
+  run: async (context, values) => {
+    const { output, resolvePath } = context;
+    if (values.program === undefined) throw usageError('missing --program', 'Add --program mean.');
+    const loss = Number(`1e-${parseLoss(values.loss)}`);
+    if (values.receipt !== undefined) await checkTarget(values.receipt);
+    const [{ loadProgram }, { prove }, { sandboxFor }, { provedDocument, provedLines }] =
+      await Promise.all([
+        import('../../program/program.ts'),
+        import('../../replicate/prove.ts'),
+        import('../answer.ts'),
+        import('../proved.ts'),
+      ]);
+    const { bytes: program } = await loadProgram(values.program, resolvePath);
+    const collection = await openNamed(context, values);
+    const isOrdered = collection.definition.order?.startsWith('machine:') === true;
+    const needsNode = isOrdered || (values.keyFile ?? values.trust) !== undefined;
+    const { node, failed } = await nodeFor(values, needsNode, context);
+    const signal = AbortSignal.any([context.signal, failed]);
+    const proving = async () =>
+      prove(
+        collection,
+        { program, params: values.params, loss, name: `collection ${values.name}` },
+        {
+          ...(await accessTo(node, values, isOrdered, context)),
+          ...{ node, signal, executor: await sandboxFor(context) },
+          onEvent: (event) => {
+            if (event.kind === 'prepared') event.notes.forEach(output.warn);
+            if (event.kind === 'submitting') output.note(`job ${shortened(event.job)} is running`);
+          },
+        },
+      );
+    const proved = await proving().catch(async (error: unknown) => {
+      throw await toldError(error);
+    });
+    if (values.receipt !== undefined) await writeTarget(values.receipt, proved.receipt);
+    const document = provedDocument(values.program, proved);
+    return printLines(context, document, provedLines(document));
+  },
+});
+
+/** The given node, or that of this machine, or an embedded network. */
+export async function nodeFor(
+  values: { readonly api: string | undefined; readonly tokenFile: string | undefined },
+  needsNode: boolean,
+  context: Context,
+): Promise<{ readonly node: Client; readonly failed: AbortSignal }> {
+  if (values.api !== 'embedded') {
+    const isNamed = values.api !== undefined || needsNode;
+    const node = await (isNamed ? openClient : findNode)(values, context);
+    if (node !== null) return { node, failed: context.signal };
+  }
+  const [{ startNetwork }, { localNode }] = await Promise.all([
+    import('../run-job.ts'),
+    import('../../client/local-node.ts'),
+  ]);
+  const wish = { seats: 7, faulty: 0, fault: null, seed: null, looking: true };
+  return localNode(await startNetwork(wish, context));
+}

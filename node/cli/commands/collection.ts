@@ -1,0 +1,427 @@
+/** The commands under `collection` that need no validator. */
+import { hex } from '../../../protocol/brand.ts';
+import { suppliedAlgebras } from '../../../protocol/replication/algebras.ts';
+import { fired } from '../../async.ts';
+import type { Collection } from '../../replicate/collection.ts';
+import { withoutControls } from '../../text.ts';
+import { type Context, defineCommand } from '../command.ts';
+import { dataDirectory, dataDirOption, nodeOptions, openClient, shortened } from '../connect.ts';
+import { usageError } from '../error.ts';
+import { checkTarget } from '../options.ts';
+import { catalogued } from '../transaction.ts';
+import { keyFile, ownKeys } from './account.ts';
+
+export const name = { kind: 'text', describe: 'Name of the collection.' } as const;
+const key = { kind: 'text', describe: 'Key, of at most 200 bytes.' } as const;
+export const local = { dataDir: dataDirOption } as const;
+export const peerOption = {
+  kind: 'text',
+  placeholder: 'URL|DIR',
+  describe: 'Another peer: ws://HOST:PORT, with ?token=… if it wants one, or a data directory.',
+} as const;
+export const trustOption = {
+  kind: 'text',
+  placeholder: 'FILE|dev',
+  orSource: true,
+  describe: 'Trust file that receipts and cuts of a network are audited by.',
+} as const;
+export const machineOption = {
+  kind: 'text',
+  placeholder: 'NAME',
+  describe: 'Your name for the capability to the machine that orders the cuts.',
+} as const;
+
+type LocalValues = { readonly dataDir: string | undefined; readonly name: string };
+
+export async function openNamed(context: Context, values: LocalValues): Promise<Collection> {
+  const { commandPeer } = await import('../peer.ts');
+  return (await commandPeer(context, values)).open(values.name);
+}
+
+/** Strangers' text is shown as text. */
+export function printLines(
+  { output }: Context,
+  data: unknown,
+  lines: readonly string[],
+): undefined {
+  const text = lines.map((line) => `${withoutControls(line)}\n`).join('');
+  output.result(data, Buffer.from(text));
+}
+
+const asJson = (value: unknown): unknown =>
+  value instanceof Uint8Array ? { bytes: hex(value) } : value;
+const shownValue = (value: unknown): string => JSON.stringify(asJson(value));
+
+const collectionNew = defineCommand({
+  name: 'collection new',
+  summary: 'Create a collection.',
+  examples: [
+    ['anwansi collection new todos', 'The latest value under a key counts.'],
+    ['anwansi collection new votes --algebra sum --writers me', 'Sums; only you may write.'],
+  ],
+  arguments: { name },
+  options: {
+    ...local,
+    algebra: {
+      kind: 'text',
+      placeholder: 'NAME',
+      default: 'latest',
+      choices: [...suppliedAlgebras.map((one) => one.name), 'files'],
+      describe: 'How the values under a key are merged.',
+    },
+    writers: {
+      kind: 'texts',
+      placeholder: 'KEY',
+      describe: 'Public keys that may write, or "me". Default: whoever is connected.',
+    },
+    order: {
+      kind: 'text',
+      placeholder: 'KEY|me|none',
+      describe: 'Who makes cuts. Default: me.',
+    },
+    machine: machineOption,
+    ...nodeOptions,
+    keyFile,
+  },
+  run: async (context, values) => {
+    if (values.order !== undefined && values.machine !== undefined)
+      throw usageError('--order and --machine exclude each other', 'Use one of them.');
+    const [{ commandPeer }, { openDefined }] = await Promise.all([
+      import('../peer.ts'),
+      import('../../replicate/host.ts'),
+    ]);
+    const { peer } = await commandPeer(context, values);
+    if ((await peer.definitions()).some((one) => one.name === values.name))
+      throw usageError(`there is a collection ${values.name} already`, 'Choose another name.');
+    const own = await peer.publicKey();
+    const keyOf = (word: string): string => (word === 'me' ? own : word.toLowerCase());
+    let order = values.order === 'none' ? null : keyOf(values.order ?? 'me');
+    if (values.machine !== undefined) {
+      const { openAccount } = await import('../../client/machines.ts');
+      const node = await openClient(values, context);
+      const keys = await ownKeys(await node.genesis(), values.keyFile, context);
+      const account = await openAccount({ node, keys, signal: context.signal });
+      order = `machine:${(await node.status()).network}:${hex(await account.locate(values.machine))}`;
+    }
+    const writers = values.writers.length === 0 ? null : values.writers.map(keyOf);
+    const terms = { name: values.name, algebra: values.algebra, writers, order, salt: '' };
+    const { id, definition, status } = openDefined(peer, terms);
+    await status();
+    return printLines(context, { id, ...definition }, [`created ${values.name}, ${shortened(id)}`]);
+  },
+});
+
+const collectionList = defineCommand({
+  name: 'collection list',
+  summary: 'List the collections of this peer, and its public key.',
+  examples: [['anwansi collection list', 'Name, algebra and number of entries of each.']],
+  options: local,
+  run: async (context, values) => {
+    const { peer, open } = await (await import('../peer.ts')).commandPeer(context, values);
+    const collections = [];
+    for (const definition of await peer.definitions()) {
+      const { id, status } = await open(definition.name);
+      collections.push({ id, ...definition, entries: (await status()).entries });
+    }
+    const publicKey = await peer.publicKey();
+    return printLines(context, { publicKey, collections }, [
+      `your key: ${publicKey}`,
+      ...collections.map((one) => `${one.name}  ${one.algebra}  ${one.entries} entries`),
+    ]);
+  },
+});
+
+const collectionShow = defineCommand({
+  name: 'collection show',
+  summary: 'Show a collection: its terms, its root, what is proved, and what came since.',
+  examples: [['anwansi collection show readings --trust dev', 'Audits its receipts, offline.']],
+  arguments: { name },
+  options: {
+    ...local,
+    trust: trustOption,
+    program: {
+      kind: 'texts',
+      placeholder: 'PROGRAM',
+      describe: 'Programs whose results count. Default: the example programs.',
+    },
+  },
+  run: async (context, values) => {
+    const collection = await openNamed(context, values);
+    const { provedSummary } = await import('../proved.ts');
+    const { id, definition } = collection;
+    const { root, entries, bytes } = await collection.status();
+    const { document, lines } = await provedSummary(collection, values, context);
+    return printLines(context, { id, ...definition, root, entries, bytes, ...document }, [
+      `id       ${id}`,
+      `algebra  ${definition.algebra}`,
+      `writers  ${definition.writers?.join(' ') ?? 'whoever is connected'}`,
+      `order    ${definition.order ?? 'none'}`,
+      `root     ${root}`,
+      `entries  ${entries}, about ${bytes} bytes`,
+      ...lines,
+    ]);
+  },
+});
+
+/** JSON, or else text. What begins like JSON and is none is more likely a mistake than a text. */
+function parseValue(text: string): unknown {
+  let value: unknown;
+  try {
+    value = JSON.parse(text);
+  } catch (error) {
+    if (!/^\s*[[{"]/.test(text)) return text;
+    throw usageError(
+      `the value is no JSON: ${(error as Error).message}`,
+      'Quote it for the shell.',
+    );
+  }
+  if (typeof value === 'number' && !(Math.abs(value) <= Number.MAX_SAFE_INTEGER))
+    throw usageError(`${text} would be rounded`, `Write it as a text: '"${text}"'.`);
+  return value;
+}
+
+const writing = (verb: 'put' | 'add', summary: string, example: readonly [string, string]) =>
+  defineCommand({
+    name: `collection ${verb}`,
+    summary,
+    examples: [example],
+    arguments: {
+      name,
+      key,
+      value: { kind: 'text', optional: true, describe: 'JSON, or a text.' },
+    },
+    options: {
+      ...local,
+      file: {
+        kind: 'source',
+        placeholder: 'FILE',
+        describe: 'Store a file as a blob; the value is {"blob": ID}.',
+      },
+    },
+    run: async (context, values) => {
+      if ((values.value === undefined) === (values.file === undefined))
+        throw usageError('expected either a VALUE or --file', 'Give one of them.');
+      const collection = await openNamed(context, values);
+      const [{ putBlob }, { createReadStream }] = await Promise.all([
+        import('../../replicate/blobs.ts'),
+        import('node:fs'),
+      ]);
+      await collection[verb](
+        values.key,
+        values.file === undefined
+          ? parseValue(values.value!)
+          : { blob: await putBlob(collection, createReadStream(values.file)) },
+      );
+      return printLines(context, { key: values.key }, []);
+    },
+  });
+
+const collectionRemove = defineCommand({
+  name: 'collection remove',
+  summary: 'Remove what this peer has seen under a key.',
+  examples: [['anwansi collection remove todos milk', 'A concurrent write stays.']],
+  arguments: { name, key },
+  options: local,
+  run: async (context, values) => {
+    await (await openNamed(context, values)).remove(values.key);
+    return printLines(context, { key: values.key }, []);
+  },
+});
+
+const collectionGrant = defineCommand({
+  name: 'collection grant',
+  summary: 'Let another key write, for ever.',
+  examples: [['anwansi collection grant votes 2f…', '`collection list` shows a peer its key.']],
+  arguments: { name, key: { kind: 'text', describe: 'Public key.' } },
+  options: local,
+  run: async (context, values) => {
+    await (await openNamed(context, values)).grant(values.key.toLowerCase());
+    return printLines(context, { key: values.key }, []);
+  },
+});
+
+const collectionGet = defineCommand({
+  name: 'collection get',
+  summary: 'Print the best guess under a key, under all keys, or of a program over them.',
+  examples: [
+    ['anwansi collection get todos milk', 'One value, as JSON.'],
+    ['anwansi collection get todos', 'A line for each key.'],
+    ['anwansi collection get readings --program mean', 'Computed here, and not proved.'],
+  ],
+  arguments: { name, key: { ...key, optional: true } },
+  options: {
+    ...local,
+    out: { kind: 'target', placeholder: 'FILE', describe: 'File for the blob under the key.' },
+    program: { kind: 'text', placeholder: 'PROGRAM', describe: 'Run it over all values.' },
+    params: { kind: 'text', placeholder: 'JSON', describe: 'Its parameters.' },
+  },
+  run: async (context, values) => {
+    const { key, out, program, params } = values;
+    if (key === undefined ? out !== undefined : program !== undefined)
+      throw usageError('--out needs a KEY, and --program takes none', 'Leave one of them out.');
+    const collection = await openNamed(context, values);
+    if (program !== undefined) {
+      const result = await (await import('../proved.ts')).guessed(
+        collection,
+        program,
+        params,
+        context,
+      );
+      return printLines(context, { result, final: false }, result.split('\n'));
+    }
+    if (key === undefined) {
+      const all = [];
+      for await (const [key, { value }] of collection.entries())
+        all.push({ key, value: asJson(value) });
+      const lines = all.map((one) => `${one.key}  ${shownValue(one.value)}`);
+      return printLines(context, { values: all, final: false }, lines);
+    }
+    const guess = await collection.get(key);
+    if (guess === undefined) throw catalogued('COLLECTION_NO_VALUE', `${key} has no value`);
+    const document = { key, ...guess, value: asJson(guess.value) };
+    if (out === undefined) return printLines(context, document, [shownValue(guess.value)]);
+    const { blob } = Object(guess.value);
+    if (typeof blob !== 'string') throw catalogued('COLLECTION_NO_VALUE', `${key} has no blob`);
+    await checkTarget(out);
+    const [{ streamBlob }, { writeFile }] = await Promise.all([
+      import('../../replicate/blobs.ts'),
+      import('node:fs/promises'),
+    ]);
+    // A missing piece must show before the file is overwritten.
+    for await (const _ of streamBlob(collection, blob)) context.signal.throwIfAborted();
+    await writeFile(out, streamBlob(collection, blob));
+    return printLines(context, document, []);
+  },
+});
+
+const collectionWatch = defineCommand({
+  name: 'collection watch',
+  summary: 'Print changes of a collection, and who else holds it, until you stop it.',
+  examples: [['anwansi collection watch todos --peer ws://127.0.0.1:26924', 'Stays connected.']],
+  arguments: { name },
+  options: { ...local, peer: peerOption },
+  stopMsMax: 5_000,
+  run: async (context, values) => {
+    const { output, signal } = context;
+    const { commandPeer } = await import('../peer.ts');
+    const collection = await (await commandPeer(context, values, true)).open(values.name);
+    const shown = new Map<string, string>();
+    const show = (key: string, value: unknown): void => {
+      const text = value === undefined ? undefined : shownValue(value);
+      if (shown.get(key) === text) return;
+      if (text === undefined) shown.delete(key);
+      else shown.set(key, text);
+      const event = text === undefined ? { key, removed: true } : { key, value: asJson(value) };
+      output.event(event, withoutControls(`${key}  ${text ?? 'removed'}`));
+    };
+    const refresh = async (keys: readonly string[] | null): Promise<void> => {
+      const rest = new Set(keys ?? shown.keys());
+      if (keys === null)
+        for await (const [key, { value }] of collection.entries()) {
+          rest.delete(key);
+          show(key, value);
+        }
+      for (const key of rest) show(key, (await collection.get(key))?.value);
+    };
+    let told = '';
+    collection.watchStatus(({ copies, peers: [other] }) => {
+      const state =
+        other?.refusal?.reason ??
+        (other === undefined ? 'offline' : copies > 0 ? 'in sync' : 'synchronizing');
+      if (values.peer !== undefined && state !== told) output.note(withoutControls(state));
+      told = state;
+    });
+    collection.watch(refresh);
+    await refresh(null);
+    await fired(signal);
+    return undefined;
+  },
+});
+
+const collectionSync = defineCommand({
+  name: 'collection sync',
+  summary: 'Exchange entries with another peer until both hold the same.',
+  examples: [
+    ['anwansi collection sync todos --peer ws://127.0.0.1:26924', 'Joins it if it is new here.'],
+    ['anwansi collection sync todos --peer /media/stick', 'Through a folder that travels.'],
+  ],
+  arguments: { name },
+  options: { ...local, peer: peerOption },
+  run: async (context, values) => {
+    if (values.peer === undefined) throw usageError('missing --peer', 'Add --peer ws://HOST:PORT.');
+    const { commandPeer, caughtUp } = await import('../peer.ts');
+    const collection = await (await commandPeer(context, values)).open(values.name);
+    await caughtUp(collection, context.signal);
+    const { root, entries } = await collection.status();
+    return printLines(context, { root, entries }, [`in sync: ${entries} entries`]);
+  },
+});
+
+const collectionServe = defineCommand({
+  name: 'collection serve',
+  summary: 'Serve all collections of this peer over WebSockets, until you stop it.',
+  examples: [
+    ['anwansi collection serve', 'For programs and pages of this machine.'],
+    ['anwansi collection serve --host 0.0.0.0 --token-file token', 'For whoever has the token.'],
+  ],
+  options: {
+    ...local,
+    host: { kind: 'text', placeholder: 'HOST', describe: 'Address. Default: 127.0.0.1.' },
+    port: {
+      kind: 'integer',
+      placeholder: 'PORT',
+      min: 0,
+      max: 65_535,
+      describe: 'Default: 26924.',
+    },
+    peer: { kind: 'texts', placeholder: 'URL', describe: 'Other servers to stay connected to.' },
+    tokenFile: {
+      kind: 'source',
+      placeholder: 'FILE',
+      describe: 'File with the token that peers need; required on any but a loopback address.',
+    },
+    origin: {
+      kind: 'texts',
+      placeholder: 'URL',
+      describe: 'Sites whose pages may connect where there is no token, besides this machine.',
+    },
+  },
+  stopMsMax: 10_000,
+  run: async (context, { dataDir, host, port, peer: peers, tokenFile, origin: origins }) => {
+    const [{ serveStore, storeOfDataDirectory }, { operatorPaths }, { readTokenFile }, { warnOf }] =
+      await Promise.all([
+        import('../../replicate/host.ts'),
+        import('../../operator/files.ts'),
+        import('../../api/app.ts'),
+        import('../peer.ts'),
+      ]);
+    const token = tokenFile === undefined ? undefined : await readTokenFile(tokenFile);
+    const store = storeOfDataDirectory(await operatorPaths(dataDirectory(context, dataDir)));
+    const warn = warnOf(context);
+    const { url, close } = await serveStore(store, { host, port, peers, token, origins, warn });
+    context.onExit(close);
+    context.output.event({ event: 'ready', url }, `serving at ${url}`);
+    await fired(context.signal);
+    return undefined;
+  },
+});
+
+export const collectionCommands = [
+  collectionNew,
+  collectionList,
+  collectionShow,
+  writing('put', 'Write a value in place of all that this peer has seen under a key.', [
+    `anwansi collection put todos milk '{"done":false}'`,
+    'Also without a connection.',
+  ]),
+  writing('add', 'Merge a value into yours under a key, beside those of others.', [
+    'anwansi collection add votes yes 1',
+    'With the algebra sum, a counter.',
+  ]),
+  collectionRemove,
+  collectionGet,
+  collectionGrant,
+  collectionWatch,
+  collectionSync,
+  collectionServe,
+];

@@ -1,0 +1,76 @@
+/** The command `rules check`. */
+import { registerHooks } from 'node:module';
+import { pathToFileURL } from 'node:url';
+import type { Confluence } from '../../../protocol/replication/confluence.ts';
+import type { NamedRule, StatedFact } from '../../../protocol/replication/rules.ts';
+import { defineCommand } from '../command.ts';
+import { exitCodes } from '../error.ts';
+import { catalogued } from '../transaction.ts';
+import { printLines } from './collection.ts';
+
+export const rulesCheck = defineCommand({
+  name: 'rules check',
+  summary: 'Find out which rules give one outcome in any order, and which need cuts.',
+  examples: [
+    ['anwansi rules check shop.mjs', 'It exports sets of rules, and `examples` of facts.'],
+  ],
+  arguments: {
+    file: { kind: 'path', describe: 'A module in JavaScript or TypeScript. It is executed.' },
+  },
+  run: async (context, { file }) => {
+    const [{ checkRules, exampleCountMax }, { isStatedFact }] = await Promise.all([
+      import('../../../protocol/replication/confluence.ts'),
+      import('../../../protocol/replication/rules.ts'),
+    ]);
+    const invalid = (error: unknown): never => {
+      throw catalogued(
+        'RULES_INVALID',
+        `${file}: ${error instanceof Error ? error.message : error}`,
+      );
+    };
+    // Where the command is installed globally, a file finds no such package by itself.
+    const own = import.meta.url.replace(/cli\/commands\/rules(?=\.\w+$)/, 'replicate/react');
+    const hooks = registerHooks({
+      resolve: (specifier, given, next) =>
+        next(specifier === 'anwansi/react' ? own : specifier, given),
+    });
+    const exported = await import(pathToFileURL(file).href)
+      .catch(invalid)
+      .finally(() => hooks.deregister());
+    const all = [...new Set(Object.values(exported).flat())].filter(
+      (one): one is NamedRule => typeof Object(one).gives === 'function',
+    );
+    const { examples } = exported;
+    if (all.length === 0) invalid('it exports no result of rules()');
+    if (!Array.isArray(examples) || !examples.every(isStatedFact))
+      invalid('expected an export "examples", a list of facts [kind, body]');
+    if (examples.length > exampleCountMax)
+      context.output.warn(`each check uses at most ${exampleCountMax} examples`);
+    const sets = all.map((rule): [string, NamedRule[]] => [rule.name, [rule]]);
+    if (all.length > 1) sets.push(['all together', all]);
+    const checks = sets.map(([rule, set]) => {
+      try {
+        return { rule, ...checkRules(set, examples) };
+      } catch (error) {
+        return invalid(`rule ${rule}: ${error}`);
+      }
+    });
+    printLines(context, { checks }, checks.flatMap(linesOf));
+    const has = (...verdicts: string[]): boolean =>
+      checks.some(({ verdict }) => verdicts.includes(verdict));
+    if (has('endless')) return exitCodes.refuted;
+    return has('undecided', 'never fired') ? exitCodes.inconclusive : exitCodes.done;
+  },
+});
+
+function linesOf(check: Confluence & { readonly rule: string }): string[] {
+  const head = `${check.rule}: ${check.verdict}`;
+  if (!('example' in check)) return [`${head}, in ${check.firings} firings`];
+  const text = (facts: readonly StatedFact[]): string =>
+    facts.map(([kind, body]) => `${kind} ${JSON.stringify(body)}`).join(', ') || 'nothing';
+  return [
+    head,
+    `  from    ${text(check.example)}`,
+    ...check.outcomes.map((facts, at) => `  ${at === 0 ? 'either' : 'or    '}  ${text(facts)}`),
+  ];
+}

@@ -1,0 +1,119 @@
+/** Long values in a collection: trees of permanent entries, each under the hash of its bytes. */
+import { mark } from '../../protocol/assert.ts';
+import { concatBytes, hex } from '../../protocol/brand.ts';
+import { hash } from '../../protocol/crypto/hash.ts';
+import { entryValueBytesMax } from '../../protocol/replication/entry.ts';
+import { CollectionError } from '../../protocol/replication/error.ts';
+import { keepWish } from '../../protocol/replication/verbs.ts';
+import type { Collection } from './collection.ts';
+
+/** Whole digests, after one byte for the level. */
+const pieceBytes = entryValueBytesMax - 32;
+export const collectionBlobBytesMax = 2 ** 32;
+/** Pieces of one transaction. */
+const writtenCountMax = 32;
+
+/** Stores bytes for ever and returns their id. Equal pieces are stored once. */
+export async function putBlob(
+  { replicator }: Collection,
+  source: Uint8Array | AsyncIterable<Uint8Array>,
+): Promise<string> {
+  mark('P16');
+  let chunks = source instanceof Uint8Array ? [source] : source;
+  for (let level = 0; ; level++) {
+    const digests: Uint8Array[] = [];
+    const wishes: ReturnType<typeof keepWish>[] = [];
+    const flush = () => Promise.all(wishes.splice(0).map((wish) => replicator.write(wish)));
+    for await (const piece of piecesOf(chunks, level)) {
+      if (digests.length * pieceBytes >= collectionBlobBytesMax)
+        throw tooLong(collectionBlobBytesMax);
+      digests.push(hash('piece', piece));
+      if (wishes.push(keepWish(`$blob/${hex(digests.at(-1)!)}`, piece)) === writtenCountMax)
+        await flush();
+    }
+    await flush();
+    if (digests.length === 1) return hex(digests[0]!);
+    chunks = digests;
+  }
+}
+
+async function* piecesOf(
+  chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+  level: number,
+): AsyncGenerator<Uint8Array> {
+  const piece = new Uint8Array(1 + pieceBytes).fill(level, 0, 1);
+  let filled = 1;
+  for await (const chunk of chunks)
+    for (let at = 0; at < chunk.length; ) {
+      if (filled === piece.length) {
+        yield piece.slice();
+        filled = 1;
+      }
+      const part = chunk.subarray(at, at + piece.length - filled);
+      piece.set(part, filled);
+      filled += part.length;
+      at += part.length;
+    }
+  yield piece.slice(0, filled);
+}
+
+/** @throws CollectionError COLLECTION_BLOB_MISSING, COLLECTION_ENTRY_INVALID */
+export function streamBlob(
+  { replicator }: Collection,
+  id: string,
+  bytesMax: number = collectionBlobBytesMax,
+): AsyncGenerator<Uint8Array> {
+  // A tree that names one piece many times is small, and would take for ever to read.
+  let readsLeft = Math.ceil((1.01 * bytesMax) / pieceBytes) + 4;
+  async function* below(name: string, above: number): AsyncGenerator<Uint8Array> {
+    if (readsLeft-- === 0) throw tooLong(bytesMax);
+    const values = (await replicator.read(`$blob/${name}`)).map(({ value }) => value);
+    const piece = values.find(
+      (value): value is Uint8Array =>
+        value instanceof Uint8Array && hex(hash('piece', value)) === name,
+    );
+    const level = piece?.[0] ?? above;
+    if (piece === undefined || level >= above)
+      throw new CollectionError('COLLECTION_BLOB_MISSING', 'a part of the blob has not arrived');
+    if (level === 0) yield piece.slice(1);
+    else
+      for (let at = 1; at < piece.length; at += 32)
+        yield* below(hex(piece.subarray(at, at + 32)), level);
+  }
+  return below(id, 3);
+}
+
+/** Null while a part is missing. @throws CollectionError COLLECTION_ENTRY_INVALID if it is too long */
+export async function getBlob(
+  collection: Collection,
+  id: string,
+  bytesMax: number = 2 ** 29,
+): Promise<Uint8Array | null> {
+  const pieces: Uint8Array[] = [];
+  try {
+    for await (const piece of streamBlob(collection, id, bytesMax)) pieces.push(piece);
+  } catch (error) {
+    if ((error as CollectionError).code === 'COLLECTION_BLOB_MISSING') return null;
+    throw error;
+  }
+  return concatBytes(...pieces);
+}
+
+/** For an id that any writer may have made up: null also if it is none, or the blob is too long. */
+export async function claimedBlob(
+  collection: Collection,
+  id: unknown,
+  bytesMax: number,
+): Promise<Uint8Array | null> {
+  if (typeof id !== 'string') return null;
+  return getBlob(collection, id, bytesMax).catch((error: CollectionError) =>
+    error.code === 'COLLECTION_ENTRY_INVALID' ? null : Promise.reject(error),
+  );
+}
+
+function tooLong(bytesMax: number): CollectionError {
+  return new CollectionError(
+    'COLLECTION_ENTRY_INVALID',
+    `the blob has more than ${bytesMax} bytes`,
+  );
+}

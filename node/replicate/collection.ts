@@ -1,0 +1,98 @@
+/** A collection as an application sees it: keys with values of an algebra. */
+import { hex } from '../../protocol/brand.ts';
+import {
+  type Algebra,
+  type Guess,
+  guessOf,
+  packValue,
+} from '../../protocol/replication/algebras.ts';
+import { type Definition, grantKey, isPermanent } from '../../protocol/replication/entry.ts';
+import { CollectionError } from '../../protocol/replication/error.ts';
+import { addWish, keepWish, putWish } from '../../protocol/replication/verbs.ts';
+import type { ChangeListener, CollectionStatus, Replicator } from './replicator.ts';
+
+/** A write resolves when it is in this peer's store. Functions reject with {@link CollectionError}. */
+export type Collection<I = unknown, V = I> = {
+  readonly id: string;
+  readonly definition: Definition;
+  readonly algebra: Algebra<I, V>;
+  /** In place of all that this peer has seen under the key. */
+  put(key: string, written: I): Promise<void>;
+  /** Merged into what this author said under the key, beside what others said. */
+  add(key: string, written: I): Promise<void>;
+  remove(key: string): Promise<void>;
+  get(key: string): Promise<Guess<V> | undefined>;
+  /** The keys with a prefix that have a value, in order. */
+  entries(prefix?: string): AsyncGenerator<readonly [key: string, guess: Guess<V>]>;
+  /** Their values, merged. */
+  fold(prefix?: string): Promise<V | undefined>;
+  /** Lets another key write, and grant, for ever. */
+  grant(publicKey: string): Promise<void>;
+  /** Calls back after each change with its keys; null stands for any. Returns what stops it. */
+  watch(listener: (keys: readonly string[] | null) => unknown): () => void;
+  status(): Promise<CollectionStatus>;
+  watchStatus(listener: (status: CollectionStatus) => unknown): () => void;
+  /** Resolves when that many other peers say that they hold what this one does. */
+  stored(count?: number, signal?: AbortSignal): Promise<void>;
+  /** For the other functions of this package; no stable interface. */
+  readonly replicator: Replicator;
+};
+
+export const isPublicKey = (text: string): boolean => /^[0-9a-f]{64}$/.test(text);
+
+export function collectionOn<I, V>(
+  replicator: Replicator,
+  algebra: Algebra<I, V>,
+): Collection<I, V> {
+  const entries: Collection<I, V>['entries'] = async function* (prefix) {
+    for await (const held of replicator.places(prefix)) {
+      const guess = guessOf(algebra, held);
+      if (guess !== undefined) yield [held[0]!.key, guess];
+    }
+  };
+  return {
+    id: hex(replicator.id),
+    definition: replicator.definition,
+    algebra,
+    replicator,
+    entries,
+    put: async (key, written) =>
+      await replicator.write(putWish(ownKey(key), packValue(algebra, algebra.map(written)))),
+    add: async (key, written) => await replicator.write(addWish(algebra, ownKey(key), written)),
+    remove: async (key) => await replicator.write(putWish(ownKey(key), null)),
+    get: async (key) => guessOf(algebra, await replicator.read(ownKey(key))),
+    fold: async (prefix) => {
+      let all: V | undefined;
+      for await (const [, { value }] of entries(prefix))
+        all = all === undefined ? value : algebra.merge(all, value);
+      return all;
+    },
+    grant: async (publicKey) => {
+      if (!isPublicKey(publicKey))
+        throw new CollectionError(
+          'COLLECTION_ENTRY_INVALID',
+          'a public key is 64 hexadecimal digits in lower case',
+        );
+      await replicator.write(keepWish(grantKey(publicKey), 'true'));
+    },
+    watch: (listener) =>
+      listen<ChangeListener>(replicator.changeListeners, (added) =>
+        listener(
+          added && [...new Set(added.map(({ key }) => key))].filter((key) => !isPermanent(key)),
+        ),
+      ),
+    status: () => replicator.status(),
+    watchStatus: (listener) => listen(replicator.statusListeners, listener),
+    stored: (count = 1, signal) => replicator.stored(count, signal),
+  };
+}
+
+function listen<T>(listeners: Set<T>, listener: T): () => void {
+  listeners.add(listener);
+  return () => void listeners.delete(listener);
+}
+
+function ownKey(key: string): string {
+  if (typeof key === 'string' && !isPermanent(key)) return key;
+  throw new CollectionError('COLLECTION_ENTRY_INVALID', 'a key is text that does not begin with $');
+}

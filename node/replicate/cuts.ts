@@ -1,0 +1,168 @@
+/** Makes and reads the cuts of a collection. They replicate as its permanent entries. */
+import { mark } from '../../protocol/assert.ts';
+import { hex } from '../../protocol/brand.ts';
+import { tryDecode } from '../../protocol/codec/codec.ts';
+import { latest, unpackValue } from '../../protocol/replication/algebras.ts';
+import { sealedOf, writerRefusal } from '../../protocol/replication/collection.ts';
+import { type CollectionCut, cutCodec, uncut } from '../../protocol/replication/cut.ts';
+import { keyOfAuthor, type NamedEntry } from '../../protocol/replication/entry.ts';
+import { CollectionError } from '../../protocol/replication/error.ts';
+import { type HeldEntry, openSeal } from '../../protocol/replication/seal.ts';
+import { getBlob, putBlob } from './blobs.ts';
+import type { Collection } from './collection.ts';
+import { type Replicator, scanPlaces } from './replicator.ts';
+import { perform } from './store.ts';
+
+/** Orders cuts in place of a key: see `machineOrder`. */
+export type Sequencer = {
+  /** Proposes a cut. Returns the value of an entry that proves which cut has the number. */
+  readonly decide: (collection: Collection, number: number, id: string) => Promise<unknown>;
+  /** The id of the cut that such a value proves; null if it proves none. */
+  readonly decided: (
+    collection: Collection,
+    number: number,
+    value: unknown,
+  ) => Promise<string | null>;
+};
+
+/** Others can get their cut in first. */
+const attemptCountMax = 8;
+const cutKey = (number: number): string => `$cut/${number}`;
+const checked = new WeakMap<Replicator, CollectionCut[]>();
+
+const invalid = (number: number, reason: string): CollectionError =>
+  new CollectionError('COLLECTION_CUT_INVALID', `cut ${number} ${reason}`);
+const byMachine = ({ definition }: Collection): boolean =>
+  definition.order?.startsWith('machine:') === true;
+
+async function idOfCut(
+  collection: Collection,
+  number: number,
+  sequencer?: Sequencer,
+): Promise<string | undefined> {
+  mark('P18');
+  if (byMachine(collection) && sequencer === undefined)
+    throw new CollectionError(
+      'COLLECTION_NOT_ORDERER',
+      'a machine orders these cuts: reading them needs the trust file of its network',
+    );
+  const ids = new Set<string>();
+  for (const entry of await collection.replicator.read(cutKey(number))) {
+    const value = unpackValue<unknown>(latest, entry.value);
+    const id = byMachine(collection)
+      ? await sequencer!.decided(collection, number, value)
+      : keyOfAuthor(entry.author) === collection.definition.order && value;
+    if (typeof id === 'string') ids.add(id);
+  }
+  if (ids.size > 1) throw invalid(number, 'was made twice, with different entries');
+  return [...ids][0];
+}
+
+/** The cuts that have wholly arrived. @throws CollectionError COLLECTION_CUT_INVALID */
+export async function readCuts(
+  collection: Collection,
+  sequencer?: Sequencer,
+): Promise<readonly CollectionCut[]> {
+  const { replicator } = collection;
+  const known = checked.get(replicator) ?? [];
+  const cuts: CollectionCut[] = [];
+  for (let number = 1; ; number++) {
+    const id = await idOfCut(collection, number, sequencer);
+    if (id === undefined) break;
+    const cut =
+      known[number - 1]?.id === id ? known[number - 1]! : await openCut(collection, cuts, id);
+    if (cut === null) break;
+    cuts.push(cut);
+  }
+  checked.set(replicator, cuts);
+  return cuts;
+}
+
+async function openCut(
+  collection: Collection,
+  before: readonly CollectionCut[],
+  id: string,
+): Promise<CollectionCut | null> {
+  const number = before.length + 1;
+  const bytes = await getBlob(collection, id, cutCodec.bytesMax);
+  if (bytes === null) return null;
+  const cut = tryDecode(cutCodec, bytes);
+  if (cut?.previous !== (before.at(-1)?.id ?? null))
+    throw invalid(number, 'does not follow the one before');
+  const opened = cut.sealed.map(openSeal);
+  const entries = opened.flatMap((seal) => seal.entries);
+  return collection.replicator.transact(function* (scope) {
+    // A grant may still be on its way.
+    for (const author of new Set(entries.map((entry) => entry.author)))
+      if ((yield* writerRefusal(scope, author)) !== null) return null;
+    if (!opened.every((seal) => seal.isSigned(scope.id, scope.verify)))
+      throw invalid(number, 'has an entry that its author did not sign');
+    return { number, id, entries: uncut(before, entries) };
+  });
+}
+
+/** What is here now, and in none of some cuts. */
+export async function entriesSince(
+  { replicator }: Collection,
+  cuts: readonly CollectionCut[],
+): Promise<NamedEntry[]> {
+  return uncut(cuts, await gather(replicator.places()));
+}
+
+async function gather(places: AsyncIterable<readonly HeldEntry[]>): Promise<HeldEntry[]> {
+  const entries: HeldEntry[] = [];
+  for await (const held of places) entries.push(...held);
+  return entries;
+}
+
+/**
+ * Puts all that is here into a cut, unless it is in one. Returns all cuts.
+ * @throws CollectionError COLLECTION_NOT_ORDERER, COLLECTION_BLOB_MISSING, COLLECTION_CUT_INVALID
+ */
+export async function makeCut(
+  collection: Collection,
+  sequencer?: Sequencer,
+): Promise<readonly CollectionCut[]> {
+  const {
+    replicator,
+    definition: { name, order },
+  } = collection;
+  for (let attempt = 0; attempt < attemptCountMax; attempt++) {
+    const cuts = await readCuts(collection, sequencer);
+    const number = cuts.length + 1;
+    if ((await idOfCut(collection, number, sequencer)) !== undefined) continue;
+    const sealed = await replicator.transact(async ({ draft, signer }, records) => {
+      const entries = uncut(cuts, await gather(scanPlaces(records.scan, '')));
+      if (entries.length === 0 && cuts.length > 0) return null;
+      if (!byMachine(collection) && order !== hex(signer.publicKey))
+        throw new CollectionError(
+          'COLLECTION_NOT_ORDERER',
+          order === null
+            ? `${name} was made without an order`
+            : `only the key ${order} makes cuts of ${name}`,
+        );
+      return perform(records, sealedOf(draft, entries));
+    });
+    if (sealed === null) return cuts;
+    const id = await putBlob(
+      collection,
+      cutCodec.encode({ previous: cuts.at(-1)?.id ?? null, sealed }),
+    );
+    const value = JSON.stringify(
+      byMachine(collection) ? await sequencer!.decide(collection, number, id) : id,
+    );
+    // Another call or process with this key may have taken the number meanwhile.
+    await replicator.write({
+      key: cutKey(number),
+      verb: 'add',
+      value: (held) =>
+        held.some(({ author }) => keyOfAuthor(author) === order) ? undefined : value,
+    });
+    const after = await readCuts(collection, sequencer);
+    if (after[number - 1]?.id === id) return after;
+  }
+  throw new CollectionError(
+    'COLLECTION_BLOB_MISSING',
+    'the last cut has not wholly arrived from the peer that made it',
+  );
+}

@@ -1,0 +1,109 @@
+/** A peer's store in a folder. Processes that share it hand its database to one another. */
+import { unwatchFile, watchFile } from 'node:fs';
+import { realpath, stat, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { hex } from '../../protocol/brand.ts';
+import { hash } from '../../protocol/crypto/hash.ts';
+import { semaphore, wait } from '../async.ts';
+import { makeFolder, readKey, writeSecretOnce } from '../operator/files.ts';
+import type { Store } from '../ports.ts';
+import { StorageError } from '../storage/error.ts';
+import { openLevelStore } from '../storage/level.ts';
+import { type PeerStore, type RecordsById, randomBytes, recordsOn } from './store.ts';
+
+/** How often the files `wanted` and `changed` are looked at, and the database is tried. */
+const pollMs = 40;
+/** A process keeps the database that long, so that two busy ones both get work done. */
+const tenureMs = 200;
+const patienceMs = 30_000;
+
+/** LevelDB loses its lock if its own process tries to open it again. */
+const openHere = new Set<string>();
+
+/** @param keyFile - Created if it is missing. */
+export function folderStore(
+  folder: string,
+  keyFile: string = join(folder, 'keys', 'author.key'),
+): PeerStore {
+  const directory = join(folder, 'store');
+  const turn = semaphore(1);
+  const stops: (() => void)[] = [];
+  let held: { store: Store; records: RecordsById; path: string; sinceMs: number } | null = null;
+  let announcing: Promise<void> | null = null;
+
+  const touch = (name: string): Promise<void> => writeFile(join(folder, name), '.').catch(() => {});
+  const watch = (name: string, listener: () => void): void => {
+    watchFile(join(folder, name), { interval: pollMs, persistent: false }, listener);
+    stops.push(() => unwatchFile(join(folder, name), listener));
+  };
+  const inTurn = async <T>(work: () => Promise<T>): Promise<T> => {
+    const give = await turn.take();
+    return work().finally(give);
+  };
+  const acquire = async (): Promise<RecordsById> => {
+    await makeFolder(directory);
+    const path = await realpath(directory);
+    for (const start = performance.now(); ; await wait(pollMs)) {
+      const isLate = performance.now() - start > patienceMs;
+      if (!openHere.has(path)) {
+        openHere.add(path);
+        try {
+          const store = await openLevelStore({
+            directory,
+            network: hash('collection', 'store', 1),
+          });
+          held = { store, records: recordsOn(store), path, sinceMs: performance.now() };
+          return held.records;
+        } catch (error) {
+          openHere.delete(path);
+          if (isLate || (error as StorageError).code !== 'STORE_LOCKED') throw error;
+        }
+      } else if (isLate)
+        throw new StorageError({ code: 'STORE_LOCKED', directory, processId: process.pid });
+      await touch('wanted');
+    }
+  };
+  const release = async (): Promise<void> => {
+    const was = held;
+    held = null;
+    await was?.store.close().finally(() => openHere.delete(was.path));
+  };
+  watch('wanted', () => {
+    const asked = held;
+    if (asked === null || performance.now() - asked.sinceMs < tenureMs) return;
+    void inTurn(async () => {
+      if (held !== asked) return;
+      // What is wrong with the database is reported when it is opened again.
+      await release().catch(() => {});
+      await wait(2 * pollMs);
+    });
+  });
+
+  return {
+    identity: async () => {
+      const keys = dirname(keyFile);
+      for (const path of [directory, keys]) await makeFolder(path);
+      await writeSecretOnce(keyFile, `${hex(randomBytes(32))}\n`);
+      const { ino } = await stat(directory, { bigint: true });
+      // No copy and no restored backup can keep the time at which a file's status last changed.
+      const mark = join(folder, 'created');
+      await writeFile(mark, '', { flag: 'a' });
+      const { ctimeNs } = await stat(mark, { bigint: true });
+      return { seed: await readKey({ keys }, keyFile), location: `${ino} ${ctimeNs}` };
+    },
+    exclusive: (work) => inTurn(async () => work(held?.records ?? (await acquire()))),
+    announce: () => {
+      announcing ??= wait(pollMs).then(async () => {
+        await touch('changed');
+        announcing = null;
+      });
+    },
+    listen: (changed) => watch('changed', changed),
+    close: async () => {
+      for (const stop of stops) stop();
+      await inTurn(release);
+      await announcing;
+    },
+    bytesMax: 2 ** 34,
+  };
+}

@@ -1,0 +1,109 @@
+/** A peer on this machine: its collections by name, one exchange with another peer, and serving them all. */
+import { join } from 'node:path';
+import { installSha256 } from '../../protocol/crypto/hash.ts';
+import { latest, suppliedAlgebras } from '../../protocol/replication/algebras.ts';
+import type { Definition } from '../../protocol/replication/entry.ts';
+import { CollectionError } from '../../protocol/replication/error.ts';
+import { readTokenFile } from '../api/app.ts';
+import { wait } from '../async.ts';
+import { nativeKeys, nativeSha256, nativeSuite } from '../crypto.ts';
+import type { OperatorPaths } from '../operator/files.ts';
+import type { ServerStart } from '../operator/start.ts';
+import type { Collection } from './collection.ts';
+import { files } from './folder.ts';
+import { folderStore } from './folder-store.ts';
+import { type LocalPeer, openPeer, type PeerOptions } from './peer.ts';
+import { type PeerServer, type PeerServerOptions, servePeer } from './server.ts';
+import type { PeerStore } from './store.ts';
+import { webSocket } from './transports.ts';
+
+/** As `openPeer`, with the cryptography of the host, which is many times as fast. */
+export function openNodePeer(options: PeerOptions = {}): LocalPeer {
+  installSha256(nativeSha256);
+  return openPeer({ crypto: { signer: nativeKeys, verify: nativeSuite.verify }, ...options });
+}
+
+/** The collections of a data directory. Its author's key lies with the other keys. */
+export function storeOfDataDirectory({
+  data,
+  keys,
+}: Pick<OperatorPaths, 'data' | 'keys'>): PeerStore {
+  return folderStore(join(data, 'collections'), join(keys, 'author.key'));
+}
+
+export const namedAlgebras = [...suppliedAlgebras, files];
+
+/** A collection whose algebra is an application's own can be replicated, but neither read nor written. */
+export function openDefined(peer: LocalPeer, definition: Definition): Collection {
+  const refuse = (): never => {
+    throw new CollectionError(
+      'COLLECTION_DEFINITION',
+      `only its application knows the algebra ${definition.algebra} of ${definition.name}`,
+    );
+  };
+  const algebra = namedAlgebras.find(({ name }) => name === definition.algebra) ?? {
+    ...latest,
+    name: definition.algebra,
+    map: refuse,
+    merge: refuse,
+  };
+  return peer.collection(definition.name, algebra, definition);
+}
+
+/** A refusal can pass, for example when a grant arrives; silence can be a large collection on a slow line. */
+const patienceMs = { refused: 2_000, silent: 45_000 };
+
+/** Waits until the one connected peer holds the same. @throws CollectionError with its refusal */
+export async function caughtUp(collection: Collection, signal: AbortSignal): Promise<void> {
+  const done = new AbortController();
+  const either = AbortSignal.any([signal, done.signal]);
+  const watch = async (): Promise<never> => {
+    for (let [roots, sinceMs] = ['', 0]; ; await wait(100, either)) {
+      const { root, peers } = await collection.status();
+      const [{ root: other = null, refusal = null } = {}] = peers;
+      if (roots !== `${root} ${other}`) [roots, sinceMs] = [`${root} ${other}`, performance.now()];
+      const ms = performance.now() - sinceMs;
+      const { name } = collection.definition;
+      if (refusal !== null && ms > patienceMs.refused)
+        throw new CollectionError(refusal.code, `${name}: ${refusal.reason}`);
+      if (ms > patienceMs.silent)
+        throw new CollectionError('COLLECTION_UNREACHABLE', `${name}: the peer does not answer`);
+    }
+  };
+  await Promise.race([collection.stored(1, either), watch()]).finally(() => done.abort());
+}
+
+/** Serves all collections of a store, also those that other processes add, and stays connected to some URLs. */
+export async function serveStore(
+  store: PeerStore,
+  options: PeerServerOptions &
+    Required<Pick<PeerOptions, 'warn'>> & { readonly peers: readonly string[] },
+): Promise<PeerServer> {
+  const peer = openNodePeer({ store, warn: options.warn });
+  const openAll = async (): Promise<void> => {
+    for (const definition of await peer.definitions()) openDefined(peer, definition);
+  };
+  try {
+    store.listen?.(() => {
+      openAll().catch((error) => error.code === 'COLLECTION_CLOSED' || options.warn(error));
+    });
+    await openAll();
+    for (const url of options.peers) peer.connect(webSocket(url));
+    const server = await servePeer(peer, options);
+    return { url: server.url, close: () => server.close().finally(peer.close) };
+  } catch (error) {
+    await peer.close();
+    throw error;
+  }
+}
+
+/** Serves the collections of a node's data directory, beside its API. */
+export const collectionsServer: ServerStart = async ({ config: { collections }, paths, log }) => {
+  const { token_file: file } = collections;
+  const { url, close } = await serveStore(storeOfDataDirectory(paths), {
+    ...collections,
+    token: file === undefined ? undefined : await readTokenFile(file),
+    warn: (reason) => log.warn({ module: 'collections', reason }, 'replication has a problem'),
+  });
+  return { name: 'collections', address: url, stop: close };
+};

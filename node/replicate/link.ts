@@ -1,0 +1,83 @@
+/** A connection to another peer: messages, each after its length, over any pair of byte streams. */
+import { concatBytes } from '../../protocol/brand.ts';
+import { CodecError } from '../../protocol/codec/error.ts';
+import { writeUint32 } from '../../protocol/crypto/hash.ts';
+import { type PeerMessage, peerFrameCodec } from '../../protocol/replication/message.ts';
+
+export type ByteDuplex = {
+  readonly readable: ReadableStream<Uint8Array>;
+  readonly writable: WritableStream<Uint8Array>;
+};
+
+/** Unsent bytes beyond which news, and then all messages, are dropped. Reconciliation makes up for them. */
+const newsBytesMax = 4 * 1024 * 1024;
+const queuedBytesMax = 32 * 1024 * 1024;
+
+export function frameOf(collection: Uint8Array, message: PeerMessage): Uint8Array {
+  const frame = concatBytes(
+    new Uint8Array(4),
+    peerFrameCodec.encode({ version: 1, collection, message }),
+  );
+  writeUint32(frame, 0, frame.length - 4);
+  return frame;
+}
+
+export class PeerLink {
+  /** Ticks of the peer since bytes last came. */
+  silentTicks = 0;
+  readonly #reader: ReadableStreamDefaultReader<Uint8Array>;
+  readonly #writer: WritableStreamDefaultWriter<Uint8Array>;
+  #queuedBytes = 0;
+
+  constructor({ readable, writable }: ByteDuplex) {
+    this.#reader = readable.getReader();
+    this.#writer = writable.getWriter();
+  }
+
+  /** Never waits: two peers that both wait to write would never read. */
+  send(
+    collection: Uint8Array,
+    message: PeerMessage,
+    frame: Uint8Array = frameOf(collection, message),
+  ): void {
+    if (this.#queuedBytes > (message.kind === 'news' ? newsBytesMax : queuedBytesMax)) return;
+    // A short frame takes more memory in the queue than its bytes.
+    const bytes = frame.length + 512;
+    this.#queuedBytes += bytes;
+    this.#writer.write(frame).then(
+      () => (this.#queuedBytes -= bytes),
+      () => this.close(),
+    );
+  }
+
+  /** @throws CodecError; what the stream does */
+  async *frames(): AsyncGenerator<ReturnType<typeof peerFrameCodec.decode>> {
+    const { bytesMax } = peerFrameCodec;
+    const head = new Uint8Array(4);
+    let [target, filled] = [head, 0];
+    for (let read = await this.#reader.read(); !read.done; read = await this.#reader.read()) {
+      this.silentTicks = 0;
+      for (let at = 0; at < read.value.length; ) {
+        const piece = read.value.subarray(at, at + target.length - filled);
+        target.set(piece, filled);
+        at += piece.length;
+        filled += piece.length;
+        if (filled < target.length) break;
+        filled = 0;
+        if (target === head) {
+          const bytes = new DataView(head.buffer).getUint32(0);
+          if (bytes > bytesMax) throw new CodecError({ code: 'CODEC_TOO_LONG', bytes, bytesMax });
+          target = new Uint8Array(bytes);
+        } else {
+          yield peerFrameCodec.decode(target);
+          target = head;
+        }
+      }
+    }
+  }
+
+  close(): void {
+    this.#reader.cancel().catch(() => {});
+    this.#writer.abort().catch(() => {});
+  }
+}

@@ -1,0 +1,5 @@
+/** Entry of the package `anwansi/replicate/node`: what a peer can do in Node, beyond what it can in a page. */
+export { type FolderEvent, files, syncFolder } from './folder.ts';
+export { folderStore } from './folder-store.ts';
+export { openNodePeer } from './host.ts';
+export { nodeStreams, type PeerServer, type PeerServerOptions, servePeer } from './server.ts';

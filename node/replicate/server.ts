@@ -1,0 +1,106 @@
+/** A WebSocket server for a peer, and Node's streams as connections. */
+import { hash, timingSafeEqual } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer, type IncomingMessage } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import type { Readable, Writable } from 'node:stream';
+import { createWebSocketStream, WebSocketServer } from 'ws';
+import { CollectionError } from '../../protocol/replication/error.ts';
+import { peerFrameCodec } from '../../protocol/replication/message.ts';
+import { isLoopback } from '../api/app.ts';
+import { systemReason } from '../system-error.ts';
+import type { ByteDuplex } from './link.ts';
+import type { LocalPeer } from './peer.ts';
+import { readableOf } from './transports.ts';
+
+export const replicationPort = 26_924;
+/** Each can make the server buffer 36 MiB. */
+const connectionCountMax = 256;
+const handshakeMs = 10_000;
+
+/** A socket, or two streams such as standard input and output. */
+export function nodeStreams(
+  from: Readable,
+  to: Writable = from as Readable & Writable,
+): ByteDuplex {
+  // Reads and writes report them.
+  for (const stream of [from, to]) stream.on('error', () => {});
+  return {
+    readable: readableOf(from, () => from.destroy()),
+    writable: new WritableStream({
+      write: (bytes) =>
+        new Promise((resolve, reject) => {
+          to.write(bytes, (error) => (error ? reject(error) : resolve()));
+        }),
+      abort: () => void to.destroy(),
+    }),
+  };
+}
+
+export type PeerServerOptions = {
+  /** Default: 127.0.0.1. Any but a loopback address needs a token. */
+  readonly host?: string | undefined;
+  /** Default: 26924; 0 selects a free one. */
+  readonly port?: number | undefined;
+  /** Clients add `?token=…` to the URL. */
+  readonly token?: string | undefined;
+  /** Sites, such as `https://example.org`, whose pages may connect without a token, as those of this machine may. */
+  readonly origins?: readonly string[] | undefined;
+};
+
+export type PeerServer = { readonly url: string; readonly close: () => Promise<void> };
+
+/** Whoever is let in can read all open collections. @throws CollectionError COLLECTION_LISTEN */
+export async function servePeer(
+  peer: LocalPeer,
+  options: PeerServerOptions = {},
+): Promise<PeerServer> {
+  const { host = '127.0.0.1', port = replicationPort } = options;
+  if (options.token === undefined && !isLoopback(host))
+    throw new CollectionError(
+      'COLLECTION_LISTEN',
+      `other machines reach ${host}: it needs a token`,
+    );
+  const sockets = new WebSocketServer({ noServer: true, maxPayload: 4 + peerFrameCodec.bytesMax });
+  const limits = { headersTimeout: handshakeMs, connectionsCheckingInterval: handshakeMs / 5 };
+  const server = createServer(limits, (_request, response) => {
+    response.writeHead(426, { connection: 'close' }).end('This port takes WebSockets of peers.\n');
+  });
+  server.maxConnections = connectionCountMax;
+  server.on('upgrade', (request, socket, head) => {
+    socket.on('error', () => {});
+    if (!isAdmitted(request, options))
+      socket.end('HTTP/1.1 403 Forbidden\r\n\r\n', () => socket.destroy());
+    else
+      sockets.handleUpgrade(request, socket, head, (opened) => {
+        peer.connect(nodeStreams(createWebSocketStream(opened)));
+      });
+  });
+  await once(server.listen(port, host), 'listening').catch((cause: unknown) => {
+    const reason = `cannot listen on ${host}:${port}: ${systemReason(cause)}`;
+    throw new CollectionError('COLLECTION_LISTEN', reason);
+  });
+  const shown = host.includes(':') ? `[${host}]` : host;
+  return {
+    url: `ws://${shown}:${(server.address() as AddressInfo).port}`,
+    close: () =>
+      new Promise((resolve) => {
+        server.close(() => resolve());
+        server.closeAllConnections();
+        for (const socket of sockets.clients) socket.terminate();
+      }),
+  };
+}
+
+/** Browsers let any page open a WebSocket to loopback, and name its site. */
+function isAdmitted(
+  { url = '', headers: { origin } }: IncomingMessage,
+  { token, origins = [] }: PeerServerOptions,
+): boolean {
+  if (token !== undefined) {
+    const given = new URLSearchParams(url.split('?')[1]).get('token') ?? '';
+    return timingSafeEqual(hash('sha256', given, 'buffer'), hash('sha256', token, 'buffer'));
+  }
+  if (origin === undefined || origins.includes(origin)) return true;
+  return /^https?:\/\/(localhost|127\.0\.0\.1|\[::1\])(:\d+)?$/.test(origin);
+}

@@ -1,0 +1,70 @@
+/** Versions: values that name a blob and its ancestors, so that siblings find what both replaced. */
+import { latest, unpackValue } from '../../protocol/replication/algebras.ts';
+import type { NamedEntry } from '../../protocol/replication/entry.ts';
+import type { Collection } from './collection.ts';
+
+/** The front of an entry's name, which sorts by time, and its blob. */
+export type Ancestor = readonly [name: string, blob: string];
+
+export type Version = {
+  readonly blob: string;
+  /** Itself and its ancestors. */
+  readonly lineage: readonly Ancestor[];
+  /** All that its writer stored, unchecked. */
+  readonly fields: Readonly<Record<string, unknown>>;
+};
+
+/** After more edits apart, the common ancestor is forgotten, and the versions conflict. */
+const ancestorCountMax = 64;
+
+const isBlobId = (id: unknown): id is string => typeof id === 'string' && /^[0-9a-f]{64}$/.test(id);
+const isAncestor = (one: unknown): one is Ancestor =>
+  Array.isArray(one) &&
+  one.length === 2 &&
+  /^[0-9a-f]{24}$/.test(typeof one[0] === 'string' ? one[0] : '') &&
+  isBlobId(one[1]);
+
+export const versionName = ({ name }: NamedEntry): string => name.slice(0, 24);
+
+/** Those among the entries under a key, oldest first. */
+export function versionsOf(held: readonly NamedEntry[]): Version[] {
+  return held.flatMap((entry) => {
+    const fields = Object(unpackValue<unknown>(latest, entry.value));
+    const { blob, ancestors } = fields;
+    if (!isBlobId(blob)) return [];
+    const name = versionName(entry);
+    const older = Array.isArray(ancestors) ? ancestors.filter(isAncestor) : [];
+    return [{ blob, fields, lineage: [[name, blob], ...older.filter(([one]) => one < name)] }];
+  });
+}
+
+/** The ancestors of what replaces some versions, newest first. */
+export function lineageOf(versions: readonly Pick<Version, 'lineage'>[]): Ancestor[] {
+  return [...new Map(versions.flatMap(({ lineage }) => lineage))]
+    .sort(([a], [b]) => (a < b ? 1 : -1))
+    .slice(0, ancestorCountMax);
+}
+
+/** The blob of the newest version in both. */
+export function commonBlob(a: readonly Ancestor[], b: readonly Ancestor[]): string | undefined {
+  return a.find(([name]) => b.some(([other]) => other === name))?.[1];
+}
+
+/** Writes a version, or null for a removal, unless the key has other entries by now. Returns whether it did. */
+export async function replaceVersions(
+  { replicator }: Collection,
+  key: string,
+  held: readonly NamedEntry[],
+  version: { readonly blob: string; readonly ancestors: readonly Ancestor[] } | null,
+): Promise<boolean> {
+  let isSame = false;
+  await replicator.write({
+    key,
+    verb: 'put',
+    value: (now) => {
+      isSame = now.length === held.length && now.every(({ name }, at) => name === held[at]!.name);
+      return isSame ? version && JSON.stringify(version) : undefined;
+    },
+  });
+  return isSame;
+}

@@ -1,0 +1,148 @@
+/** Algebras: how the entries under a key become one value. */
+import { mark } from '../assert.ts';
+import type { EntryValue, NamedEntry } from './entry.ts';
+import { CollectionError } from './error.ts';
+
+/** Values are JSON, or one Uint8Array. Neither function may change its arguments. */
+export type Algebra<I, V> = {
+  /** Part of the collection's id: peers with other algebras have other collections. */
+  readonly name: string;
+  map(written: I): V;
+  /** Associative. `b` is from the later entry; only where that is irrelevant is `add` exact. */
+  merge(a: V, b: V): V;
+  /** Any writer can sign any value: those that fail this are passed over. */
+  accepts?(value: unknown): boolean;
+  /** A removal also hides what was written at the same time, until the next `put`. */
+  readonly removeWins?: boolean;
+};
+
+/** The fold of what is here now. */
+export type Guess<V> = { readonly value: V; readonly authors: number; readonly final: false };
+
+const same = <T>(value: T): T => value;
+
+export const latest = { name: 'latest', map: same, merge: <T>(_a: T, b: T): T => b };
+export const removeWins = { ...latest, name: 'removeWins', removeWins: true };
+export const siblings = {
+  name: 'siblings',
+  map: <T>(value: T): T[] => [value],
+  merge: <T>(a: T[], b: T[]): T[] => [...a, ...b],
+  accepts: Array.isArray,
+};
+export const union = {
+  ...siblings,
+  name: 'union',
+  merge: <T>(a: T[], b: T[]): T[] =>
+    [...new Set([...a, ...b].map(canonicalJson))].sort().map((one) => JSON.parse(one)),
+};
+export const sum: Algebra<number, number> = {
+  name: 'sum',
+  map: same,
+  merge: (a, b) => a + b,
+  accepts: Number.isFinite,
+};
+export const max: Algebra<number, number> = {
+  ...sum,
+  name: 'max',
+  merge: (a, b) => Math.max(a, b),
+};
+
+export const suppliedAlgebras: readonly Algebra<unknown, unknown>[] = [
+  latest,
+  siblings,
+  sum,
+  max,
+  union,
+  removeWins,
+];
+
+/** JSON that is equal for equal values. */
+export function canonicalJson(value: unknown): string {
+  return JSON.stringify(value, (_key, one) =>
+    one === null || typeof one !== 'object' || Array.isArray(one)
+      ? one
+      : Object.fromEntries(Object.entries(one).sort(([a], [b]) => (a < b ? -1 : 1))),
+  );
+}
+
+/** @throws CollectionError COLLECTION_ENTRY_INVALID */
+export function packValue<V>(algebra: Algebra<never, V>, value: V): EntryValue {
+  if (algebra.accepts?.(value) === false)
+    throw new CollectionError(
+      'COLLECTION_ENTRY_INVALID',
+      `the algebra ${algebra.name} does not take this value`,
+    );
+  if (value instanceof Uint8Array) return new Uint8Array(value);
+  try {
+    const json = JSON.stringify(value);
+    if (json !== undefined && !isTooDeep(json)) return json;
+  } catch {
+    // A cycle or a bigint.
+  }
+  throw new CollectionError(
+    'COLLECTION_ENTRY_INVALID',
+    `a value is bytes, or JSON of at most ${depthMax} levels`,
+  );
+}
+
+/** Deeper values would overflow the stack of some readers, and not of others. */
+const depthMax = 128;
+
+function isTooDeep(json: string): boolean {
+  if (json.length <= 2 * depthMax) return false;
+  let depth = 0;
+  for (const [token] of json.matchAll(/"(?:[^"\\]|\\.)*"|[[\]{}]/g)) {
+    if (token.length === 1) depth += '[{'.includes(token) ? 1 : -1;
+    if (depth > depthMax) return true;
+  }
+  return false;
+}
+
+/** Undefined for a removal, and for what is no value of the algebra. */
+export function unpackValue<V>(algebra: Algebra<never, V>, packed: EntryValue): V | undefined {
+  if (packed === null) return undefined;
+  try {
+    const value = typeof packed === 'string' ? JSON.parse(packed) : new Uint8Array(packed);
+    if (typeof packed === 'string' && isTooDeep(packed)) return undefined;
+    return algebra.accepts?.(value) === false ? undefined : value;
+  } catch {
+    return undefined;
+  }
+}
+
+/** The values that count among the entries under one key. */
+export function valuesOf<V>(algebra: Algebra<never, V>, held: readonly NamedEntry[]): V[] {
+  mark('P15');
+  if (algebra.removeWins && held.some(({ value }) => value === null)) return [];
+  return held
+    .map(({ value }) => unpackValue(algebra, value))
+    .filter((value) => value !== undefined);
+}
+
+export function guessOf<V>(
+  algebra: Algebra<never, V>,
+  held: readonly NamedEntry[],
+): Guess<V> | undefined {
+  const values = valuesOf(algebra, held);
+  if (values.length === 0) return undefined;
+  return {
+    value: values.reduce((a, b) => algebra.merge(a, b)),
+    authors: values.length,
+    final: false,
+  };
+}
+
+/** The first law that some of the samples break, or null. */
+export function checkAlgebra<I, V>(
+  { map, merge }: Algebra<I, V>,
+  samples: readonly I[],
+): { readonly law: 'associative' | 'commutative'; readonly samples: readonly I[] } | null {
+  const differ = (a: V, b: V): boolean => canonicalJson(a) !== canonicalJson(b);
+  const pairs = samples.flatMap((a) => samples.map((b) => [a, b] as const));
+  for (const [a, b] of pairs)
+    for (const c of samples)
+      if (differ(merge(merge(map(a), map(b)), map(c)), merge(map(a), merge(map(b), map(c)))))
+        return { law: 'associative', samples: [a, b, c] };
+  const pair = pairs.find(([a, b]) => differ(merge(map(a), map(b)), merge(map(b), map(a))));
+  return pair === undefined ? null : { law: 'commutative', samples: pair };
+}

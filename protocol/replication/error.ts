@@ -1,0 +1,34 @@
+/** The error of collections, and the reasons for which a peer refuses entries. */
+import { ProtocolError } from '../errors.ts';
+
+export const refusalCodes = [
+  'COLLECTION_UNKNOWN',
+  'COLLECTION_ENTRY_INVALID',
+  'COLLECTION_NOT_WRITER',
+  'COLLECTION_FULL',
+] as const;
+
+export type EntryRefusal = {
+  readonly code: (typeof refusalCodes)[number];
+  readonly reason: string;
+};
+
+export type CollectionCode =
+  | EntryRefusal['code']
+  | 'COLLECTION_BLOB_MISSING'
+  | 'COLLECTION_CLOSED'
+  | 'COLLECTION_CUT_INVALID'
+  | 'COLLECTION_DEFINITION'
+  | 'COLLECTION_LISTEN'
+  | 'COLLECTION_NOT_ORDERER'
+  | 'COLLECTION_NOT_PROVED'
+  | 'COLLECTION_UNREACHABLE'
+  | 'FOLDER_UNUSABLE'
+  | 'RULES_ENDLESS'
+  | 'RULES_INVALID';
+
+export class CollectionError extends ProtocolError<{ readonly code: CollectionCode }> {
+  constructor(code: CollectionCode, message: string) {
+    super({ code }, message);
+  }
+}

@@ -1,0 +1,183 @@
+// Goal: two folders end equal, no edit is lost, and nothing outside of them is written.
+// Method: real files and two peers that meet now and then; seeded edits; a writer who sends bad paths.
+import * as fs from 'node:fs';
+import { dirname, join } from 'node:path';
+import { expect, test } from 'vitest';
+import { latest, putBlob } from '../../node/replicate/index.ts';
+import { editDocument, mergeThreeWay, readDocument } from '../../node/replicate/merge.ts';
+import { files, syncFolder } from '../../node/replicate/node.ts';
+import { utf8 } from '../../protocol/brand.ts';
+import { chance } from '../simulation/random.ts';
+import { meet, testFolder, testPeer } from '../support/peers.ts';
+
+function device(name: string, root = join(testFolder(), 'folder')) {
+  const peer = testPeer();
+  const collection = peer.collection('folder', files);
+  fs.mkdirSync(root, { recursive: true });
+  return {
+    ...{ peer, collection, root },
+    sync: () => syncFolder(collection, root, { device: name }),
+    write: (path: string, text: string): void => {
+      fs.mkdirSync(dirname(join(root, path)), { recursive: true });
+      fs.writeFileSync(join(root, path), text, 'latin1');
+    },
+    remove: (path: string): void => fs.rmSync(join(root, path), { recursive: true }),
+    read: (): Record<string, string> =>
+      Object.fromEntries(
+        (fs.readdirSync(root, { recursive: true }) as string[])
+          .filter((path) => !path.startsWith('.anwansi') && fs.lstatSync(join(root, path)).isFile())
+          .map((path) => [path, fs.readFileSync(join(root, path), 'latin1')]),
+      ),
+  };
+}
+type Device = ReturnType<typeof device>;
+
+const exchange = (a: Device, b: Device): Promise<void> =>
+  meet([a.peer, b.peer], a.collection, b.collection);
+
+async function settle(a: Device, b: Device): Promise<Record<string, string>> {
+  for (let round = 0; round < 3; round++) {
+    await Promise.all([a.sync(), b.sync()]);
+    await exchange(a, b);
+  }
+  expect([await a.sync(), await b.sync()]).toEqual([[], []]);
+  expect(b.read()).toEqual(a.read());
+  return a.read();
+}
+
+test('files, removals, modes, long names and a file in place of a folder arrive', async () => {
+  const [a, b] = [device('a'), device('b')];
+  const long = `${'漢'.repeat(80)}/${'字'.repeat(80)}`;
+  const all = { 'x/y': 'one', $empty: '', [long]: 'two', run: '#!' };
+  for (const [path, text] of Object.entries(all)) a.write(path, text);
+  fs.chmodSync(join(a.root, 'run'), 0o755);
+  expect(await settle(a, b)).toEqual(all);
+  expect(fs.statSync(join(b.root, 'run')).mode & 0o100).toBe(0o100);
+  b.remove('x');
+  b.write('x', 'file');
+  b.remove(long);
+  expect(await settle(a, b)).toEqual({ x: 'file', $empty: '', run: '#!' });
+});
+
+test('texts are merged in their own encoding; other conflicts keep both; a change wins over a removal', async () => {
+  const [a, b] = [device('laptop'), device('desk')];
+  const start = { 'list.txt': 'caf\xe9\r\nb\r\nc\r\n', 'same.txt': 'x\n', 'doomed.txt': 'x\n' };
+  for (const [path, text] of Object.entries(start)) a.write(path, text);
+  await settle(a, b);
+  for (const text of ['1', 'th\xe9']) {
+    a.write('list.txt', `${text}\r\nb\r\nc\r\n`);
+    await a.sync();
+  }
+  a.write('same.txt', 'a\n');
+  a.remove('doomed.txt');
+  await a.sync();
+  // These arrive in the store while the edits below are not in it yet.
+  await exchange(a, b);
+  b.write('list.txt', 'caf\xe9\r\nb\r\nC\r\n');
+  b.write('same.txt', 'b\n');
+  b.write('doomed.txt', 'kept\n');
+  const end = await settle(a, b);
+  const copy = Object.keys(end).find((path) =>
+    /^same \(conflict, laptop, \d{4}-.*\)\.txt$/.test(path),
+  );
+  expect(end).toEqual({
+    'list.txt': 'th\xe9\r\nb\r\nC\r\n',
+    'same.txt': 'b\n',
+    [copy!]: 'a\n',
+    'doomed.txt': 'kept\n',
+  });
+});
+
+test.each([1, 2, 3, 4])('no line that was added is lost, seed %i', async (seed) => {
+  const { below } = chance(seed, 'edits');
+  const [a, b] = [device('a'), device('b')];
+  const added: string[] = [];
+  for (let step = 0; step < 50; step++) {
+    const [one, kind] = [[a, b][below(2)]!, below(8)];
+    if (kind < 3) {
+      const path = `${below(2)}.txt`;
+      const lines = one.read()[path]?.split(/(?<=\n)/) ?? [];
+      lines.splice(below(lines.length + 1), 0, `line ${step}\n`);
+      added.push(`line ${step}\n`);
+      one.write(path, lines.join(''));
+    } else await (kind < 6 ? one.sync() : exchange(a, b));
+  }
+  const text = Object.values(await settle(a, b)).join('');
+  expect(added.filter((line) => !text.includes(line))).toEqual([]);
+});
+
+test('a lost store, lost notes and a run that ended early remove and revert nothing', async () => {
+  const [a, b] = [device('a'), device('b')];
+  a.write('f', '1\n');
+  await settle(a, b);
+  const [own, saved] = [join(b.root, '.anwansi'), join(testFolder(), 'saved')];
+  fs.cpSync(own, saved, { recursive: true });
+  a.write('f', '2\n');
+  await settle(a, b);
+  fs.cpSync(saved, own, { recursive: true });
+  a.write('f', '3\n');
+  await a.sync();
+  await exchange(a, b);
+  expect(await settle(a, b)).toEqual({ f: '3\n' });
+  b.remove('.anwansi');
+  expect(await settle(a, b)).toEqual({ f: '3\n' });
+  expect(await device('new', b.root).sync()).toEqual([{ kind: 'stored', path: 'f' }]);
+});
+
+test('a writer reaches nothing outside, no link is followed, and missing content waits', async () => {
+  const a = device('a');
+  const outside = dirname(a.root);
+  fs.writeFileSync(join(outside, 'secret'), 'secret');
+  fs.symlinkSync(outside, join(a.root, 'link'));
+  const blob = await putBlob(a.collection, utf8('bad'));
+  const paths = [
+    '../x',
+    '/x',
+    'a/../../x',
+    '.git/config',
+    '.GIT./x',
+    '.anwansi/x',
+    'link/secret',
+    'link',
+    'a\0',
+  ];
+  for (const path of [...paths, 'good']) await a.collection.put(`/${path}`, { path, blob });
+  await a.collection.put('/other', { path: 'elsewhere', blob });
+  await a.collection.put('/late', { path: 'late', blob: '0'.repeat(64) });
+  const events = (await a.sync()).map(({ kind, path }) => `${kind} ${path}`);
+  expect(events.sort()).toEqual([
+    'skipped late',
+    'skipped link',
+    'skipped link/secret',
+    'written good',
+  ]);
+  expect(fs.readdirSync(outside).sort()).toEqual(['folder', 'secret']);
+  expect(fs.readdirSync(a.root).sort()).toEqual(['.anwansi', 'good', 'link']);
+  expect(fs.readFileSync(join(outside, 'secret'), 'utf8')).toBe('secret');
+});
+
+test('three-way merges of objects, lists and texts name their conflicts', () => {
+  const base = { list: [1, 2, 3], text: 'a\nb\nc\n', gone: 1, both: 1 };
+  const a = { list: [0, 1, 2, 3], text: 'A\nb\nc\n', both: 2 };
+  const b = { ...base, list: [1, 2], text: 'a\nb\nC\n', both: 3, new: {} };
+  expect(mergeThreeWay<object>(base, a, b)).toEqual({
+    value: { list: [0, 1, 2], text: 'A\nb\nC\n', both: 3, new: {} },
+    conflicts: [{ path: ['both'], kept: 3, other: 2 }],
+  });
+  // With that many equal lines diff3 would take hours.
+  const middle = '\n'.repeat(100_000);
+  expect(mergeThreeWay(`a${middle}b`, `A${middle}b`, `a${middle}B`).conflicts).toHaveLength(1);
+});
+
+test('two peers that edit a document apart read the same merge', async () => {
+  const peers = [testPeer(), testPeer()];
+  const [a, b] = peers.map((peer) => peer.collection('documents', latest));
+  const edit = (on: typeof a, change: object) =>
+    editDocument<object>(on!, 'd', ({ value }) => ({ ...value, ...change }));
+  await edit(a, { x: 0, y: 0 });
+  await meet(peers, a!, b!);
+  await Promise.all([edit(a, { x: 1 }), edit(a, { z: 1 }), edit(b, { y: 1 })]);
+  await meet(peers, a!, b!);
+  for (const one of [a!, b!])
+    expect(await readDocument(one, 'd')).toEqual({ value: { x: 1, y: 1, z: 1 }, conflicts: [] });
+});

@@ -1,0 +1,16 @@
+// Goal: the laws of peers.test.ts, at length.
+// Method: 20,000 further seeds. A failure names its seed.
+import { expect, test } from 'vitest';
+import { nativeSha256 } from '../../node/crypto.ts';
+import { installSha256 } from '../../protocol/crypto/hash.ts';
+import { violationsOf } from './peer-laws.ts';
+
+installSha256(nativeSha256);
+
+test.each(Array.from({ length: 20 }, (_, at) => 36 + 1_000 * at))(
+  '1,000 worlds from %i',
+  (from) => {
+    for (let seed = from; seed < from + 1_000; seed++)
+      expect(violationsOf(seed), `seed ${seed}`).toEqual([]);
+  },
+);

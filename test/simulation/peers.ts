@@ -1,0 +1,187 @@
+/** Peers of one collection in virtual time, on a network that loses, doubles and reorders. */
+import { concatBytes, hex, sameBytes } from '../../protocol/brand.ts';
+import { sha256, uint64 } from '../../protocol/crypto/hash.ts';
+import * as collection from '../../protocol/replication/collection.ts';
+import * as cut from '../../protocol/replication/cut.ts';
+import { collectionId, type Definition } from '../../protocol/replication/entry.ts';
+import { type PeerMessage, peerFrameCodec } from '../../protocol/replication/message.ts';
+import * as reconcile from '../../protocol/replication/reconcile.ts';
+import { RecordDraft, type RecordWork } from '../../protocol/replication/records.ts';
+import * as rules from '../../protocol/replication/rules.ts';
+import type { HeldEntry } from '../../protocol/replication/seal.ts';
+import { type Cut, loadTwin } from './mutant.ts';
+import { type Chance, chance } from './random.ts';
+
+export const realCore = { ...collection, ...reconcile, ...cut, ...rules };
+export type PeerCore = typeof realCore;
+
+export function coreWithout(one: Cut): Promise<PeerCore> {
+  const files = ['collection', 'reconcile', 'cut', 'rules'].map((name) => `replication/${name}.ts`);
+  return loadTwin([{ ...one, file: `replication/${one.file}` }], files, ['replication']);
+}
+
+/** A signature that only binds key and message: real ones are checked elsewhere. */
+const signatureOf = (key: Uint8Array, message: Uint8Array): Uint8Array =>
+  concatBytes(sha256(concatBytes(key, message)), new Uint8Array(32));
+
+let nonces = 0;
+
+export class SimulatedPeer {
+  records = new Map<string, unknown>();
+  location = 'first';
+  skewMs = 0;
+  bytesMax = 2 ** 30;
+  readonly pulls = new Map<SimulatedPeer, reconcile.PullQueue>();
+  readonly refusals: string[] = [];
+  key: Uint8Array;
+  readonly #world: PeerWorld;
+
+  constructor(world: PeerWorld, index: number) {
+    this.#world = world;
+    this.key = sha256(uint64(index));
+  }
+
+  transact<T>(work: (scope: collection.CollectionScope) => RecordWork<T>): T {
+    const { id, definition, nowMs } = this.#world;
+    const draft = new RecordDraft();
+    const running = work({
+      ...{ id, definition, draft, location: this.location, bytesMax: this.bytesMax },
+      signer: { publicKey: this.key, sign: (message) => signatureOf(this.key, message) },
+      verify: (key, message, signature) => sameBytes(signatureOf(key, message), signature),
+      nonce: () => uint64(++nonces),
+      nowMs: nowMs + this.skewMs,
+    });
+    let step = running.next();
+    while (!step.done) step = running.next(step.value.map((key) => this.records.get(key) ?? null));
+    for (const [key, record] of draft.changes)
+      if (record === null) this.records.delete(key);
+      else this.records.set(key, record);
+    return step.value;
+  }
+
+  get root(): string {
+    return hex(this.transact(this.#world.core.headOf).root.digest);
+  }
+
+  at(key: string): readonly HeldEntry[] {
+    return (this.records.get(`p${key}`) ?? []) as HeldEntry[];
+  }
+
+  get entries(): HeldEntry[] {
+    return [...this.records.keys()].flatMap((key) => (key[0] === 'p' ? this.at(key.slice(1)) : []));
+  }
+
+  pull(from: SimulatedPeer): reconcile.PullQueue {
+    if (!this.pulls.has(from)) this.pulls.set(from, new this.#world.core.PullQueue());
+    return this.pulls.get(from)!;
+  }
+}
+
+type Flight = { atMs: number; from: SimulatedPeer; to: SimulatedPeer; frame: Uint8Array };
+
+export type PeerWeather = { readonly loss: number; readonly doubles: number };
+
+export class PeerWorld {
+  readonly core: PeerCore;
+  readonly definition: Definition;
+  readonly id: Uint8Array;
+  readonly peers: readonly SimulatedPeer[];
+  readonly chance: Chance;
+  /** Percentages. */
+  weather: PeerWeather = { loss: 0, doubles: 0 };
+  /** Peers reach one another if they share a group. */
+  groups: readonly (readonly number[])[];
+  nowMs = 1_800_000_000_000;
+  readonly sent = { messages: 0, bytes: 0 };
+  #flights: Flight[] = [];
+
+  constructor(count: number, seed = 0, core = realCore, terms: Partial<Definition> = {}) {
+    nonces = 0;
+    this.core = core;
+    this.definition = { name: 'w', algebra: 'a', writers: null, order: null, salt: '', ...terms };
+    this.id = collectionId(this.definition);
+    this.peers = Array.from({ length: count }, (_, index) => new SimulatedPeer(this, index));
+    this.groups = [[...this.peers.keys()]];
+    this.chance = chance(seed, 'peers');
+  }
+
+  neighbours(peer: SimulatedPeer): SimulatedPeer[] {
+    const own = this.peers.indexOf(peer);
+    const shared = this.groups.filter((group) => group.includes(own));
+    return this.peers.filter((_, at) => at !== own && shared.some((group) => group.includes(at)));
+  }
+
+  send(from: SimulatedPeer, to: SimulatedPeer, message: PeerMessage): void {
+    const { percent, below } = this.chance;
+    const copies = percent(this.weather.loss) ? 0 : percent(this.weather.doubles) ? 2 : 1;
+    this.sent.messages += 1;
+    if (copies === 0) return;
+    const frame = peerFrameCodec.encode({ version: 1, collection: this.id, message });
+    this.sent.bytes += frame.length;
+    for (let copy = 0; copy < copies; copy++)
+      this.#flights.push({
+        atMs: this.nowMs + 1 + below(percent(5) ? 2_000 : 100),
+        from,
+        to,
+        frame,
+      });
+  }
+
+  write(peer: SimulatedPeer, wishes: readonly collection.EntryWish[]): collection.WrittenEntries {
+    const written = peer.transact((scope) => this.core.writeEntries(scope, wishes));
+    for (const news of peer.transact(({ draft }) => this.core.newsOf(draft, written.added)))
+      for (const to of this.neighbours(peer)) this.send(peer, to, news);
+    return written;
+  }
+
+  hear(to: SimulatedPeer, from: SimulatedPeer, message: PeerMessage): void {
+    const answer = to.transact((scope) => this.core.answerPeer(scope, to.pull(from), message));
+    if (message.kind === 'no') to.refusals.push(`${message.code} ${message.reason}`);
+    for (const back of answer.back) this.send(to, from, back);
+    for (const news of answer.onward ?? [])
+      for (const next of this.neighbours(to)) if (next !== from) this.send(to, next, news);
+  }
+
+  greet(from: SimulatedPeer, to: SimulatedPeer): void {
+    for (const request of from.pull(to).timedOut()) this.send(from, to, request);
+    this.send(
+      from,
+      to,
+      from.transact((scope) => this.core.helloOf(scope, false)),
+    );
+  }
+
+  /** Delivers what is due within a time. Nobody says hello. */
+  run(ms: number): void {
+    const untilMs = this.nowMs + ms;
+    while (this.#flights.length > 0) {
+      const flights = this.#flights;
+      let next = 0;
+      for (let at = 1; at < flights.length; at++)
+        if (flights[at]!.atMs < flights[next]!.atMs) next = at;
+      const { atMs, from, to, frame } = flights[next]!;
+      if (atMs > untilMs) break;
+      flights.splice(next, 1);
+      this.nowMs = atMs;
+      if (this.neighbours(from).includes(to))
+        this.hear(to, from, peerFrameCodec.decode(frame).message);
+    }
+    this.nowMs = untilMs;
+  }
+
+  /** Each peer says hello to a random neighbour, and a second passes. */
+  round(): void {
+    for (const peer of this.peers) {
+      const near = this.neighbours(peer);
+      if (near.length > 0) this.greet(peer, near[this.chance.below(near.length)]!);
+    }
+    this.run(1_000);
+  }
+
+  /** The rounds until some peers have one root; null if they have none after many. */
+  converge(peers: readonly SimulatedPeer[] = this.peers): number | null {
+    for (let rounds = 0; rounds < 300; rounds++, this.round())
+      if (new Set(peers.map(({ root }) => root)).size === 1) return rounds;
+    return null;
+  }
+}
