@@ -27,6 +27,8 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   rules: async () => (await import('./rules.ts')).rulesVersions,
   machines: async () => (await import('./machines.ts')).machines,
   scale: async () => (await import('./scale.ts')).scale,
+  collections: async () => (await import('./collections.ts')).collections,
+  replicating: async () => (await import('./replicating.ts')).replicating,
   restart: async () => (await import('./restart.ts')).restart,
 };
 

@@ -34,7 +34,7 @@ async function run(effort: Effort): Promise<readonly Row[]> {
 }
 
 /** Submits one job and waits for its end; milliseconds until it was ordered and settled. */
-async function settle(
+export async function settle(
   fleet: Fleet,
   turn: number,
 ): Promise<{ readonly orderedMs: number; readonly settledMs: number }> {
