@@ -57,10 +57,12 @@ const patienceMs = { refused: 2_000, silent: 45_000 };
 export async function caughtUp(collection: Collection, signal: AbortSignal): Promise<void> {
   const done = new AbortController();
   const either = AbortSignal.any([signal, done.signal]);
-  const watch = async (): Promise<never> => {
+  const watch = async (): Promise<void> => {
     for (let [roots, sinceMs] = ['', 0]; ; await wait(100, either)) {
       const { root, peers } = await collection.status();
       const [{ root: other = null, refusal = null } = {}] = peers;
+      // A server of this very store is no copy, so `stored` would wait for ever.
+      if (other === root) return;
       if (roots !== `${root} ${other}`) [roots, sinceMs] = [`${root} ${other}`, performance.now()];
       const ms = performance.now() - sinceMs;
       const { name } = collection.definition;

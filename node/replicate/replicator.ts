@@ -51,7 +51,7 @@ export type CollectionStatus = {
   /** With removals and the pieces of blobs. */
   readonly entries: number;
   readonly bytes: number;
-  /** Connected peers that have shown this root. With 0, this may be the only copy. */
+  /** Other stores that have shown this root. With 0, this may be the only copy. */
   readonly copies: number;
   readonly peers: readonly NeighbourStatus[];
 };
@@ -76,6 +76,8 @@ export class Replicator {
   /** The writes whose transaction is the last in line, and has not begun. */
   #batch: QueuedWish[] | null = null;
   #held = { root: '', entries: 0, bytes: 0 };
+  /** As of the last hello. A peer with the same author shares the store, and is no copy. */
+  #author = '';
   #helloTimer: ReturnType<typeof setTimeout> | undefined;
   #ticks = 0;
 
@@ -167,6 +169,7 @@ export class Replicator {
     const look = ({ root, peers }: CollectionStatus): void => {
       roots.add(root);
       for (const peer of peers) if (roots.has(peer.root)) holders.add(peer.author);
+      holders.delete(this.#author);
       if (holders.size >= count) resolve();
     };
     look(await this.status());
@@ -227,7 +230,7 @@ export class Replicator {
   #status(): CollectionStatus {
     const peers = [...this.#neighbours.values()].map(({ status }) => status);
     const holders = peers
-      .filter(({ root }) => root === this.#held.root)
+      .filter(({ root, author }) => root === this.#held.root && author !== this.#author)
       .map(({ author }) => author);
     return { ...this.#held, copies: new Set(holders).size, peers };
   }
@@ -250,7 +253,10 @@ export class Replicator {
     for (const link of links)
       this.transact((scope) =>
         helloOf(scope, this.#neighbours.get(link)?.status.root !== this.#held.root),
-      ).then((hello) => link.send(this.id, hello), this.#host.warn);
+      ).then((hello) => {
+        this.#author = hello.author;
+        link.send(this.id, hello);
+      }, this.#host.warn);
   }
 
   #spread(added: readonly HeldEntry[], news: readonly PeerMessage[], from: PeerLink | null): void {

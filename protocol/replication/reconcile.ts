@@ -74,7 +74,10 @@ export class PullQueue {
   }
 }
 
-export function* helloOf(scope: CollectionScope, wantsHello: boolean): RecordWork<PeerMessage> {
+export function* helloOf(
+  scope: CollectionScope,
+  wantsHello: boolean,
+): RecordWork<Extract<PeerMessage, { kind: 'hello' }>> {
   const head = yield* headOf(scope);
   return { kind: 'hello', root: head.root.digest, author: hex(authorOf(scope, head)), wantsHello };
 }
