@@ -56,6 +56,8 @@ export async function servePeer(
   options: PeerServerOptions = {},
 ): Promise<PeerServer> {
   const { host = '127.0.0.1', port = replicationPort } = options;
+  if (options.token === '')
+    throw new CollectionError('COLLECTION_LISTEN', 'an empty token would admit everybody');
   if (options.token === undefined && !isLoopback(host))
     throw new CollectionError(
       'COLLECTION_LISTEN',

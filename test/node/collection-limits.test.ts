@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest';
 import { caughtUp } from '../../node/replicate/host.ts';
 import { latest, memoryStore } from '../../node/replicate/index.ts';
+import { servePeer } from '../../node/replicate/node.ts';
 import { link, testPeer } from '../support/peers.ts';
 
 test('a peer on the same store is no copy', async () => {
@@ -15,4 +16,9 @@ test('a peer on the same store is no copy', async () => {
   await caughtUp(here, new AbortController().signal);
   expect((await here.status()).copies).toBe(0);
   await expect(here.stored(1, AbortSignal.timeout(50))).rejects.toThrow(/timeout/);
+});
+
+test('an empty token opens no server', async () => {
+  const serving = servePeer(testPeer(), { port: 0, token: '' }).then(({ close }) => close());
+  await expect(serving).rejects.toMatchObject({ code: 'COLLECTION_LISTEN' });
 });
