@@ -63,7 +63,11 @@ export async function servePeer(
       'COLLECTION_LISTEN',
       `other machines reach ${host}: it needs a token`,
     );
-  const sockets = new WebSocketServer({ noServer: true, maxPayload: 4 + peerFrameCodec.bytesMax });
+  const sockets = new WebSocketServer({
+    noServer: true,
+    maxPayload: 4 + peerFrameCodec.bytesMax,
+    autoPong: false,
+  });
   const limits = { headersTimeout: handshakeMs, connectionsCheckingInterval: handshakeMs / 5 };
   const server = createServer(limits, (_request, response) => {
     response.writeHead(426, { connection: 'close' }).end('This port takes WebSockets of peers.\n');
@@ -75,6 +79,10 @@ export async function servePeer(
       socket.end('HTTP/1.1 403 Forbidden\r\n\r\n', () => socket.destroy());
     else
       sockets.handleUpgrade(request, socket, head, (opened) => {
+        // One pong at a time: those for a client that does not read would pile up without limit.
+        const answer = (bytes: Buffer): void =>
+          opened.pong(bytes, false, () => opened.once('ping', answer));
+        opened.once('ping', answer);
         peer.connect(nodeStreams(createWebSocketStream(opened)));
       });
   });

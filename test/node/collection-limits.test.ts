@@ -1,6 +1,8 @@
 // Goal: what one peer or writer can cost a peer is bounded, and a peer says no more than it knows.
 // Method: real peers in this process; the other side is a socket on loopback or a made-up entry.
-import { expect, test } from 'vitest';
+import { once } from 'node:events';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { WebSocket } from 'ws';
 import { caughtUp } from '../../node/replicate/host.ts';
 import { latest, memoryStore } from '../../node/replicate/index.ts';
 import { servePeer } from '../../node/replicate/node.ts';
@@ -21,4 +23,21 @@ test('a peer on the same store is no copy', async () => {
 test('an empty token opens no server', async () => {
   const serving = servePeer(testPeer(), { port: 0, token: '' }).then(({ close }) => close());
   await expect(serving).rejects.toMatchObject({ code: 'COLLECTION_LISTEN' });
+});
+
+test('a server queues only one pong for a client that does not read', async () => {
+  const { url, close } = await servePeer(testPeer(), { port: 0 });
+  onTestFinished(close);
+  const client = new WebSocket(url);
+  onTestFinished(() => client.terminate());
+  await once(client, 'open');
+  client.ping();
+  await once(client, 'pong');
+  // A full socket, without the megabytes that it takes to fill one.
+  const pong = vi.spyOn(WebSocket.prototype, 'pong').mockImplementation(() => {});
+  onTestFinished(() => pong.mockRestore());
+  for (let count = 0; count < 10; count++) client.ping();
+  client.close();
+  await once(client, 'close');
+  expect(pong.mock.calls.length).toBe(1);
 });
