@@ -35,12 +35,9 @@ export class PeerLink {
   }
 
   /** Never waits: two peers that both wait to write would never read. */
-  send(
-    collection: Uint8Array,
-    message: PeerMessage,
-    frame: Uint8Array = frameOf(collection, message),
-  ): void {
+  send(collection: Uint8Array, message: PeerMessage, encoded?: Uint8Array): void {
     if (this.#queuedBytes > (message.kind === 'news' ? newsBytesMax : queuedBytesMax)) return;
+    const frame = encoded ?? frameOf(collection, message);
     // A short frame takes more memory in the queue than its bytes.
     const bytes = frame.length + 512;
     this.#queuedBytes += bytes;

@@ -5,6 +5,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { WebSocket } from 'ws';
 import { caughtUp } from '../../node/replicate/host.ts';
 import { latest, memoryStore } from '../../node/replicate/index.ts';
+import { PeerLink } from '../../node/replicate/link.ts';
 import { servePeer } from '../../node/replicate/node.ts';
 import { link, testPeer } from '../support/peers.ts';
 
@@ -40,4 +41,19 @@ test('a server queues only one pong for a client that does not read', async () =
   client.close();
   await once(client, 'close');
   expect(pong.mock.calls.length).toBe(1);
+});
+
+test('a reply that is dropped for a slow reader is not encoded', () => {
+  const stalled = new WritableStream<Uint8Array>({ write: () => new Promise(() => {}) });
+  const slow = new PeerLink({ readable: new ReadableStream(), writable: stalled });
+  const id = new Uint8Array(32);
+  slow.send(id, { kind: 'entries', sealed: [] }, new Uint8Array(33 * 1024 * 1024));
+  const read = vi.fn(() => []);
+  slow.send(id, {
+    kind: 'entries',
+    get sealed() {
+      return read();
+    },
+  });
+  expect(read).not.toHaveBeenCalled();
 });
