@@ -30,6 +30,8 @@ export function folderStore(
   const stops: (() => void)[] = [];
   let held: { store: Store; records: RecordsById; path: string; sinceMs: number } | null = null;
   let announcing: Promise<void> | null = null;
+  /** Calls that have waited behind one that gave up try only once, so that `close` comes to its turn. */
+  let hasGivenUp = false;
 
   const touch = (name: string): Promise<void> => writeFile(join(folder, name), '.').catch(() => {});
   const watch = (name: string, listener: () => void): void => {
@@ -41,10 +43,11 @@ export function folderStore(
     return work().finally(give);
   };
   const acquire = async (): Promise<RecordsById> => {
+    const untilMs = hasGivenUp ? 0 : performance.now() + patienceMs;
     await makeFolder(directory);
     const path = await realpath(directory);
-    for (const start = performance.now(); ; await wait(pollMs)) {
-      const isLate = performance.now() - start > patienceMs;
+    for (; ; await wait(pollMs)) {
+      let locked: unknown;
       if (!openHere.has(path)) {
         openHere.add(path);
         try {
@@ -56,11 +59,18 @@ export function folderStore(
           return held.records;
         } catch (error) {
           openHere.delete(path);
-          if (isLate || (error as StorageError).code !== 'STORE_LOCKED') throw error;
+          if ((error as StorageError).code !== 'STORE_LOCKED') throw error;
+          locked = error;
         }
-      } else if (isLate)
-        throw new StorageError({ code: 'STORE_LOCKED', directory, processId: process.pid });
+      }
       await touch('wanted');
+      if (performance.now() > untilMs) {
+        hasGivenUp = true;
+        setImmediate(() => (hasGivenUp = false));
+        throw (
+          locked ?? new StorageError({ code: 'STORE_LOCKED', directory, processId: process.pid })
+        );
+      }
     }
   };
   const release = async (): Promise<void> => {

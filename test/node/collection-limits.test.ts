@@ -6,8 +6,8 @@ import { WebSocket } from 'ws';
 import { caughtUp } from '../../node/replicate/host.ts';
 import { latest, memoryStore } from '../../node/replicate/index.ts';
 import { PeerLink } from '../../node/replicate/link.ts';
-import { servePeer } from '../../node/replicate/node.ts';
-import { link, testPeer } from '../support/peers.ts';
+import { folderStore, servePeer } from '../../node/replicate/node.ts';
+import { link, testFolder, testPeer } from '../support/peers.ts';
 
 test('a peer on the same store is no copy', async () => {
   const store = memoryStore();
@@ -56,4 +56,25 @@ test('a reply that is dropped for a slow reader is not encoded', () => {
     },
   });
   expect(read).not.toHaveBeenCalled();
+});
+
+test('calls that wait for a stuck holder of the folder fail together', async () => {
+  const folder = testFolder();
+  const stuck = folderStore(folder);
+  const [taken, freed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  void stuck.exclusive(() => {
+    taken.resolve();
+    return freed.promise;
+  });
+  await taken.promise;
+  const peer = testPeer({ store: folderStore(folder) });
+  let waitedMs = 0;
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => (waitedMs += 8_000));
+  const calls = await Promise.allSettled(Array.from({ length: 10 }, () => peer.publicKey()));
+  clock.mockRestore();
+  freed.resolve();
+  expect(calls).toMatchObject(Array(10).fill({ reason: { code: 'STORE_LOCKED' } }));
+  expect(waitedMs).toBeLessThan(10 * 30_000);
+  await stuck.close!();
+  await peer.publicKey();
 });
