@@ -126,10 +126,10 @@ class Intake {
     const after = withEntry(before, entry);
     if (after === null) return null;
     const growth = weightOf(after) - weightOf(before);
-    // A removal is always possible, although it can weigh more than a short value.
+    // A removal can weigh more than a short value, and with a made-up `seen` hundreds of times more.
     const isRemoval =
       entry.value === null && before.some((one) => one.value !== null && !after.includes(one));
-    if (growth > 0 && !isRemoval && this.head.bytes + growth > bytesMax)
+    if (growth > 0 && this.head.bytes + growth > (isRemoval ? 2 : 1) * bytesMax)
       return full(`the peer keeps at most ${bytesMax} bytes of a collection`);
     if (after.length > siblingCountMax || weightOf(after) > placeBytesMax)
       return full(`a key has at most ${siblingCountMax} entries and ${placeBytesMax} bytes`);

@@ -144,6 +144,26 @@ test('a peer takes nothing from a key that may not write, and nothing beyond its
   expect([taken(), a!.at('k').length]).toEqual([undefined, 1]);
 });
 
+test('removals pass the quota, but long ones cannot multiply it', () => {
+  const world = new PeerWorld(2);
+  const [a, b] = world.peers;
+  const keys = Array.from({ length: 16 }, (_, at) => `${at}`);
+  const { added } = world.write(
+    a!,
+    keys.map((key) => putWish(key, '1')),
+  );
+  world.run(5_000);
+  const bytes = () => b!.transact(realCore.headOf).bytes;
+  b!.bytesMax = bytes();
+  expect(world.write(b!, [putWish('0', null)]).refusals).toEqual([null]);
+  const author = unhex(added[0]!.author)!;
+  const seen = Array(1_024).fill({ author: '00'.repeat(40), stamp: 0 });
+  const items = keys.map((key) => ({ stamp: world.nowMs * 1_024, key, seen, value: null }));
+  const sealed = [{ author, signature: new Uint8Array(64), items }];
+  b!.transact((scope) => realCore.takeEntries({ ...scope, verify: () => true }, sealed));
+  expect(bytes()).toBeLessThanOrEqual(2 * b!.bytesMax);
+});
+
 test.each<[Partial<EntryBody>, RegExp]>([
   [{ key: '' }, /key/],
   [{ key: 'é'.repeat(101) }, /key/],
