@@ -69,17 +69,23 @@ export function* inputLines(values: readonly unknown[], isTable: boolean): Gener
         : utf8(`${textOf(value)}\n`);
     return;
   }
-  const rows = values.map((value) => new Map(cellsOf(value, '')));
-  const titles = [...new Set(rows.flatMap((row) => [...row.keys()]))].sort();
-  if (titles.length > columnCountMax)
-    throw new CollectionError(
-      'COLLECTION_NOT_PROVED',
-      `the values have ${titles.length} different fields, and a table at most ${columnCountMax}`,
-    );
+  // Counted as they come: the titles of one value with a long path can take 128 MB.
+  const found = new Set<string>();
+  for (const value of values)
+    for (const [title] of cellsOf(value, ''))
+      if (found.add(title).size > columnCountMax)
+        throw new CollectionError(
+          'COLLECTION_NOT_PROVED',
+          `the values have more different fields than the ${columnCountMax} columns of a table`,
+        );
+  const titles = [...found].sort();
   const line = (cells: readonly string[]): Uint8Array =>
     utf8(`${cells.map((cell) => `"${cell.replaceAll('"', '""')}"`).join('\t')}\n`);
   yield line(titles);
-  for (const row of rows) yield line(titles.map((title) => row.get(title) ?? ''));
+  for (const value of values) {
+    const row = new Map(cellsOf(value, ''));
+    yield line(titles.map((title) => row.get(title) ?? ''));
+  }
 }
 
 const textOf = (value: unknown): string =>
@@ -87,12 +93,15 @@ const textOf = (value: unknown): string =>
 const hasParts = (value: unknown): value is object =>
   typeof value === 'object' && value !== null && !(value instanceof Uint8Array);
 
-function cellsOf(value: unknown, path: string): (readonly [title: string, cell: string])[] {
-  if (value instanceof Uint8Array) return [];
-  if (!hasParts(value)) return [[path || 'value', textOf(value)]];
-  // No title begins with a digit, so none is read as a number.
-  const isIndex = (name: string): boolean => !/^[A-Za-z_\u0080-\uffff]/.test(name);
-  return Object.entries(value).flatMap(([name, part]) =>
-    cellsOf(part, isIndex(name) ? `${path}[${name}]` : path === '' ? name : `${path}.${name}`),
-  );
+/** No title begins with a digit, so none is read as a number. */
+const isIndex = (name: string): boolean => !/^[A-Za-z_\u0080-\uffff]/.test(name);
+
+function* cellsOf(value: unknown, path: string): Generator<readonly [title: string, cell: string]> {
+  if (hasParts(value))
+    for (const [name, part] of Object.entries(value))
+      yield* cellsOf(
+        part,
+        isIndex(name) ? `${path}[${name}]` : path === '' ? name : `${path}.${name}`,
+      );
+  else if (!(value instanceof Uint8Array)) yield [path || 'value', textOf(value)];
 }

@@ -164,6 +164,18 @@ test('removals pass the quota, but long ones cannot multiply it', () => {
   expect(bytes()).toBeLessThanOrEqual(2 * b!.bytesMax);
 });
 
+test('a value with too many fields is refused before its titles are made', () => {
+  let reads = 0;
+  const cell = {
+    get x() {
+      return ++reads;
+    },
+  };
+  const value = { ['k'.repeat(1_000)]: Array(8_000).fill(cell) };
+  expect(() => [...inputLines([value], true)]).toThrow(/fields/);
+  expect(reads).toBeLessThan(300);
+});
+
 test.each<[Partial<EntryBody>, RegExp]>([
   [{ key: '' }, /key/],
   [{ key: 'é'.repeat(101) }, /key/],
