@@ -17,12 +17,12 @@ import { perform } from './store.ts';
 export type Sequencer = {
   /** Proposes a cut. Returns the value of an entry that proves which cut has the number. */
   readonly decide: (collection: Collection, number: number, id: string) => Promise<unknown>;
-  /** The id of the cut that such a value proves; null if it proves none. */
+  /** The id of the cut that such a value proves; null if it proves none, an error if this reader cannot tell. */
   readonly decided: (
     collection: Collection,
     number: number,
     value: unknown,
-  ) => Promise<string | null>;
+  ) => Promise<string | CollectionError | null>;
 };
 
 /** Others can get their cut in first. */
@@ -47,13 +47,17 @@ async function idOfCut(
       'a machine orders these cuts: reading them needs the trust file of its network',
     );
   const ids = new Set<string>();
+  let doubt: CollectionError | undefined;
   for (const entry of await collection.replicator.read(cutKey(number))) {
     const value = unpackValue<unknown>(latest, entry.value);
     const id = byMachine(collection)
       ? await sequencer!.decided(collection, number, value)
       : keyOfAuthor(entry.author) === collection.definition.order && value;
     if (typeof id === 'string') ids.add(id);
+    else if (id instanceof CollectionError) doubt = id;
   }
+  // Passing over it would take back what was settled under an earlier trust file.
+  if (ids.size === 0 && doubt !== undefined) throw doubt;
   if (ids.size > 1) throw invalid(number, 'was made twice, with different entries');
   return [...ids][0];
 }

@@ -27,7 +27,10 @@ export function machineOrder(trust: Trust, proposer?: CutProposer): Sequencer {
     const question = JSON.stringify([collection.id, number, value]);
     if (known.has(question)) return known.get(question)!;
     const proof = await claimedBlob(collection, value, stateProofBytesMax);
-    const proved = proof && auditStateProof(proof, trust, { nowMs: Date.now() }).proved;
+    if (proof === null) return null;
+    const { proved, verdict, code } = auditStateProof(proof, trust, { nowMs: Date.now() });
+    if (verdict === 'cannot-tell')
+      return notOrderer(`this trust file cannot tell whether cut ${number} is proved: ${code}`);
     const { network, key } = placeOf(collection, number);
     if (!proved?.value || hex(proved.network) !== network || !sameBytes(proved.key, key))
       return null;
@@ -44,7 +47,7 @@ export function machineOrder(trust: Trust, proposer?: CutProposer): Sequencer {
         throw notOrderer(`making a cut needs a capability to the machine ${address}`);
       await proposer.account.send(proposer.name, 'cut', { collection: collection.id, number, id });
       const value = await putBlob(collection, await proposer.node.stateProof(key));
-      if ((await decided(collection, number, value)) !== null) return value;
+      if (typeof (await decided(collection, number, value)) === 'string') return value;
       throw notOrderer(`the proof of cut ${number} does not verify with this trust file`);
     },
   };

@@ -202,7 +202,9 @@ export function program(wasm: Uint8Array, params: string | object = ''): Program
       ),
     merge: (a, b) =>
       a.length === 0 ? b : b.length === 0 ? a : outcome(combine(opened, a, b, fuelMaxima.combine)),
-    accepts: (value) => value instanceof Uint8Array,
+    accepts: (value) =>
+      value instanceof Uint8Array &&
+      (value.length === 0 || combine(opened, value, value, fuelMaxima.combine).ok),
     render: (value) => outcome(render(opened, parameters, value, fuelMaxima.render)),
   };
 }

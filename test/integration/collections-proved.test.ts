@@ -19,7 +19,7 @@ import {
   provedResults,
 } from '../../node/replicate/prove.ts';
 import { makeCut, readCuts } from '../../node/replicate/react.ts';
-import { devTrust as trust } from '../../protocol/receipt/trust.ts';
+import { checkpointOf, devPolicy, devTrust as trust } from '../../protocol/receipt/trust.ts';
 import { keepWish } from '../../protocol/replication/verbs.ts';
 import { anwansi, newPlace, packageRoot } from '../support/anwansi-process.ts';
 import { runWords } from '../support/command-line.ts';
@@ -73,7 +73,8 @@ test(
     const [proved] = await provedResults(b!, { trust, programs: [mean!] });
     expect(proved).toMatchObject({ cut, since: ['4'], final: true });
     expect(parsed(proved!.result)).toMatchObject({ count: 3, sum: 6 });
-    const { map, merge, render } = program(mean!, { column: 1 });
+    const { map, merge, render, accepts } = program(mean!, { column: 1 });
+    expect([map('1\n'), Uint8Array.of(255)].map(accepts!)).toEqual([true, false]);
     const whole = render([...proved!.values, map('10\n')].reduce(merge));
     expect(parsed(whole).sum).toBe(16);
     expect(whole).toEqual((await guessResult(b!, job)).result);
@@ -129,6 +130,10 @@ test(
     await meet(peers, a!, b!);
     const cuts = await readCuts(a!, machineOrder(trust));
     expect(cuts.map(({ entries }) => entries.map(({ key }) => key))).toEqual([['a'], ['b']]);
+
+    const genesis = { ...fleet.layout.genesis, timeMs: 1 };
+    const stranger = machineOrder(checkpointOf(genesis, devPolicy));
+    await expect(readCuts(a!, stranger)).rejects.toThrow(/cannot tell whether cut 1/);
 
     const api = `--api ${node.url}`;
     await command(`collection new ordered --machine sequencer ${api}`);
