@@ -13,8 +13,7 @@ import { growthRow, paired, processor, spread, type Taken, take, wall } from './
 import { type MeasuredNetwork, startMeasured } from './network.ts';
 
 const seats = 4;
-const generatedCounts = [100, 1_000, 10_000, 100_000, itemCountMax];
-const lineCounts = [100, 1_000, 10_000, 100_000];
+const counts = [100, 1_000, 10_000, 100_000, itemCountMax];
 /** Bytes of an item, and of a value: a number. */
 const itemBytes = 8;
 const jobMsMax = 1_800_000;
@@ -73,10 +72,10 @@ async function run(effort: Effort): Promise<readonly Row[]> {
   try {
     const rows: Row[] = [];
     const kinds = [
-      { what: 'generated items', counts: generatedCounts, isGenerated: true },
-      { what: 'items of one line', counts: lineCounts, isGenerated: false },
+      { what: 'generated items', isGenerated: true },
+      { what: 'items of one line', isGenerated: false },
     ];
-    for (const { what, counts, isGenerated } of kinds) {
+    for (const { what, isGenerated } of kinds) {
       const costs: [number, number][] = [];
       // The first one warms up.
       for (const [at, count] of [counts[0]!, ...counts].entries()) {
