@@ -1,5 +1,5 @@
 /** Synchronizes a folder with a collection: a key for each file, its contents as blobs. */
-import { mkdir, readFile } from 'node:fs/promises';
+import { access, mkdir, readFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join, posix } from 'node:path';
 import { hex, utf8 } from '../../protocol/brand.ts';
@@ -107,7 +107,10 @@ export async function syncFolder(
     const work = async (): Promise<void> => {
       for (const path of queue) {
         signal?.throwIfAborted();
-        await syncFile(run, path).catch((error: unknown) => failed(path, error));
+        await syncFile(run, path).catch(async (error: unknown) => {
+          await checkPresent(root);
+          failed(path, error);
+        });
       }
     };
     const ends = await Promise.allSettled(Array.from({ length: atOnce }, work));
@@ -126,9 +129,19 @@ export async function syncFolder(
     await syncAll(run.events.flatMap(({ kind, detail }) => (kind === 'conflict' ? [detail!] : [])));
   } finally {
     const after = JSON.stringify([...synced]);
-    if (after !== before) await writeWhole(stateFile, after);
+    if (after !== before) {
+      await checkPresent(root);
+      await writeWhole(stateFile, after);
+    }
   }
   return run.events;
+}
+
+/** Files that have gone with their folder or their disk were not removed. */
+function checkPresent(root: string): Promise<void> {
+  return access(join(root, ownFolder)).catch(() => {
+    throw skipped(`${root} was moved or removed while it was being synchronized`);
+  });
 }
 
 async function syncFile(run: FolderRun, path: string): Promise<void> {
@@ -141,6 +154,7 @@ async function syncFile(run: FolderRun, path: string): Promise<void> {
   const last = synced.get(path);
   const lastName = last?.lineage[0]?.[0] ?? '';
   const known = held.some((one) => versionName(one) >= lastName) ? last : undefined;
+  if (look === null && last !== undefined) await checkPresent(root);
   let mine: FileVersion | undefined;
   if (look !== null) {
     const blob =

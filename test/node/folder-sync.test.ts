@@ -2,7 +2,7 @@
 // Method: real files and two peers that meet now and then; seeded edits; a writer who sends bad paths.
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { latest, putBlob } from '../../node/replicate/index.ts';
 import { editDocument, mergeThreeWay, readDocument } from '../../node/replicate/merge.ts';
 import { files, syncFolder } from '../../node/replicate/node.ts';
@@ -122,6 +122,22 @@ test('a lost store, lost notes and a run that ended early remove and revert noth
   b.remove('.anwansi');
   expect(await settle(a, b)).toEqual({ f: '3\n' });
   expect(await device('new', b.root).sync()).toEqual([{ kind: 'stored', path: 'f' }]);
+});
+
+test('a folder that is moved during a run loses no file', async () => {
+  const a = device('a');
+  a.write('f', '1\n');
+  a.write('g', '2\n');
+  await a.sync();
+  const { replicator } = a.collection;
+  const places = replicator.places.bind(replicator);
+  vi.spyOn(replicator, 'places').mockImplementationOnce((prefix) => {
+    fs.renameSync(a.root, `${a.root} moved`);
+    return places(prefix);
+  });
+  await expect(a.sync()).rejects.toThrow('was moved or removed');
+  expect(fs.existsSync(a.root)).toBe(false);
+  expect(await syncFolder(a.collection, `${a.root} moved`)).toEqual([]);
 });
 
 test('a writer reaches nothing outside, no link is followed, and missing content waits', async () => {
