@@ -1,5 +1,5 @@
 /** Synchronizes a folder with a collection: a key for each file, its contents as blobs. */
-import { access, mkdir, readFile } from 'node:fs/promises';
+import { access, appendFile, mkdir, readFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join, posix } from 'node:path';
 import { hex, utf8 } from '../../protocol/brand.ts';
@@ -90,10 +90,8 @@ export async function syncFolder(
     throw skipped(`${root}: ${systemReason(error)}`);
   });
   // Without it, files that differ become conflicts, and none is lost.
-  const synced = await readFile(stateFile, 'utf8')
-    .then((text) => new Map<string, SyncedFile>(JSON.parse(text)))
-    .catch(() => new Map<string, SyncedFile>());
-  const before = JSON.stringify([...synced]);
+  const before = await readFile(stateFile, 'utf8').catch(() => '[]');
+  const synced = parseState(before);
   const run: FolderRun = { collection, root, device, synced, events: [] };
   const failed = (path: string, error: unknown): void => {
     const isOfFile =
@@ -102,12 +100,19 @@ export async function syncFolder(
     const detail = error instanceof CollectionError ? error.message : systemReason(error);
     run.events.push({ kind: 'skipped', path, detail });
   };
+  // After a killed run, a file that is put back as it was must count as edited.
+  const syncAndNote = async (path: string): Promise<void> => {
+    const last = synced.get(path);
+    await syncFile(run, path);
+    const now = synced.get(path);
+    if (!isSame(last, now)) await appendFile(stateFile, `\n${JSON.stringify([[path, now]])}`);
+  };
   const syncAll = async (paths: Iterable<string>): Promise<void> => {
     const queue = [...paths].values();
     const work = async (): Promise<void> => {
       for (const path of queue) {
         signal?.throwIfAborted();
-        await syncFile(run, path).catch(async (error: unknown) => {
+        await syncAndNote(path).catch(async (error: unknown) => {
           await checkPresent(root);
           failed(path, error);
         });
@@ -135,6 +140,20 @@ export async function syncFolder(
     }
   }
   return run.events;
+}
+
+/** Each line lists paths with their files, or with null where they were removed. */
+function parseState(text: string): Map<string, SyncedFile> {
+  const synced = new Map<string, SyncedFile>();
+  for (const line of text.split('\n'))
+    try {
+      for (const [path, file] of JSON.parse(line))
+        if (file === null) synced.delete(path);
+        else synced.set(path, file);
+    } catch {
+      // A killed run can leave a part of a line.
+    }
+  return synced;
 }
 
 /** Files that have gone with their folder or their disk were not removed. */

@@ -140,6 +140,25 @@ test('a folder that is moved during a run loses no file', async () => {
   expect(await syncFolder(a.collection, `${a.root} moved`)).toEqual([]);
 });
 
+test('a file that is put back after a killed run stays', async () => {
+  const a = device('a');
+  a.write('edited', '1\n');
+  a.write('removed', '2\n');
+  await a.sync();
+  a.write('edited', 'other\n');
+  a.remove('removed');
+  // A killed run does not replace the state file at its end; a second name keeps the old one.
+  const state = join(a.root, '.anwansi', `${a.collection.id}.json`);
+  fs.linkSync(state, `${state}.old`);
+  await a.sync();
+  fs.renameSync(`${state}.old`, state);
+  fs.appendFileSync(state, '\n[["edi');
+  a.write('edited', '1\n');
+  a.write('removed', '2\n');
+  await a.sync();
+  expect(a.read()).toEqual({ edited: '1\n', removed: '2\n' });
+});
+
 test('a writer reaches nothing outside, no link is followed, and missing content waits', async () => {
   const a = device('a');
   const outside = dirname(a.root);
