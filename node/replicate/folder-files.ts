@@ -8,6 +8,8 @@ import { systemCode } from '../system-error.ts';
 
 /** In the folder: what was last synchronized, and drafts of files. */
 export const ownFolder = '.anwansi';
+/** Far longer than a run waits for its store or its disk. */
+const draftIdleMsMax = 10 * 60_000;
 
 /** A file of git can make it run a program. Some systems ignore case, marks, and dots at the end. */
 const isReserved = (name: string): boolean =>
@@ -101,6 +103,16 @@ export async function replaceFile(
     await rename(draft, target);
   } finally {
     await rm(draft, { force: true });
+  }
+}
+
+/** Those that killed runs have left. Another run may be writing the others, or removing these. */
+export async function removeOldDrafts(root: string): Promise<void> {
+  for (const name of await readdir(join(root, ownFolder))) {
+    const path = join(root, ownFolder, name);
+    const found = name.endsWith('.draft') ? await lstat(path).catch(() => null) : null;
+    if (found !== null && found.mtimeMs < Date.now() - draftIdleMsMax)
+      await rm(path).catch(() => {});
   }
 }
 

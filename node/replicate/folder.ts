@@ -24,6 +24,7 @@ import {
   ownFolder,
   readFileAt,
   removeFile,
+  removeOldDrafts,
   replaceFile,
   skipped,
 } from './folder-files.ts';
@@ -62,6 +63,7 @@ type FolderRun = {
   readonly device: string;
   readonly synced: Map<string, SyncedFile>;
   readonly events: FolderEvent[];
+  readonly signal: AbortSignal | undefined;
 };
 
 const mergedBytesMax = 8 * 1024 * 1024;
@@ -89,10 +91,11 @@ export async function syncFolder(
   await mkdir(join(root, ownFolder), { recursive: true }).catch((error: unknown) => {
     throw skipped(`${root}: ${systemReason(error)}`);
   });
+  await removeOldDrafts(root);
   // Without it, files that differ become conflicts, and none is lost.
   const before = await readFile(stateFile, 'utf8').catch(() => '[]');
   const synced = parseState(before);
-  const run: FolderRun = { collection, root, device, synced, events: [] };
+  const run: FolderRun = { collection, root, device, synced, events: [], signal };
   const failed = (path: string, error: unknown): void => {
     const isOfFile =
       systemRefusal(error)?.code.startsWith('FILE_') && !(error instanceof ProtocolError);
@@ -164,7 +167,7 @@ function checkPresent(root: string): Promise<void> {
 }
 
 async function syncFile(run: FolderRun, path: string): Promise<void> {
-  const { collection, root, device, synced, events } = run;
+  const { collection, root, device, synced, events, signal } = run;
   const key = keyOf(path);
   const look = await lookAt(root, path);
   const held = await collection.replicator.read(key);
@@ -177,7 +180,9 @@ async function syncFile(run: FolderRun, path: string): Promise<void> {
   let mine: FileVersion | undefined;
   if (look !== null) {
     const blob =
-      look.stamp === known?.stamp ? known.blob : await putBlob(collection, readFileAt(root, path));
+      look.stamp === known?.stamp
+        ? known.blob
+        : await putBlob(collection, until(signal, readFileAt(root, path)));
     await checkUnchanged(root, path, look);
     const executable = process.platform === 'win32' ? known?.executable === true : look.executable;
     mine = { blob, executable, device, lineage: known?.lineage ?? [] };
@@ -210,11 +215,22 @@ async function syncFile(run: FolderRun, path: string): Promise<void> {
     return;
   }
   if (!isSame(mine, result)) {
-    await replaceFile(root, path, look, streamBlob(collection, result.blob), result.executable);
+    const content = until(signal, streamBlob(collection, result.blob));
+    await replaceFile(root, path, look, content, result.executable);
     events.push({ kind: 'written', path });
   }
   const isSettled = isSame(mine, result) && look!.changedMs < Date.now() - tickMs;
   synced.set(path, { ...result, lineage, stamp: isSettled ? look!.stamp : '' });
+}
+
+async function* until<T>(
+  signal: AbortSignal | undefined,
+  chunks: AsyncIterable<T>,
+): AsyncGenerator<T> {
+  for await (const chunk of chunks) {
+    signal?.throwIfAborted();
+    yield chunk;
+  }
 }
 
 function fileVersions(held: readonly NamedEntry[]): FileVersion[] {

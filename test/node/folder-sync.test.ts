@@ -159,6 +159,20 @@ test('a file that is put back after a killed run stays', async () => {
   expect(a.read()).toEqual({ edited: '1\n', removed: '2\n' });
 });
 
+test('a run can be stopped within a file, and the drafts of killed runs are removed', async () => {
+  const a = device('a');
+  a.write('f', '1\n');
+  for (const name of ['old', 'new']) a.write(`.anwansi/${name}.draft`, '');
+  fs.utimesSync(join(a.root, '.anwansi/old.draft'), 0, 0);
+  const stop = new AbortController();
+  vi.spyOn(a.collection.replicator, 'read').mockImplementationOnce(async () => {
+    stop.abort(new Error('stopped'));
+    return [];
+  });
+  await expect(syncFolder(a.collection, a.root, stop)).rejects.toThrow('stopped');
+  expect(fs.readdirSync(join(a.root, '.anwansi'))).toEqual(['new.draft']);
+});
+
 test('a writer reaches nothing outside, no link is followed, and missing content waits', async () => {
   const a = device('a');
   const outside = dirname(a.root);
