@@ -1,7 +1,7 @@
 /** The files of a synchronized folder. Nothing outside of it is written, and no link is followed. */
 import { randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
-import { lstat, mkdir, open, readdir, rename, rm, rmdir, writeFile } from 'node:fs/promises';
+import { chmod, lstat, mkdir, open, readdir, rename, rm, rmdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { CollectionError } from '../../protocol/replication/error.ts';
 import { systemCode } from '../system-error.ts';
@@ -34,8 +34,9 @@ export async function listFiles(
     try {
       for (const entry of await readdir(join(root, folder), { withFileTypes: true })) {
         const path = folder + entry.name;
-        if (isReserved(entry.name)) continue;
-        if (entry.name.includes('\ufffd')) failed(path, skipped('its name is not UTF-8'));
+        if (entry.name === ownFolder || entry.name === '.git') continue;
+        if (isReserved(entry.name)) failed(path, skipped('its name is reserved on some systems'));
+        else if (entry.name.includes('\ufffd')) failed(path, skipped('its name is not UTF-8'));
         else if (entry.isDirectory()) folders.push(`${path}/`);
         else files.push(path);
       }
@@ -98,6 +99,8 @@ export async function replaceFile(
   const mode = executable ? access | ((access & 0o444) >> 2) : access;
   try {
     await writeFile(draft, content, { flag: 'wx', mode, flush: true });
+    // The umask applies to new files only. Some disks have no modes.
+    if (seen !== null) await chmod(draft, mode).catch(() => {});
     await checkUnchanged(root, path, seen);
     await mkdir(dirname(target), { recursive: true });
     await rename(draft, target);

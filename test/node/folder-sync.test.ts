@@ -173,6 +173,18 @@ test('a run can be stopped within a file, and the drafts of killed runs are remo
   expect(fs.readdirSync(join(a.root, '.anwansi'))).toEqual(['new.draft']);
 });
 
+test('a replaced file keeps its mode, and a name that is left out is reported', async () => {
+  const [a, b] = [device('a'), device('b')];
+  a.write('f', '1\n');
+  await settle(a, b);
+  fs.chmodSync(join(b.root, 'f'), 0o666);
+  a.write('f', '2\n');
+  await settle(a, b);
+  expect(fs.statSync(join(b.root, 'f')).mode & 0o777).toBe(0o666);
+  for (const path of ['.../x', '.git/config']) a.write(path, '');
+  expect(await a.sync()).toMatchObject([{ kind: 'skipped', path: '...' }]);
+});
+
 test('a writer reaches nothing outside, no link is followed, and missing content waits', async () => {
   const a = device('a');
   const outside = dirname(a.root);
