@@ -6,14 +6,12 @@ import { CollectionError } from '../../protocol/replication/error.ts';
 import { withTimeout } from '../async.ts';
 import { type OperatorPaths, operatorPaths } from '../operator/files.ts';
 import type { Collection } from '../replicate/collection.ts';
-import { openDefined, openNodePeer, storeOfDataDirectory } from '../replicate/host.ts';
+import { caughtUp, openDefined, openNodePeer, storeOfDataDirectory } from '../replicate/host.ts';
 import type { LocalPeer } from '../replicate/peer.ts';
-import { duplexPair, webSocket } from '../replicate/transports.ts';
-import { nearestWord, plainText } from '../text.ts';
+import { type Dialer, duplexPair, webSocket } from '../replicate/transports.ts';
+import { nearestWord, plainText, withoutControls } from '../text.ts';
 import type { Context } from './command.ts';
 import { dataDirectory } from './connect.ts';
-
-export { caughtUp } from '../replicate/host.ts';
 
 const findMsMax = 10_000;
 
@@ -27,6 +25,8 @@ export type CommandPeer = {
   readonly paths: OperatorPaths;
   /** Those of the store, or else of the connected peer. @throws CollectionError COLLECTION_UNKNOWN */
   readonly open: (name: string) => Promise<Collection>;
+  /** Waits until the other peer holds the same. @throws CollectionError */
+  readonly exchange: (collection: Collection) => Promise<void>;
 };
 
 /** @param isLasting - Whether to dial again when the connection ends, and to go on without one. */
@@ -38,6 +38,8 @@ export async function commandPeer(
   const paths = await operatorPaths(dataDirectory(context, values.dataDir));
   const peer = peerOn(paths, context);
   const to = values.peer;
+  const ended = new AbortController();
+  const signal = AbortSignal.any([context.signal, ended.signal]);
   if (to !== undefined) {
     const data = context.resolvePath(to);
     if ((await stat(data).catch(() => null))?.isDirectory()) {
@@ -50,14 +52,20 @@ export async function commandPeer(
       const [here, there] = duplexPair();
       other.connect(there);
       peer.connect(here);
-    } else peer.connect(isLasting ? webSocket(to) : await webSocket(to)(context.signal));
+    } else if (isLasting) peer.connect(withWarning(webSocket(to), context));
+    else {
+      // The query may hold a token.
+      const message = `the connection to ${to.split('?')[0]} has ended`;
+      const { closed } = peer.connect(await webSocket(to)(context.signal));
+      void closed.then(() => ended.abort(new CollectionError('COLLECTION_UNREACHABLE', message)));
+    }
   }
   const definitionOf = async (name: string): Promise<Definition> => {
     const all = await peer.definitions();
     const known = all.find((one) => one.name === name);
     if (known !== undefined) return known;
     if (to !== undefined)
-      return withTimeout(peer.find(name, context.signal), findMsMax, () => {
+      return withTimeout(peer.find(name, signal), findMsMax, () => {
         throw new CollectionError('COLLECTION_UNREACHABLE', `no peer has told what ${name} is`);
       });
     const meant = nearestWord(
@@ -70,7 +78,41 @@ export async function commandPeer(
       `${paths.data} has no collection ${name}${guess}`,
     );
   };
-  return { peer, paths, open: async (name) => openDefined(peer, await definitionOf(name)) };
+  return {
+    peer,
+    paths,
+    open: async (name) => openDefined(peer, await definitionOf(name)),
+    exchange: (collection) => caughtUp(collection, signal),
+  };
+}
+
+/** Warns once for each time without a connection. A WebSocket does not tell why it was refused. */
+function withWarning(dial: Dialer, { output }: Context): Dialer {
+  let isTold = false;
+  return async (signal) => {
+    try {
+      const duplex = await dial(signal);
+      isTold = false;
+      return duplex;
+    } catch (error) {
+      if (!isTold && !signal.aborted)
+        output.warn(`${(error as Error).message}: it is down, or refuses the token; trying again`);
+      isTold = true;
+      throw error;
+    }
+  };
+}
+
+/** Notes each change in how a collection stands with the one other peer. */
+export function noteStatus(collection: Collection, { output }: Context): void {
+  let told = '';
+  collection.watchStatus(({ copies, peers: [other] }) => {
+    const state =
+      other?.refusal?.reason ??
+      (other === undefined ? 'offline' : copies > 0 ? 'in sync' : 'synchronizing');
+    if (state !== told) output.note(withoutControls(state));
+    told = state;
+  });
 }
 
 function peerOn(paths: Pick<OperatorPaths, 'data' | 'keys'>, context: Context): LocalPeer {

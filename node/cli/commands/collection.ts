@@ -303,7 +303,7 @@ const collectionWatch = defineCommand({
   stopMsMax: 5_000,
   run: async (context, values) => {
     const { output, signal } = context;
-    const { commandPeer } = await import('../peer.ts');
+    const { commandPeer, noteStatus } = await import('../peer.ts');
     const collection = await (await commandPeer(context, values, true)).open(values.name);
     const shown = new Map<string, string>();
     const show = (key: string, value: unknown): void => {
@@ -323,14 +323,7 @@ const collectionWatch = defineCommand({
         }
       for (const key of rest) show(key, (await collection.get(key))?.value);
     };
-    let told = '';
-    collection.watchStatus(({ copies, peers: [other] }) => {
-      const state =
-        other?.refusal?.reason ??
-        (other === undefined ? 'offline' : copies > 0 ? 'in sync' : 'synchronizing');
-      if (values.peer !== undefined && state !== told) output.note(withoutControls(state));
-      told = state;
-    });
+    if (values.peer !== undefined) noteStatus(collection, context);
     collection.watch(refresh);
     await refresh(null);
     await fired(signal);
@@ -349,9 +342,9 @@ const collectionSync = defineCommand({
   options: { ...local, peer: peerOption },
   run: async (context, values) => {
     if (values.peer === undefined) throw usageError('missing --peer', 'Add --peer ws://HOST:PORT.');
-    const { commandPeer, caughtUp } = await import('../peer.ts');
-    const collection = await (await commandPeer(context, values)).open(values.name);
-    await caughtUp(collection, context.signal);
+    const { open, exchange } = await (await import('../peer.ts')).commandPeer(context, values);
+    const collection = await open(values.name);
+    await exchange(collection);
     const { root, entries } = await collection.status();
     return printLines(context, { root, entries }, [`in sync: ${entries} entries`]);
   },

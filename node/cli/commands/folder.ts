@@ -32,11 +32,11 @@ export const folderSync = defineCommand({
   run: async (context, values) => {
     const { output, signal } = context;
     const { folder, name = basename(folder).replace(/[^\p{L}\p{M}\p{N}_.-]+/gu, '-') } = values;
-    const [{ commandPeer, caughtUp }, { files, syncFolder }] = await Promise.all([
+    const [{ commandPeer, noteStatus }, { files, syncFolder }] = await Promise.all([
       import('../peer.ts'),
       import('../../replicate/folder.ts'),
     ]);
-    const { peer, paths, open } = await commandPeer(context, values, values.watch);
+    const { peer, paths, open, exchange } = await commandPeer(context, values, values.watch);
     const isKnown = (await peer.definitions()).some((one) => one.name === name);
     const real = (path: string): Promise<string> => realpath(path).catch(() => path);
     const inner = relative(await real(folder), await real(paths.data));
@@ -49,7 +49,8 @@ export const folderSync = defineCommand({
       isKnown || values.peer !== undefined ? await open(name) : peer.collection(name, files);
     if (collection.algebra !== files)
       throw usageError(`the collection ${name} holds no folder`, 'Choose another --name.');
-    const exchange = (): unknown => values.peer !== undefined && caughtUp(collection, signal);
+    const hasPeer = values.peer !== undefined;
+    if (hasPeer && values.watch) noteStatus(collection, context);
     let skipped = new Set<string>();
     const tell = (events: readonly FolderEvent[]): void => {
       const before = skipped;
@@ -63,10 +64,10 @@ export const folderSync = defineCommand({
     };
     try {
       // A newcomer learns the files first, so that equal ones do not become versions of their own.
-      if (!values.watch || !isKnown) await exchange();
+      if (hasPeer && (!values.watch || !isKnown)) await exchange(collection);
       do tell(await syncFolder(collection, folder, { signal }));
       while (values.watch && (await wait(pauseMs, signal).then(() => true)));
-      await exchange();
+      if (hasPeer) await exchange(collection);
     } catch (error) {
       if (!values.watch || !signal.aborted) throw error;
     }

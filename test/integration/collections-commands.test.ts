@@ -1,0 +1,66 @@
+// Goal: the commands for collections, folders and rules name the cause of a failure, and do so soon.
+// Method: commands in this process, real folders, and servers on free ports that refuse or hang up.
+// Runs with `npm run test:whole`.
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { collectionCommands } from '../../node/cli/commands/collection.ts';
+import { folderSync } from '../../node/cli/commands/folder.ts';
+import { servePeer } from '../../node/replicate/node.ts';
+import { runWords } from '../support/command-line.ts';
+import { testFolder, testPeer } from '../support/peers.ts';
+
+function shell() {
+  const directory = testFolder();
+  let watchMs = 0;
+  const run = (line: string, ...more: string[]) =>
+    runWords(
+      [...collectionCommands, folderSync],
+      [...line.split(' '), '--data-dir', 'data', ...more],
+      {
+        directory,
+        interrupt: (give) => {
+          if (line.includes('watch')) setTimeout(give, watchMs, 'SIGINT');
+        },
+      },
+    );
+  /** Watches for longer each time, until the command has said a text. */
+  const watchUntil = async (line: string, text: string): Promise<string> => {
+    for (watchMs = 600; watchMs < 20_000; watchMs *= 2) {
+      const { err } = await run(line);
+      if (err.includes(text)) return err;
+    }
+    throw new Error(`${line} does not say ${text}`);
+  };
+  return { directory, run, watchUntil };
+}
+
+test('sync ends when its server does', async () => {
+  const { run } = shell();
+  await run('collection new todos');
+  // It does not have the collection, so the command waits until it hangs up.
+  const peer = testPeer();
+  const connect: typeof peer.connect = (to) => {
+    const connection = peer.connect(to);
+    setTimeout(connection.close, 100);
+    return connection;
+  };
+  const server = await servePeer({ ...peer, connect }, { port: 0 });
+  onTestFinished(server.close);
+  const { exitCode, err } = await run(`collection sync todos --peer ${server.url}?token=secret`);
+  expect(err).toContain(`the connection to ${server.url} has ended`);
+  expect(exitCode).toBe(6);
+});
+
+test('commands that watch say that they are refused', async () => {
+  const { run, watchUntil } = shell();
+  await run('folder sync notes');
+  const token = 'a'.repeat(32);
+  const { url, close } = await servePeer(testPeer(), { port: 0, token });
+  onTestFinished(close);
+  for (const line of ['collection watch notes', 'folder sync notes --watch']) {
+    const err = await watchUntil(`${line} --peer ${url}?token=wrong`, 'token');
+    expect(err.match(/no connection to ws:.* token/g)).toHaveLength(1);
+    await watchUntil(`${line} --peer ${url}?token=${token}`, 'has no collection');
+  }
+});
