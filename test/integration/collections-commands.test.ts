@@ -64,3 +64,14 @@ test('commands that watch say that they are refused', async () => {
     await watchUntil(`${line} --peer ${url}?token=${token}`, 'has no collection');
   }
 });
+
+test('folder sync stores no data directory, and says how to begin on a stick', async () => {
+  const { directory, run } = shell();
+  for (const name of ['notes', 'stick']) mkdirSync(join(directory, name));
+  expect((await run('folder sync notes --peer notes')).err).toContain('data directory of --peer');
+  expect(existsSync(join(directory, 'notes/collections'))).toBe(false);
+  expect((await run('folder sync . --name all')).err).toContain('its secret keys');
+  expect((await run('folder sync notes --peer stick')).err).toContain('first run without --peer');
+  await run('folder sync notes');
+  expect((await run('folder sync notes --peer stick')).exitCode).toBe(0);
+});

@@ -1,14 +1,24 @@
 /** The command `folder sync`. */
 import { realpath } from 'node:fs/promises';
 import { basename, isAbsolute, relative } from 'node:path';
+import type { CollectionError } from '../../../protocol/replication/error.ts';
 import { wait } from '../../async.ts';
 import type { FolderEvent } from '../../replicate/folder.ts';
 import { withoutControls } from '../../text.ts';
 import { defineCommand } from '../command.ts';
 import { exitCodes, usageError } from '../error.ts';
+import { catalogued } from '../transaction.ts';
 import { local, peerOption } from './collection.ts';
 
 const pauseMs = 1_000;
+
+/** False if either does not exist. */
+async function contains(folder: string, path: string): Promise<boolean> {
+  const real = await Promise.all([realpath(folder), realpath(path)]).catch(() => null);
+  if (real === null) return false;
+  const inner = relative(...real);
+  return !/^\.\.($|[\\/])/.test(inner) && !isAbsolute(inner);
+}
 
 export const folderSync = defineCommand({
   name: 'folder sync',
@@ -36,20 +46,29 @@ export const folderSync = defineCommand({
       import('../peer.ts'),
       import('../../replicate/folder.ts'),
     ]);
+    if (values.peer !== undefined && (await contains(folder, context.resolvePath(values.peer))))
+      throw usageError(
+        `${folder} contains the data directory of --peer`,
+        'Name a --peer outside of the folder.',
+      );
     const { peer, paths, open, exchange } = await commandPeer(context, values, values.watch);
     const isKnown = (await peer.definitions()).some((one) => one.name === name);
-    const real = (path: string): Promise<string> => realpath(path).catch(() => path);
-    const inner = relative(await real(folder), await real(paths.data));
-    if (!/^\.\.($|[\\/])/.test(inner) && !isAbsolute(inner))
+    if (await contains(folder, paths.data))
       throw usageError(
         `${folder} contains the data directory, with its secret keys`,
         'Choose a folder below it, or another --data-dir.',
       );
+    const hasPeer = values.peer !== undefined;
     const collection =
-      isKnown || values.peer !== undefined ? await open(name) : peer.collection(name, files);
+      isKnown || hasPeer
+        ? await open(name).catch((error: CollectionError) => {
+            if (error.code !== 'COLLECTION_UNKNOWN') throw error;
+            const remedy = 'give its --name, or create it with a first run without --peer';
+            throw catalogued(error.code, `${error.message}: ${remedy}`);
+          })
+        : peer.collection(name, files);
     if (collection.algebra !== files)
       throw usageError(`the collection ${name} holds no folder`, 'Choose another --name.');
-    const hasPeer = values.peer !== undefined;
     if (hasPeer && values.watch) noteStatus(collection, context);
     let skipped = new Set<string>();
     const tell = (events: readonly FolderEvent[]): void => {
