@@ -1,6 +1,7 @@
 // Goal: the commands for collections, folders and rules name the cause of a failure, and do so soon.
 // Method: commands in this process, real folders, and servers on free ports that refuse or hang up.
 // Runs with `npm run test:whole`.
+import { execFileSync, spawn } from 'node:child_process';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -74,4 +75,28 @@ test('folder sync stores no data directory, and says how to begin on a stick', a
   expect((await run('folder sync notes --peer stick')).err).toContain('first run without --peer');
   await run('folder sync notes');
   expect((await run('folder sync notes --peer stick')).exitCode).toBe(0);
+});
+
+test('a value is stored as it was written, or refused', async () => {
+  const { run } = shell();
+  await run('collection new v');
+  for (const value of ['-5', '6.02e+23', '{"a":[0.1]}', '"[x] done"']) {
+    await run('collection put v k', value);
+    expect((await run('collection get v k')).out).toBe(`${value}\n`);
+  }
+  for (const value of ['9007199254740993', '{"id":12345678901234567890}', '[1e999]'])
+    expect((await run('collection put v k', value)).err).toContain('would be rounded');
+  expect((await run('collection put v k', '[x] done')).err).toContain(`'"[x] text"'`);
+  expect((await run('collection get v --params {}')).err).toContain('needs --program');
+});
+
+test('a blob that is written into a closed pipe is no bug', async () => {
+  const { directory, run } = shell();
+  writeFileSync(join(directory, 'long'), Buffer.alloc(2_000_000));
+  await run('collection new v');
+  await run('collection put v k --file long');
+  execFileSync('mkfifo', ['pipe'], { cwd: directory });
+  const reader = spawn('head', ['-c', '1', 'pipe'], { cwd: directory });
+  onTestFinished(() => void reader.kill());
+  expect((await run('collection get v k --out pipe')).err).toContain('OUTPUT_UNWRITABLE');
 });

@@ -3,11 +3,12 @@ import { hex } from '../../../protocol/brand.ts';
 import { suppliedAlgebras } from '../../../protocol/replication/algebras.ts';
 import { fired } from '../../async.ts';
 import type { Collection } from '../../replicate/collection.ts';
+import { systemReason } from '../../system-error.ts';
 import { withoutControls } from '../../text.ts';
 import { type Context, defineCommand } from '../command.ts';
 import { dataDirectory, dataDirOption, nodeOptions, openClient, shortened } from '../connect.ts';
 import { usageError } from '../error.ts';
-import { checkTarget } from '../options.ts';
+import { checkTarget, unwritable } from '../options.ts';
 import { catalogued } from '../transaction.ts';
 import { keyFile, ownKeys } from './account.ts';
 
@@ -165,18 +166,26 @@ const collectionShow = defineCommand({
 
 /** JSON, or else text. What begins like JSON and is none is more likely a mistake than a text. */
 function parseValue(text: string): unknown {
+  const rounded: string[] = [];
   let value: unknown;
   try {
-    value = JSON.parse(text);
+    value = JSON.parse(text, (_name, one, { source = '' }: { source?: string } = {}) => {
+      const isKept = /^-?\d+$/.test(source) ? Number.isSafeInteger : Number.isFinite;
+      if (typeof one === 'number' && !isKept(one)) rounded.push(source);
+      return one;
+    });
   } catch (error) {
     if (!/^\s*[[{"]/.test(text)) return text;
     throw usageError(
       `the value is no JSON: ${(error as Error).message}`,
-      'Quote it for the shell.',
+      `Quote JSON for the shell. Write a text that begins like JSON as '"[x] text"'.`,
     );
   }
-  if (typeof value === 'number' && !(Math.abs(value) <= Number.MAX_SAFE_INTEGER))
-    throw usageError(`${text} would be rounded`, `Write it as a text: '"${text}"'.`);
+  if (rounded.length > 0)
+    throw usageError(
+      `${rounded[0]} would be rounded`,
+      `Write it as a text: "${rounded[0]}" in JSON.`,
+    );
   return value;
 }
 
@@ -259,6 +268,8 @@ const collectionGet = defineCommand({
     const { key, out, program, params } = values;
     if (key === undefined ? out !== undefined : program !== undefined)
       throw usageError('--out needs a KEY, and --program takes none', 'Leave one of them out.');
+    if (params !== undefined && program === undefined)
+      throw usageError('--params needs --program', 'Add --program, or leave --params out.');
     const collection = await openNamed(context, values);
     if (program !== undefined) {
       const result = await (await import('../proved.ts')).guessed(
@@ -289,7 +300,9 @@ const collectionGet = defineCommand({
     ]);
     // A missing piece must show before the file is overwritten.
     for await (const _ of streamBlob(collection, blob)) context.signal.throwIfAborted();
-    await writeFile(out, streamBlob(collection, blob));
+    await writeFile(out, streamBlob(collection, blob)).catch((cause: Error) => {
+      throw 'syscall' in cause ? unwritable(out, systemReason(cause), cause) : cause;
+    });
     return printLines(context, document, []);
   },
 });
