@@ -1,13 +1,14 @@
 // Goal: the commands for collections, folders and rules name the cause of a failure, and do so soon.
 // Method: commands in this process, real folders, and servers on free ports that refuse or hang up.
 // Runs with `npm run test:whole`.
-import { execFileSync, spawn } from 'node:child_process';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { collectionCommands } from '../../node/cli/commands/collection.ts';
 import { folderSync } from '../../node/cli/commands/folder.ts';
 import { servePeer } from '../../node/replicate/node.ts';
+import { script } from '../support/anwansi-process.ts';
 import { runWords } from '../support/command-line.ts';
 import { testFolder, testPeer } from '../support/peers.ts';
 
@@ -99,4 +100,21 @@ test('a blob that is written into a closed pipe is no bug', async () => {
   const reader = spawn('head', ['-c', '1', 'pipe'], { cwd: directory });
   onTestFinished(() => void reader.kill());
   expect((await run('collection get v k --out pipe')).err).toContain('OUTPUT_UNWRITABLE');
+});
+
+test('rules check reads TypeScript in any project, and says why a file does not load', () => {
+  const cwd = testFolder();
+  const check = (name: string, content?: string | Buffer) => {
+    if (content !== undefined) writeFileSync(join(cwd, name), content);
+    const options = { cwd, encoding: 'utf8', timeout: 30_000 } as const;
+    return spawnSync(process.execPath, [script, 'rules', 'check', join(cwd, name)], options);
+  };
+  writeFileSync(join(cwd, 'package.json'), '{"type":"commonjs"}');
+  const text = `import { rules } from 'anwansi/react';
+    export const all = rules({ drop: { takes: ['a'], gives: (): never[] => [] } });
+    export const examples = [['a', {}]];`;
+  expect(check('good.ts', text)).toMatchObject({ status: 0, stderr: '' });
+  expect(check('none.mjs').stderr).toContain('there is no such file');
+  expect(check('wide.mjs', Buffer.from(`\ufeff${text}`, 'utf16le')).stderr).toContain('UTF-16');
+  expect(check('stuck.mjs', 'await new Promise(() => {});').stderr).toContain('never happens');
 });

@@ -1,8 +1,10 @@
 /** The command `rules check`. */
+import { readFile } from 'node:fs/promises';
 import { registerHooks } from 'node:module';
 import { pathToFileURL } from 'node:url';
 import type { Confluence } from '../../../protocol/replication/confluence.ts';
 import type { NamedRule, StatedFact } from '../../../protocol/replication/rules.ts';
+import { systemReason } from '../../system-error.ts';
 import { defineCommand } from '../command.ts';
 import { exitCodes } from '../error.ts';
 import { catalogued } from '../transaction.ts';
@@ -30,11 +32,22 @@ export const rulesCheck = defineCommand({
     };
     // Where the command is installed globally, a file finds no such package by itself.
     const own = import.meta.url.replace(/cli\/commands\/rules(?=\.\w+$)/, 'replicate/react');
+    const source = await readFile(file).catch((error: unknown) => invalid(systemReason(error)));
+    if (source[0] === 0xff || source[0] === 0xfe) invalid('it is UTF-16, expected UTF-8');
     const hooks = registerHooks({
-      resolve: (specifier, given, next) =>
-        next(specifier === 'anwansi/react' ? own : specifier, given),
+      resolve: (specifier, given, next) => {
+        const found = next(specifier === 'anwansi/react' ? own : specifier, given);
+        // TypeScript has `import` also in a project of the type "commonjs", as `npm init` makes it.
+        return found.url.endsWith('.ts') ? { ...found, format: 'module-typescript' } : found;
+      },
     });
-    const exported = await import(pathToFileURL(file).href)
+    const exported = await new Promise<Record<string, unknown>>((resolve, reject) => {
+      // With nothing left to wait for, Node would exit as if the check had passed.
+      const stuck = (): void => reject('it awaits something that never happens');
+      process.once('beforeExit', stuck);
+      context.onExit(() => void process.off('beforeExit', stuck));
+      import(pathToFileURL(file).href).then(resolve, reject);
+    })
       .catch(invalid)
       .finally(() => hooks.deregister());
     const all = [...new Set(Object.values(exported).flat())].filter(
@@ -43,7 +56,7 @@ export const rulesCheck = defineCommand({
     const { examples } = exported;
     if (all.length === 0) invalid('it exports no result of rules()');
     if (!Array.isArray(examples) || !examples.every(isStatedFact))
-      invalid('expected an export "examples", a list of facts [kind, body]');
+      return invalid('expected an export "examples", a list of facts [kind, body]');
     if (examples.length > exampleCountMax)
       context.output.warn(`each check uses at most ${exampleCountMax} examples`);
     const sets = all.map((rule): [string, NamedRule[]] => [rule.name, [rule]]);
