@@ -62,6 +62,8 @@ type FolderRun = {
   readonly root: string;
   readonly device: string;
   readonly synced: Map<string, SyncedFile>;
+  /** The files that were listed, by their paths in lower case and composed form. */
+  readonly listed: Map<string, readonly string[]>;
   readonly events: FolderEvent[];
   readonly signal: AbortSignal | undefined;
 };
@@ -74,6 +76,7 @@ const tickMs = 2_000;
 
 const keyOf = (path: string): string =>
   utf8(path).length < entryKeyBytesMax ? `/${path}` : hex(sha256(utf8(path)));
+const folded = (path: string): string => path.normalize().toLowerCase();
 const isSame = (a: FileVersion | undefined, b: FileVersion | undefined): boolean =>
   a?.blob === b?.blob && a?.executable === b?.executable;
 
@@ -95,7 +98,15 @@ export async function syncFolder(
   // Without it, files that differ become conflicts, and none is lost.
   const before = await readFile(stateFile, 'utf8').catch(() => '[]');
   const synced = parseState(before);
-  const run: FolderRun = { collection, root, device, synced, events: [], signal };
+  const run: FolderRun = {
+    collection,
+    root,
+    device,
+    synced,
+    listed: new Map(),
+    events: [],
+    signal,
+  };
   const failed = (path: string, error: unknown): void => {
     const isOfFile =
       systemRefusal(error)?.code.startsWith('FILE_') && !(error instanceof ProtocolError);
@@ -130,7 +141,9 @@ export async function syncFolder(
       for (const { fields } of versionsOf(held))
         if (isSyncedPath(fields.path) && keyOf(fields.path) === held[0]!.key)
           stored.add(fields.path);
-    const here = new Set([...(await listFiles(root, failed)), ...synced.keys()]);
+    const found = await listFiles(root, failed);
+    for (const [name, paths] of Map.groupBy(found, folded)) run.listed.set(name, paths);
+    const here = new Set([...found, ...synced.keys()]);
     // Removals come first: a file may take the place of a folder.
     await syncAll([...here].filter((path) => !stored.has(path)));
     await syncAll(stored);
@@ -172,6 +185,13 @@ async function syncFile(run: FolderRun, path: string): Promise<void> {
   const look = await lookAt(root, path);
   const held = await collection.replicator.read(key);
   const theirs = fileVersions(held);
+  // A disk that ignores case finds one file under two paths: removing one would remove both.
+  const spellings = run.listed.get(folded(path)) ?? [path];
+  if (look !== null && !spellings.includes(path)) {
+    if (theirs.length > 0) throw skipped(`on this disk it is the same file as ${spellings[0]}`);
+    synced.delete(path);
+    return;
+  }
   // A store that was restored or lost knows less than the folder did.
   const last = synced.get(path);
   const lastName = last?.lineage[0]?.[0] ?? '';

@@ -242,3 +242,17 @@ test('two peers that edit a document apart read the same merge', async () => {
   for (const one of [a!, b!])
     expect(await readDocument(one, 'd')).toEqual({ value: { x: 1, y: 1, z: 1 }, conflicts: [] });
 });
+
+test('where a disk ignores case, removing one spelling leaves the file', async () => {
+  const a = device('a');
+  a.write('x', 'kept');
+  await a.sync();
+  fs.renameSync(join(a.root, 'x'), join(a.root, 'X'));
+  // Such a disk lists X, and finds it as x, too: the signal is first asked after the listing.
+  const alias = (): void => void (fs.existsSync(join(a.root, 'x')) || a.write('x', 'kept'));
+  const signal = Object.assign(new AbortController().signal, { throwIfAborted: alias });
+  await a.collection.remove('/x');
+  expect(await syncFolder(a.collection, a.root, { signal })).toEqual([
+    { kind: 'stored', path: 'X' },
+  ]);
+});
