@@ -106,10 +106,10 @@ function withWarning(dial: Dialer, { output }: Context): Dialer {
 /** Notes each change in how a collection stands with the one other peer. */
 export function noteStatus(collection: Collection, { output }: Context): void {
   let told = '';
-  collection.watchStatus(({ copies, peers: [other] }) => {
+  collection.watchStatus(({ root, peers: [other] }) => {
     const state =
       other?.refusal?.reason ??
-      (other === undefined ? 'offline' : copies > 0 ? 'in sync' : 'synchronizing');
+      (other === undefined ? 'offline' : other.root === root ? 'in sync' : 'synchronizing');
     if (state !== told) output.note(withoutControls(state));
     told = state;
   });

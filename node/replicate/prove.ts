@@ -3,9 +3,9 @@ import { mark } from '../../protocol/assert.ts';
 import { hex, sameBytes, utf8 } from '../../protocol/brand.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
 import { portableSuite } from '../../protocol/crypto/signature.ts';
+import { ProtocolError } from '../../protocol/errors.ts';
 import { programForm } from '../../protocol/execution/form.ts';
 import { InputReader } from '../../protocol/execution/input.ts';
-import { InputError } from '../../protocol/execution/rejection.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { cidDigest } from '../../protocol/merkle/cid.ts';
 import { listBlob } from '../../protocol/merkle/list-blob.ts';
@@ -23,6 +23,7 @@ import type { CallResult } from '../executor/instance.ts';
 import { combine, mapItem, openProgram, render } from '../executor/program.ts';
 import { threadExecutor } from '../executor/thread.ts';
 import { fuelMaxima } from '../program/fuel.ts';
+import { checkParameters } from '../program/input.ts';
 import { foldWork } from '../program/result.ts';
 import { claimedBlob, putBlob } from './blobs.ts';
 import type { Collection } from './collection.ts';
@@ -74,7 +75,7 @@ function linesFor(program: Uint8Array, values: readonly unknown[]): Generator<Ui
 
 /** The items and parameters that a job over some values has. @throws InputError */
 function itemsOf(program: Uint8Array, params: string, values: readonly unknown[]) {
-  const reader = new InputReader(program, utf8(params));
+  const reader = new InputReader(program, checkParameters(params));
   const items: Uint8Array[] = [];
   for (const line of linesFor(program, values)) items.push(...reader.push(line));
   items.push(...reader.finish());
@@ -168,7 +169,8 @@ async function audited(
     const isSame = job.input.items === items.length && sameBytes(job.input.root, root);
     if (!isSame || !sameBytes(job.parameters, parameters)) return null;
   } catch (error) {
-    if (error instanceof InputError || error instanceof CollectionError) return null;
+    // Its writer has made up the parameters, or no job can have this input.
+    if (error instanceof ProtocolError) return null;
     throw error;
   }
   const fold = await foldWork(audit, { executor, files: executor.files, signal });

@@ -138,7 +138,7 @@ test(
     const api = `--api ${node.url}`;
     await command(`collection new ordered --machine sequencer ${api}`);
     await command('collection put ordered k 5');
-    expect((await command(`collection cut ordered ${api}`)).out).toBe('cut 1 has 1 entries\n');
+    expect((await command(`collection cut ordered ${api}`)).out).toBe('cut 1 has 1 entry\n');
     expect((await command(`collection prove ordered --program mean ${api}`)).out).toContain(
       '"sum":5,',
     );
@@ -167,6 +167,7 @@ test.each([
   ['collection put todos k {done}', 2, 'no JSON'],
   ['collection put todos k 12345678901234567890', 2, 'rounded'],
   ['collection put todos k text', 2, 'algebra sum'],
+  ['collection get todos --program mean --params {', 2, 'PARAMETERS_NOT_JSON'],
   ['collection grant todos me', 2, 'public key'],
   ['collection cut todos', 7, 'without an order'],
   ['collection sync todos --peer example', 6, 'no URL'],

@@ -7,7 +7,15 @@ import { askNode, findNode, nodeOptions, openClient, shortened, toldError } from
 import { usageError } from '../error.ts';
 import { checkTarget, parseLoss, programArgument, writeTarget } from '../options.ts';
 import { keyFile, ownKeys } from './account.ts';
-import { local, machineOption, name, openNamed, printLines, trustOption } from './collection.ts';
+import {
+  entriesText,
+  local,
+  machineOption,
+  name,
+  openNamed,
+  printLines,
+  trustOption,
+} from './collection.ts';
 
 const options = {
   ...local,
@@ -57,7 +65,7 @@ export const collectionCut = defineCommand({
         )
       : await makeCut(collection);
     const { number, id, entries } = cuts.at(-1)!;
-    const line = `cut ${number} has ${entries.length} entries`;
+    const line = `cut ${number} has ${entriesText(entries.length)}`;
     return printLines(context, { number, id, entries: entries.length }, [line]);
   },
 });

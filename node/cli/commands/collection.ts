@@ -49,6 +49,9 @@ export function printLines(
   output.result(data, Buffer.from(text));
 }
 
+export const entriesText = (count: number): string =>
+  `${count} ${count === 1 ? 'entry' : 'entries'}`;
+
 const asJson = (value: unknown): unknown =>
   value instanceof Uint8Array ? { bytes: hex(value) } : value;
 const shownValue = (value: unknown): string => JSON.stringify(asJson(value));
@@ -127,7 +130,7 @@ const collectionList = defineCommand({
     const publicKey = await peer.publicKey();
     return printLines(context, { publicKey, collections }, [
       `your key: ${publicKey}`,
-      ...collections.map((one) => `${one.name}  ${one.algebra}  ${one.entries} entries`),
+      ...collections.map((one) => `${one.name}  ${one.algebra}  ${entriesText(one.entries)}`),
     ]);
   },
 });
@@ -359,7 +362,7 @@ const collectionSync = defineCommand({
     const collection = await open(values.name);
     await exchange(collection);
     const { root, entries } = await collection.status();
-    return printLines(context, { root, entries }, [`in sync: ${entries} entries`]);
+    return printLines(context, { root, entries }, ['in sync']);
   },
 });
 
