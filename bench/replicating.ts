@@ -41,7 +41,7 @@ async function run(effort: Effort): Promise<readonly Row[]> {
     const write = async (): Promise<void> => {
       const start = performance.now();
       for (let at = 0; at < (recordsPerSecond * spellMs) / 1_000; at++) {
-        await wait(start + (1_000 * at) / recordsPerSecond - performance.now());
+        await wait(Math.max(0, start + (1_000 * at) / recordsPerSecond - performance.now()));
         await records.put(`${written}`, recordOf(written++));
       }
     };
