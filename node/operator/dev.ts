@@ -77,6 +77,7 @@ export async function startDevTogether(layout: DevLayout, log: Log): Promise<Dev
       network: {},
       api: { port: first.ports.api },
       metrics: { port: first.ports.metrics },
+      collections: {},
       blobs: {},
       log: {},
     });

@@ -28,6 +28,7 @@ const defaults: Config = configSchema.parse({
   network: {},
   api: {},
   metrics: {},
+  collections: {},
   blobs: {},
   log: {},
 });

@@ -348,5 +348,5 @@ test('the auditor reaches no host: no import of node, no package but those of co
   };
   walk(new URL('../../protocol/verify.ts', import.meta.url).pathname);
   expect(seen.size).toBeGreaterThan(30);
-  for (const name of packages) expect(name).toMatch(/^(@noble\/|@ipld\/dag-cbor|multiformats)/);
+  for (const name of packages) expect(name).toMatch(/^(@noble\/|cborg$)/);
 });
