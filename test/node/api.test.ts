@@ -2,6 +2,7 @@
 // its audited receipt, its events, blobs both ways, the chain; and the document describes it all.
 // Method: an embedded network of four, a client that knows HTTP alone; each answer is held against
 // the OpenAPI document; what the document must not let through is tried as well.
+// Runs with `npm run test:whole`.
 import { randomBytes } from 'node:crypto';
 import { readdirSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';

@@ -1,5 +1,6 @@
 // Goal: real peers replicate over each kind of stream and store, survive kill -9, and refuse with a code.
 // Method: peers in this process with real keys, LevelDB, sockets on loopback, and one child process.
+// Runs with `npm run test:whole`.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync } from 'node:fs';

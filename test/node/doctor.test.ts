@@ -1,5 +1,6 @@
 // Goal: doctor looks at the doors that the node has, not at those that nodes usually have.
 // Method: a scripted node that names its addresses, real listeners, settings of a node that is down.
+// Runs with `npm run test:whole`.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';

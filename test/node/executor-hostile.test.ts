@@ -1,5 +1,6 @@
 // Goal: a program that does its worst harms nobody: neither its seat nor the next program.
 // Method: real children, with and without memory, killed, starved and fed with nothing.
+// Runs with `npm run test:whole`.
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { createExecutor } from '../../node/executor/pool.ts';

@@ -1,5 +1,6 @@
 // Goal: two folders end equal, no edit is lost, and nothing outside of them is written.
 // Method: real files and two peers that meet now and then; seeded edits; a writer who sends bad paths.
+// Runs with `npm run test:whole`.
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, test, vi } from 'vitest';

@@ -2,6 +2,7 @@
 // that raises it.
 // Method: laws of the pure parts; then real programs in a real sandbox, where the most that was
 // measured suffices as a limit and one unit less does not.
+// Runs with `npm run test:whole`.
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

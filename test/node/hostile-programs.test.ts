@@ -1,6 +1,7 @@
 // Goal: a program that does its worst comes to its stated end, in the sandbox of a node, and leaves
 // nothing behind: no memory in the node, no process, no wrong answer to whoever is next.
 // Method: the hostile fixtures in real children, one after another; after each a harmless program.
+// Runs with `npm run test:whole`.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

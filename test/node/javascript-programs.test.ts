@@ -2,6 +2,7 @@
 // whatever its author gets wrong is told with the file and the line.
 // Method: one program with a function for each case, called in the sandbox; sources that cannot be
 // built; random values against the same ones in another order; the first program of the documentation.
+// Runs with `npm run test:whole`.
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';

@@ -1,6 +1,7 @@
 // Goal: the network on libp2p keeps its page of the specification against peers that do not.
 // Method: real hosts on the loopback against a bare libp2p peer that says and does what no node of
 // ours would.
+// Runs with `npm run test:whole`.
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import type { Connection, Stream } from '@libp2p/interface';

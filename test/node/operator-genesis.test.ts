@@ -1,5 +1,6 @@
 // Goal: a genesis is made of proved keys alone, and its file is believed to the last bit.
 // Method: the commands themselves on real files; each refusal has a file that deserves it.
+// Runs with `npm run test:whole`.
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
