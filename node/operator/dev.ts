@@ -331,16 +331,24 @@ async function portsOf(apiPort: number, seat: number): Promise<SeatPorts> {
   return { network: api - 2, api, metrics: api + 1 };
 }
 
-/** A free port on loopback. */
-export function freePort(): Promise<number> {
-  return new Promise((resolve, reject) => {
+/** Below those that systems give to outgoing connections, which could take one while its node is down. */
+const freePorts = { first: 10_000, count: 16_000 };
+let portTurn = Math.floor(Math.random() * freePorts.count);
+
+/** A free port on loopback, another one each time. */
+export async function freePort(): Promise<number> {
+  for (let attempt = 1; ; attempt++) {
+    const port = freePorts.first + (portTurn++ % freePorts.count);
     const server = createServer();
-    server.once('error', reject);
-    server.listen(0, '127.0.0.1', () => {
-      const address = server.address();
-      server.close(() => resolve(typeof address === 'object' ? (address?.port ?? 0) : 0));
-    });
-  });
+    try {
+      await new Promise<void>((resolve, reject) => {
+        server.once('error', reject).listen(port, '127.0.0.1', () => server.close(() => resolve()));
+      });
+      return port;
+    } catch (error) {
+      if (attempt === 100) throw error;
+    }
+  }
 }
 
 /**
