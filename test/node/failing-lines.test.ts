@@ -196,20 +196,15 @@ describe('whoever asks', () => {
   });
 
   test('test tells the line of the item, and hides no other test', async () => {
-    const { directory, project, remove, run } = openKit();
+    const { project, remove, run } = openKit();
+    const manifest = { name: 'scans', version: '1', language: 'as', cut: { kind: 'lines' } };
     project('scans', scan, {
+      'program.json': JSON.stringify(manifest),
       'tests/a.input': `${lines.join('\n')}\n`,
       'tests/a.expected': '',
       'tests/b.input': 'b\n',
       'tests/b.expected': '',
     });
-    const json = JSON.stringify({
-      name: 'scans',
-      version: '1',
-      language: 'as',
-      cut: { kind: 'lines' },
-    });
-    writeFileSync(join(directory, 'scans', 'program.json'), json);
     const { exitCode, out } = await run('test', 'scans', '--seed', '1');
     remove();
     expect(exitCode).toBe(4);
