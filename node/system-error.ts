@@ -32,7 +32,19 @@ const refusals: Readonly<Record<string, Refusal>> = {
   EMFILE: { code: 'SYSTEM_LIMIT', reason: 'this process may open no more files (ulimit -n)' },
   ENFILE: { code: 'SYSTEM_LIMIT', reason: 'this machine can open no more files' },
   ENOMEM: { code: 'SYSTEM_LIMIT', reason: 'this machine has no memory left for it' },
+  // Ours, where the system's own code would name a wrong cause.
+  TAKES_NO_FOLDERS: { code: 'FILE_REFUSED', reason: 'the system lets no folder be made there' },
+  LINK_TO_NOTHING: {
+    code: 'FILE_NOT_FOUND',
+    reason: 'a part of its path is a link to a place that is missing',
+  },
 };
+
+/** An error in the form that Node gives to those of the system. */
+export function systemError(code: string, syscall: string, path: string): NodeJS.ErrnoException {
+  const message = `${path}: ${refusals[code]?.reason ?? code}`;
+  return Object.assign(new Error(message), { code, syscall, path });
+}
 
 /** The error for starting a process when the user's limit is reached. */
 const noProcess: Refusal = {

@@ -1,9 +1,10 @@
 /** What a machine can be given of the outside: one web service, one folder, one log. */
 import { createReadStream } from 'node:fs';
-import { appendFile, lstat, mkdir, readdir, rm } from 'node:fs/promises';
+import { appendFile, lstat, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { concatBytes } from '../../protocol/brand.ts';
 import { textBytesMax, textOf } from '../../protocol/machine/value.ts';
+import { makeFolder } from '../folders.ts';
 import { type Adapter, MachineError } from '../program/machine.ts';
 import { isMissing } from '../system-error.ts';
 import { writeWhole } from './files.ts';
@@ -66,7 +67,7 @@ export function httpAdapter({ origin, pathname }: URL): Adapter {
 
 /** `read {name}`, `write {name, text}` and `delete {name}` for the plain files of one folder. */
 export async function fileAdapter(folder: string): Promise<Adapter> {
-  await mkdir(folder, { recursive: true });
+  await makeFolder(folder);
   return async ({ method, value }) => {
     const { name, text } = Object(value);
     if (typeof name !== 'string' || !/^\w[\w.-]{0,127}$/.test(name))

@@ -1,8 +1,9 @@
 /** Writes files atomically and durably, and keeps secret ones from other users. */
 import { randomBytes, randomUUID } from 'node:crypto';
-import { link, mkdir, open, readFile, rename, rm, stat } from 'node:fs/promises';
+import { link, open, readFile, rename, rm, stat } from 'node:fs/promises';
 import { dirname, isAbsolute, join } from 'node:path';
 import { hex, unhex } from '../../protocol/brand.ts';
+import { flushFolder, makeFolder as makeAnyFolder } from '../folders.ts';
 import { isFull, StorageError } from '../storage/error.ts';
 import { systemCode, systemReason } from '../system-error.ts';
 import { OperatorError } from './error.ts';
@@ -16,16 +17,9 @@ const othersMask = 0o077;
 /** Creates a folder, with its parents, that only its owner can access. @throws OperatorError */
 export async function makeFolder(path: string): Promise<void> {
   try {
-    await mkdir(path, { recursive: true, mode: folderMode });
+    await makeAnyFolder(path, folderMode);
   } catch (cause) {
-    // On a read-only disk, creating parents fails as if one were missing.
-    throw unusable(
-      path,
-      await mkdir(path).then(
-        () => cause,
-        (plain: unknown) => plain,
-      ),
-    );
+    throw unusable(path, cause);
   }
 }
 
@@ -69,7 +63,7 @@ async function place<T>(
 ): Promise<T> {
   const draft = `${path}.${randomUUID()}.draft`;
   try {
-    await mkdir(dirname(path), { recursive: true, mode: folderMode });
+    await makeAnyFolder(dirname(path), folderMode);
     const file = await open(draft, 'wx', mode);
     try {
       await file.writeFile(content);
@@ -78,21 +72,11 @@ async function place<T>(
       await file.close();
     }
     const result = await put(draft, path);
-    await syncFolder(dirname(path));
+    await flushFolder(dirname(path));
     return result;
   } catch (cause) {
     await rm(draft, { force: true }).catch(() => undefined);
     throw unusable(path, cause);
-  }
-}
-
-async function syncFolder(path: string): Promise<void> {
-  if (process.platform === 'win32') return; // Its folders cannot be opened.
-  const handle = await open(path, 'r');
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
   }
 }
 

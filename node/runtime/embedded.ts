@@ -1,5 +1,5 @@
 /** Runs a whole development network in this process, over libp2p on the loopback interface. */
-import { mkdir, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hash } from '../../protocol/crypto/hash.ts';
 import { type Genesis, type NetworkParameters, networkId } from '../../protocol/ledger/genesis.ts';
@@ -8,6 +8,7 @@ import { devGenesis, devSeatSeed } from '../../protocol/receipt/dev.ts';
 import { wait } from '../async.ts';
 import { nativeKeys } from '../crypto.ts';
 import { type ChildPool, createExecutor } from '../executor/pool.ts';
+import { makeFolder } from '../folders.ts';
 import { createLibp2pNetwork, type Libp2pNetwork } from '../network/network.ts';
 import type { Network } from '../ports.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../temporary.ts';
@@ -70,7 +71,7 @@ export async function startEmbedded(options: EmbeddedOptions): Promise<Embedded>
   const scratch = join(root, 'scratch');
   const directories = genesis.seats.map((_, seat) => seatDirectory(root, seat));
   const readable = [scratch, ...directories.map(blobDirectoryOf)];
-  for (const directory of readable) await mkdir(directory, { recursive: true });
+  for (const directory of readable) await makeFolder(directory);
   const executor = await createExecutor({ readable: [...readable, ...options.readable] });
   const nodes: AnwansiNode[] = [];
   const stop = async (): Promise<void> => {

@@ -1,16 +1,7 @@
 /** The files of blobs: their names, and writes that happen completely or not at all. */
 import { randomUUID } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
-import {
-  type FileHandle,
-  mkdir,
-  open,
-  readdir,
-  readFile,
-  rename,
-  rm,
-  stat,
-} from 'node:fs/promises';
+import { type FileHandle, open, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { assert } from '../../protocol/assert.ts';
 import { hex, sameBytes } from '../../protocol/brand.ts';
@@ -33,6 +24,7 @@ import { cidCodec, listCodec } from '../../protocol/merkle/cid.ts';
 import { blobBlockBytes } from '../../protocol/params.ts';
 import { unhurried } from '../async.ts';
 import { nativeSha256 } from '../crypto.ts';
+import { flushFolder, makeFolder } from '../folders.ts';
 import { systemCode } from '../system-error.ts';
 import { isFull, StorageError } from './error.ts';
 import { packCid } from './packs.ts';
@@ -69,7 +61,7 @@ export type DraftFile = {
 export async function openFolder(directory: string): Promise<BlobFolder> {
   try {
     await rm(join(directory, draftFolder), { recursive: true, force: true });
-    await mkdir(join(directory, draftFolder), { recursive: true, mode: 0o700 });
+    await makeFolder(join(directory, draftFolder), 0o700);
     const found = await survey(directory);
     return folder(directory, found);
   } catch (cause) {
@@ -111,15 +103,12 @@ function folder(directory: string, found: BlobFolder['found']): BlobFolder {
       keep: (name) =>
         guarded(async () => {
           const path = pathOf(name);
-          const made = await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+          await makeFolder(dirname(path), 0o700);
           await file.sync();
           await file.close();
           await rename(draft, path);
           done = true;
-          await syncFolder(dirname(path));
-          if (made === undefined) return;
-          await syncFolder(dirname(dirname(path)));
-          await syncFolder(directory);
+          await flushFolder(dirname(path));
         }),
       discard: async () => {
         if (done) return;
@@ -146,19 +135,6 @@ function folder(directory: string, found: BlobFolder['found']): BlobFolder {
     }
   };
   return { found, pathOf, write, begin, remove };
-}
-
-/**
- * Makes a rename survive a power failure, if the system supports it (Windows cannot open folders).
- */
-async function syncFolder(path: string): Promise<void> {
-  if (process.platform === 'win32') return;
-  const handle = await open(path, 'r');
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
 }
 
 async function survey(directory: string): Promise<BlobFolder['found']> {

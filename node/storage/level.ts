@@ -17,13 +17,14 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ClassicLevel } from 'classic-level';
 import { assert, mark } from '../../protocol/assert.ts';
 import { compareBytes, concatBytes, hex } from '../../protocol/brand.ts';
 import { uint64 } from '../../protocol/crypto/hash.ts';
 import { digestBytes } from '../../protocol/params.ts';
+import { makeFolder } from '../folders.ts';
 import { type Bucket, buckets, type Store, type StoreChange } from '../ports.ts';
 import { systemCode } from '../system-error.ts';
 import { commonMark, ownMarkBytes, type Seal, sealWith } from './checksum.ts';
@@ -241,7 +242,7 @@ function fullKey(bucket: Bucket, key: Uint8Array): Uint8Array {
 
 async function openDatabase(directory: string): Promise<Database> {
   try {
-    await mkdir(directory, { recursive: true, mode: 0o700 });
+    await makeFolder(directory, 0o700);
   } catch (error) {
     throw failure('open', directory, error);
   }

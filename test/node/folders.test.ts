@@ -1,0 +1,48 @@
+// Goal: a folder is made with its parents, or the real cause is named; never an endless loop.
+// Method: real folders, files and links in a temporary folder, and /proc where there is one.
+import { existsSync } from 'node:fs';
+import { stat, symlink, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterAll, expect, test } from 'vitest';
+import { flushFolder, makeFolder } from '../../node/folders.ts';
+import { systemReason, systemRefusal } from '../../node/system-error.ts';
+import { removeTemporaryFolder, temporaryFolder } from '../../node/temporary.ts';
+
+const root = temporaryFolder('folders');
+afterAll(() => removeTemporaryFolder(root));
+
+const refusal = (path: string): Promise<string> => makeFolder(path).then(() => '', systemReason);
+
+test('parents are made with the mode, also by several callers at once', async () => {
+  await Promise.all([1, 2, 3].map(() => makeFolder(join(root, 'a/b/c'), 0o700)));
+  for (const made of ['a', 'a/b', 'a/b/c'])
+    expect((await stat(join(root, made))).mode & 0o777).toBe(0o700);
+  await symlink(join(root, 'a'), join(root, 'to-a'));
+  expect(await refusal(join(root, 'to-a'))).toBe('');
+  expect(await refusal('/')).toBe('');
+});
+
+test('a file or a broken link in the way is named', async () => {
+  await writeFile(join(root, 'file'), '');
+  await symlink(join(root, 'unmounted'), join(root, 'link'));
+  for (const below of ['', 'x/y']) {
+    expect(await refusal(join(root, 'file', below))).toMatch(/is a file, not a folder/);
+    expect(await refusal(join(root, 'link', below))).toMatch(/link to a place that is missing/);
+  }
+});
+
+// Only Linux has /proc.
+test.runIf(existsSync('/proc/self'))(
+  'a parent that exists but answers ENOENT ends it',
+  async () => {
+    expect(await makeFolder('/proc/anwansi/keys').catch(systemRefusal)).toMatchObject({
+      code: 'FILE_REFUSED',
+      message: '/proc/anwansi: the system lets no folder be made there',
+    });
+  },
+);
+
+test('a folder is flushed, a missing one is an error', async () => {
+  await flushFolder(root);
+  await expect(flushFolder(join(root, 'missing'))).rejects.toMatchObject({ code: 'ENOENT' });
+});
