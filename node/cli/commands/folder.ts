@@ -93,3 +93,5 @@ export const folderSync = defineCommand({
     return skipped.size > 0 && !values.watch ? exitCodes.inconclusive : exitCodes.done;
   },
 });
+
+export const folderCommands = [folderSync];
