@@ -8,7 +8,7 @@ import { collectionCut, collectionProve } from './cli/commands/collection-prove.
 import { dataGet, dataPut } from './cli/commands/data.ts';
 import { demo, dev } from './cli/commands/dev.ts';
 import { explain } from './cli/commands/explain.ts';
-import { folderSync } from './cli/commands/folder.ts';
+import { folderCommands } from './cli/commands/folder.ts';
 import { genesisNew } from './cli/commands/genesis.ts';
 import {
   jobCancel,
@@ -52,7 +52,7 @@ const commands = [
   collectionCut,
   collectionProve,
   collectionDemo,
-  folderSync,
+  ...folderCommands,
   rulesCheck,
   stateGet,
   verify,

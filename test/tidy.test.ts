@@ -54,7 +54,7 @@ const packagePlaces: readonly (readonly [packages: RegExp, place: string])[] = [
   [/^@chainsafe\/hashtree$/, 'node/runtime/hashes.ts'],
   [/^(libp2p|@libp2p\/.*|@chainsafe\/.*|@multiformats\/.*)$/, 'node/network/'],
   [/^classic-level$/, 'node/storage/'],
-  [/^(idb|ws|node-diff3)$/, 'node/replicate/'],
+  [/^(idb|ignore|ws|node-diff3)$/, 'node/replicate/'],
   [/^commander$/, 'node/cli/'],
   [/^merkletreejs$/, 'node/runtime/receipts.ts'],
   [/^(hono|@hono\/.*|prom-client)$|^hono\//, 'node/api/'],
