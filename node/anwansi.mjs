@@ -1,10 +1,18 @@
 #!/usr/bin/env node
-/** Run main: by this Node, or by the one that the package brings where this one is too old. */
+/** Run main: by this Node, or by one of its own where this one is too old. */
 // Plain JavaScript, which an old Node can read.
-import { spawn } from 'node:child_process';
-import { existsSync } from 'node:fs';
-import { createRequire } from 'node:module';
+import { spawn, spawnSync } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { constants } from 'node:os';
+import { delimiter, dirname, isAbsolute, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+const root = fileURLToPath(new URL('..', import.meta.url));
+// Node reads no TypeScript below node_modules: what is installed is compiled.
+const isClone = existsSync(join(root, 'node', 'main.ts'));
+/** As in packaging/node/. It is no dependency: npm would make it the `node` of the user's project. */
+const own = { name: `node-linux-${process.arch}`, version: '24.21.0' };
+const fetchMsMax = 600_000;
 
 const [major, minor] = process.versions.node.split('.').map(Number);
 // 23.6 is where its line learnt to run TypeScript.
@@ -15,13 +23,75 @@ function stop(sentence) {
   process.exit(2);
 }
 
-/** The Node that came as an optional dependency, wherever npm put it; null if there is none. */
+function tooOld(remedy) {
+  stop(`anwansi needs Node 22.18 or later; this is ${process.versions.node}. ${remedy}`);
+}
+
+/** The path of a Node that suffices: that of a clone, or one that is fetched once. */
 function ownNode() {
+  if (process.platform !== 'linux' || !['x64', 'arm64'].includes(process.arch))
+    tooOld('Install a newer one.');
+  const installed = join(root, 'node_modules', own.name, 'bin', 'node');
+  const places = cacheFolders().map((folder) => join(folder, `${own.name}-${own.version}`));
+  const found = [installed, ...places].find((path) => existsSync(path));
+  if (found !== undefined) return found;
+  if (process.report.getReport().header.glibcVersionRuntime === undefined)
+    tooOld('Install a newer one: this system has musl, and the Node that npm has needs glibc.');
+  if (isClone) tooOld('`npm ci` in the clone brings one along.');
+  for (const place of places) {
+    const draft = draftBeside(place);
+    if (draft === null) continue;
+    const failure = fetchNode(draft, place);
+    if (failure !== null) tooOld(`Install a newer one, or try again when npm works: ${failure}.`);
+    return place;
+  }
+  return tooOld(`Install a newer one, or let this user write to ${cacheFolders().join(' or ')}.`);
+}
+
+/** In the package, where it serves all users and goes with it; else in the user's cache. */
+function cacheFolders() {
+  const { XDG_CACHE_HOME: cache, HOME: home = '' } = process.env;
+  const folders = [join(root, '.cache'), join(cache || join(home, '.cache'), 'anwansi')];
+  return folders.filter((folder) => isAbsolute(folder));
+}
+
+/** A new folder on the disk of a path; null if none can be made. */
+function draftBeside(path) {
   try {
-    const name = `node-${process.platform}-${process.arch}`;
-    return createRequire(import.meta.url).resolve(`${name}/bin/node`);
+    // Not recursively, which never ends below /proc.
+    for (const folder of [dirname(dirname(path)), dirname(path)])
+      if (!existsSync(folder)) mkdirSync(folder);
+    return mkdtempSync(`${path}.draft-`);
   } catch {
     return null;
+  }
+}
+
+/** Has npm fetch the Node, with the user's registry and proxy. Returns why it failed, or null. */
+function fetchNode(draft, place) {
+  process.stderr.write(
+    `Node ${process.versions.node} is too old for anwansi: npm fetches ${own.version} for it, once, to ${place}\n`,
+  );
+  const words = ['install', `${own.name}@${own.version}`, '--prefix', draft, '--global=false'];
+  const plain = ['--ignore-scripts', '--no-audit', '--prefer-offline', '--loglevel=error'];
+  const PATH = [process.env.PATH, dirname(process.execPath)].filter(Boolean).join(delimiter);
+  // Ctrl+C ends npm, and the draft is still removed.
+  const outlast = () => {};
+  process.on('SIGINT', outlast);
+  try {
+    const { status, signal, error } = spawnSync('npm', [...words, ...plain], {
+      env: { ...process.env, PATH },
+      stdio: ['ignore', 'ignore', 'inherit'],
+      timeout: fetchMsMax,
+    });
+    if (status !== 0) return error?.message ?? `npm ended with ${status ?? signal}`;
+    renameSync(join(draft, 'node_modules', own.name, 'bin', 'node'), place);
+    return null;
+  } catch (error) {
+    return error.message;
+  } finally {
+    rmSync(draft, { recursive: true, force: true });
+    process.off('SIGINT', outlast);
   }
 }
 
@@ -58,20 +128,10 @@ function endWithShell() {
 
 endWithShell();
 if (runs) {
-  // Node reads no TypeScript below node_modules: what is installed is compiled.
-  const isClone = existsSync(new URL('./main.ts', import.meta.url));
   const main = isClone ? import('./main.ts') : import('../dist/node/main.js');
   main.catch((error) => {
     if (error.code === 'ERR_MODULE_NOT_FOUND' && isClone)
       stop(`anwansi is not installed yet: run \`npm ci\` in its directory first. ${error.message}`);
     throw error;
   });
-} else {
-  const node = ownNode();
-  if (node === null)
-    stop(
-      `anwansi needs Node 22.18 or later; this is ${process.versions.node}. ` +
-        'On Linux `npm ci` in a clone, or `npm install` of the package, brings one along.',
-    );
-  runBy(node);
-}
+} else runBy(ownNode());

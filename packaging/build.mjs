@@ -7,8 +7,8 @@
  *
  * `pack` and `packed` come before and after `npm pack`, `verifier` before that of the small package
  * in anwansi-verify/. `copy` is for `npm install git+URL`, which packs a copy of its own below npm's
- * cache; anywhere else it does nothing. `audit-page` and `console-page` write a page to
- * standard output.
+ * cache; anywhere else it only sees to the link to the clone's Node. `audit-page` and `console-page`
+ * write a page to standard output.
  */
 import { execFileSync } from 'node:child_process';
 import {
@@ -19,6 +19,7 @@ import {
   realpathSync,
   renameSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -96,6 +97,14 @@ function unpack() {
   if (existsSync(kept)) renameSync(kept, at('package.json'));
 }
 
+/** npm 10 gives the link to the Node of another processor, and then removes both. */
+function linkNode() {
+  const node = `node-${process.platform}-${process.arch}/bin/node`;
+  const link = at('node_modules/.bin/node');
+  if (existsSync(link) || !existsSync(at(`node_modules/${node}`))) return;
+  if (existsSync(dirname(link))) symlinkSync(`../${node}`, link);
+}
+
 switch (process.argv[2]) {
   case 'pack':
     await pack();
@@ -120,6 +129,7 @@ switch (process.argv[2]) {
     process.stdout.write((await bundles()).consolePageText());
     break;
   case 'copy': {
+    linkNode();
     const cache = process.env.npm_config_cache;
     if (!cache || !existsSync(cache) || relative(realpathSync(cache), root).startsWith('..')) break;
     // npm would install the copy itself, and delete it while that is used.

@@ -75,6 +75,12 @@ test('pages to which the README leads come along', () => {
   expect(pages.filter((page) => !existsSync(join(installed, page)))).toEqual([]);
 });
 
+test('the project keeps its own node', () => {
+  const bins = readdirSync(join(project, 'node_modules', '.bin'));
+  expect(bins).toContain('anwansi');
+  expect(bins).not.toContain('node');
+});
+
 describe('the command', () => {
   const params = ['--params', '{"from":0,"to":1000}'];
   const job = ['run', 'primes', ...params, '--nodes', '4', '--receipt', 'a.receipt'];

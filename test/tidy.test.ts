@@ -57,7 +57,7 @@ const packagePlaces: readonly (readonly [packages: RegExp, place: string])[] = [
   [/^(idb|ignore|ws|node-diff3)$/, 'node/replicate/'],
   [/^commander$/, 'node/cli/'],
   [/^merkletreejs$/, 'node/runtime/receipts.ts'],
-  [/^(hono|@hono\/.*|prom-client)$|^hono\//, 'node/api/'],
+  [/^(hono|@hono\/.*|@prometheus-io\/client)$|^hono\//, 'node/api/'],
   [/^eventsource-parser/, 'node/client/'],
   [/^(smol-toml|env-paths|pino)$/, 'node/operator/'],
 ];

@@ -1,6 +1,6 @@
 /** Metrics of a node for Prometheus, on a port of their own. */
 import { z } from '@hono/zod-openapi';
-import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client';
+import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from '@prometheus-io/client';
 import { hex } from '../../protocol/brand.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { AnwansiNode, NodeEvent } from '../runtime/types.ts';

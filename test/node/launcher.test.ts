@@ -1,13 +1,21 @@
-// Goal: `anwansi` runs on a Node that is too old, by the one that came along, and ends as that does.
-// Method: the real launcher by a Node that pretends its version; then a copy of it, beside which
-// stands a script for the Node that comes along, or none.
+// Goal: `anwansi` runs on a Node that is too old, by one of its own, and ends as that does.
+// Method: the real launcher by a Node that pretends its version; then copies of it, with scripts in
+// place of the other Node and of npm.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  copyFileSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { script } from '../support/anwansi-process.ts';
+import { packageRoot, script } from '../support/anwansi-process.ts';
 
 const scratch = mkdtempSync(join(tmpdir(), 'anwansi-launcher-'));
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
@@ -18,8 +26,12 @@ copyFileSync(script, copy);
 /** Starts a launcher by a Node that says it is of this version. */
 function start(launcher: string, version: string, ...words: string[]) {
   const pretend = `Object.defineProperty(process.versions, 'node', { value: '${version}' })`;
-  const old = `data:text/javascript,${encodeURIComponent(pretend)}`;
-  const child = spawn(process.execPath, ['--import', old, launcher, ...words]);
+  const musl = version.endsWith('musl')
+    ? '; process.report.getReport = () => ({ header: {} })'
+    : '';
+  const old = `data:text/javascript,${encodeURIComponent(pretend + musl)}`;
+  const env = { PATH: join(scratch, 'bin'), HOME: join(scratch, 'home') };
+  const child = spawn(process.execPath, ['--import', old, launcher, ...words], { env });
   const told = { out: '', err: '' };
   child.stdout.on('data', (text) => (told.out += text));
   child.stderr.on('data', (text) => (told.err += text));
@@ -40,10 +52,58 @@ test('an old Node starts the one that came along, with the same words and code',
   expect(code).toBe(3);
 });
 
-test('where none came along it says so in one sentence, exit 2', async () => {
-  const { code, err } = await start(copy, '20.20.2').ended;
-  expect(err).toMatch(/^anwansi needs Node 22.18 or later; this is 20.20.2\. [^\n]*\n$/);
-  expect(code).toBe(2);
+/** An installed launcher of its own, and an npm that runs these lines of shell. */
+function install(name: string, npm: string): string {
+  for (const folder of [`${name}/node`, 'bin'])
+    mkdirSync(join(scratch, folder), { recursive: true });
+  writeFileSync(join(scratch, 'bin/npm'), `#!/bin/sh\nPATH=/usr/bin:/bin\n${npm}\n`, {
+    mode: 0o755,
+  });
+  const launcher = join(scratch, name, 'node/anwansi.mjs');
+  copyFileSync(script, launcher);
+  return launcher;
+}
+
+/** Installs a Node that prints what npm was asked for. */
+const workingNpm = `bin="$4/node_modules/\${2%@*}/bin"; mkdir -p "$bin"
+  printf '#!/bin/sh\\necho %s' "$2" > "$bin/node"; chmod +x "$bin/node"`;
+
+test('an installed package has npm fetch the Node of a clone, once', async () => {
+  const manifest = (path: string) => JSON.parse(readFileSync(join(packageRoot, path), 'utf8'));
+  const name = `node-linux-${process.arch}`;
+  const version = manifest('packaging/node/glibc/package.json').optionalDependencies[name];
+  const launcher = install('fetching', workingNpm);
+  const first = await start(launcher, '20.20.2').ended;
+  expect(first).toMatchObject({ code: 0, out: `${name}@${version}\n` });
+  expect(first.err).toMatch(/^Node 20.20.2 is too old for anwansi: npm fetches [^\n]*\n$/);
+  expect(await start(launcher, '20.20.2').ended).toMatchObject({ out: first.out, err: '' });
+  expect(readdirSync(join(scratch, 'fetching/.cache'))).toEqual([`${name}-${version}`]);
+  // Else npm would link it as the `node` of the user's project.
+  const { dependencies, optionalDependencies } = manifest('package.json');
+  expect(Object.keys({ ...dependencies, ...optionalDependencies }).join()).not.toMatch(
+    /node-linux|anwansi-node/,
+  );
+});
+
+test('where it cannot fetch one it says why, exit 2, and leaves nothing', async () => {
+  const launcher = install('offline', 'exit 1');
+  const [offline, musl] = await Promise.all(
+    ['20.20.2', '20.20.2-musl'].map((version) => start(launcher, version).ended),
+  );
+  expect(offline!.err).toMatch(
+    /^anwansi needs Node 22.18 or later; this is 20.20.2\. .*ended with 1/m,
+  );
+  expect(musl!.err).toMatch(/^anwansi needs Node 22.18 [^\n]*this system has musl[^\n]*\n$/);
+  expect([offline!.code, musl!.code]).toEqual([2, 2]);
+  expect(readdirSync(join(scratch, 'offline/.cache'))).toEqual([]);
+});
+
+test('a package that cannot be written to uses the cache of the user', async () => {
+  const launcher = install('shared', workingNpm);
+  mkdirSync(join(scratch, 'home'));
+  writeFileSync(join(scratch, 'shared/.cache'), '');
+  expect((await start(launcher, '20.20.2').ended).code).toBe(0);
+  expect(readdirSync(join(scratch, 'home/.cache/anwansi'))).toHaveLength(1);
 });
 
 test('a Node that suffices runs by itself', async () => {
