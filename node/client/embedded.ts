@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { isKnownVersion, usualRules } from '../../protocol/params.ts';
 import type { FiledExecutor } from '../executor/thread.ts';
+import { checkNodeVersion } from '../node-version.ts';
 import { folderFiles } from '../program/files.ts';
 import { startEmbedded } from '../runtime/embedded.ts';
 import type { Client } from './http.ts';
@@ -20,7 +21,7 @@ export type EmbeddedNetwork = {
 
 /**
  * Starts validators with public keys, connected over loopback.
- * @throws RangeError; ExecutorError if this machine cannot run the sandbox
+ * @throws RangeError; NODE_TOO_OLD; ExecutorError if this machine cannot run the sandbox
  */
 export async function startNetwork({
   seats = 7,
@@ -31,6 +32,7 @@ export async function startNetwork({
   /** Version of the network's rules, 1 to 3 (default: 2). */
   readonly rules?: number;
 } = {}): Promise<EmbeddedNetwork> {
+  checkNodeVersion('anwansi/embedded');
   if (!Number.isInteger(seats) || seats < 4 || seats > 31)
     throw new RangeError(`seats: expected 4 to 31, not ${seats}`);
   if (!isKnownVersion(rules)) throw new RangeError(`rules: expected 1 to 3, not ${rules}`);

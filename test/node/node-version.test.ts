@@ -1,0 +1,14 @@
+// Goal: a library that needs a newer Node says so, and only then.
+// Method: the check with versions around the limit.
+import { expect, test } from 'vitest';
+import { checkNodeVersion } from '../../node/node-version.ts';
+
+test.each(['20.20.2', '22.17.1'])('Node %s is refused by name', (version) => {
+  expect(() => checkNodeVersion('anwansi/embedded', version)).toThrow(
+    `anwansi/embedded needs Node 22.18 or later; this is ${version}`,
+  );
+});
+
+test.each(['22.18.0', '24.0.0', '', undefined])('%j is taken', (version) => {
+  expect(() => checkNodeVersion('anwansi/embedded', version)).not.toThrow();
+});
