@@ -142,12 +142,16 @@ export function openPeer(options: PeerOptions = {}): LocalPeer {
     const definition = defined(name, algebra.name, terms);
     const id = hex(collectionId(definition));
     if (!replicators.has(id)) {
-      const replicator = new Replicator(definition, host);
+      const replicator = new Replicator(
+        definition,
+        canTravel(definition) ? host : storedOnly(host),
+      );
       replicators.set(id, replicator);
-      Promise.all([named(name, definition), replicator.status()]).then(([first]) => {
-        if (hex(collectionId(first!)) !== id)
-          host.warn(`${name}: this store has another collection of that name, with other terms`);
-      }, host.warn);
+      if (canTravel(definition))
+        Promise.all([named(name, definition), replicator.status()]).then(([first]) => {
+          if (hex(collectionId(first!)) !== id)
+            host.warn(`${name}: this store has another collection of that name, with other terms`);
+        }, host.warn);
       for (const link of links) replicator.attach(link);
     }
     return collectionOn(replicators.get(id)!, algebra);
@@ -179,7 +183,7 @@ export function openPeer(options: PeerOptions = {}): LocalPeer {
     const replicator = replicators.get(hex(id));
     if (message.kind === 'find') {
       const open = [...replicators.values()].find(
-        ({ definition }) => definition.name === message.name,
+        ({ definition }) => definition.name === message.name && canTravel(definition),
       );
       link.send(id, { kind: 'found', name: message.name, definition: open?.definition ?? null });
     } else if (message.kind === 'found') {
@@ -274,6 +278,25 @@ export function openPeer(options: PeerOptions = {}): LocalPeer {
   };
 }
 
+/** No peer accepts a text that begins with U+FEFF. */
+const canTravel = ({ salt }: Definition): boolean => !salt.startsWith('\ufeff');
+
+/** For a definition that cannot travel: its collection is opened if the store has it, and never created. */
+function storedOnly(host: ReplicatorHost): ReplicatorHost {
+  return {
+    ...host,
+    exclusive: (id, work) =>
+      host.exclusive(id, async (records, scope) => {
+        const [head] = await records.get([recordKey('head', '')]);
+        if (head !== null) return work(records, scope);
+        throw new CollectionError(
+          'COLLECTION_DEFINITION',
+          'a salt does not begin with U+FEFF, the byte order mark',
+        );
+      }),
+  };
+}
+
 function checkName(name: string): void {
   if (typeof name !== 'string' || name.length > 64 || !/^[\p{L}\p{M}\p{N}_.-]+$/u.test(name))
     throw new CollectionError(
@@ -302,5 +325,7 @@ function defined(
       'COLLECTION_DEFINITION',
       'the order is a public key, or machine:NETWORK:ADDRESS',
     );
+  if (typeof salt !== 'string' || salt.length > 64 || !salt.isWellFormed())
+    throw new CollectionError('COLLECTION_DEFINITION', 'a salt is text of at most 64 characters');
   return { name, algebra, writers: writers && [...new Set(writers)].sort(), order, salt };
 }

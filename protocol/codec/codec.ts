@@ -11,7 +11,7 @@
  *
  * The rules are in spec/protocol/codec.md.
  */
-import { decode as decodeCbor, encode as encodeCbor } from 'cborg';
+import { decode as decodeCbor, encode as encodeCbor, Tokenizer } from 'cborg';
 import { mark } from '../assert.ts';
 import { sameBytes } from '../brand.ts';
 import { CodecError } from './error.ts';
@@ -58,6 +58,35 @@ export function codec<T>(
   shape: Shape<T>,
   headsMax = headsMaxDefault,
 ): Codec<T> {
+  return codecBy((bytes) => decodeCbor(bytes, strictly), name, bytesMax, shape, headsMax);
+}
+
+/**
+ * For records that never leave this machine: it reads a text that begins with U+FEFF. The library
+ * drops that character, so {@link codec} refuses such bytes, and all nodes must agree on that.
+ */
+export function localCodec<T>(name: string, bytesMax: number, shape: Shape<T>): Codec<T> {
+  const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
+  const read = (bytes: Uint8Array): Wire => {
+    const tokenizer = new Tokenizer(bytes, { ...strictly, retainStringBytes: true });
+    const next = tokenizer.next.bind(tokenizer);
+    tokenizer.next = () => {
+      const token = next();
+      if (token.byteValue !== undefined) token.value = decoder.decode(token.byteValue);
+      return token;
+    };
+    return decodeCbor(bytes, { ...strictly, tokenizer });
+  };
+  return codecBy(read, name, bytesMax, shape, headsMaxDefault);
+}
+
+function codecBy<T>(
+  read: (bytes: Uint8Array) => Wire,
+  name: string,
+  bytesMax: number,
+  shape: Shape<T>,
+  headsMax: number,
+): Codec<T> {
   const encode = (value: T): Uint8Array => {
     const bytes = written(shape.write(value));
     if (bytes.length > bytesMax)
@@ -73,8 +102,8 @@ export function codec<T>(
       mark('E6');
       throw new CodecError({ code: 'CODEC_TOO_MANY', headsMax });
     }
-    const value = shaped(shape, parse(bytes), name);
-    if (!sameBytes(encodeCbor(shape.write(value)), bytes)) {
+    const value = shaped(shape, parse(read, bytes), name);
+    if (!isWrittenAs(shape, value, bytes)) {
       mark('E4');
       throw new CodecError({ code: 'CODEC_NOT_CANONICAL' });
     }
@@ -84,9 +113,19 @@ export function codec<T>(
   return { name, bytesMax, encode, decode };
 }
 
-function parse(bytes: Uint8Array): Wire {
+function isWrittenAs<T>(shape: Shape<T>, value: T, bytes: Uint8Array): boolean {
   try {
-    return decodeCbor(bytes, strictly);
+    return sameBytes(encodeCbor(shape.write(value)), bytes);
+  } catch (error) {
+    // A text that began with U+FEFF twice still begins with it.
+    if (error instanceof CodecError) return false;
+    throw error;
+  }
+}
+
+function parse(read: (bytes: Uint8Array) => Wire, bytes: Uint8Array): Wire {
+  try {
+    return read(bytes);
   } catch (cause) {
     mark('E2');
     const reason = cause instanceof RangeError ? 'nested too deeply' : (cause as Error).message;

@@ -74,8 +74,20 @@ export function bytesUpTo(max: number, min = 0): Shape<Uint8Array> {
   };
 }
 
-/** Text of at most `max` UTF-16 units, without lone surrogates. */
+/** As {@link markedText}, but it does not write a leading U+FEFF, which no other node would accept. */
 export function text(max: number): Shape<string> {
+  const { write, read } = markedText(max);
+  return {
+    write: (value) =>
+      value.startsWith('\ufeff')
+        ? refuse('', 'text that does not begin with U+FEFF')
+        : write(value),
+    read,
+  };
+}
+
+/** Text of at most `max` UTF-16 units, without lone surrogates. Only a `localCodec` reads a leading U+FEFF. */
+export function markedText(max: number): Shape<string> {
   const check = (value: string, at: string): string => {
     if (value.length > max)
       throw new CodecError({ code: 'CODEC_RANGE', at, value: `${value.length}`, min: 0, max });

@@ -6,6 +6,7 @@ import {
   bytesUpTo,
   fixedBytes,
   list,
+  markedText,
   nullable,
   type Shape,
   type ShapeOf,
@@ -50,7 +51,7 @@ export const definitionShape = struct({
   writers: nullable(list(hexShape(32), 256, 1)),
   /** Who makes cuts: a public key, `machine:NETWORK:ADDRESS`, or nobody. */
   order: nullable(text(160)),
-  salt: text(64),
+  salt: markedText(64),
 });
 export type Definition = ShapeOf<typeof definitionShape>;
 const definitionCodec = codec('definition', 16_384, definitionShape);
@@ -132,6 +133,7 @@ export function withEntry<T extends NamedEntry>(held: readonly T[], entry: T): T
 /** Why an entry is invalid, or null. */
 export function entryFault({ stamp, key, seen, value }: EntryBody, nowMs: number): string | null {
   mark('P3');
+  if (key.startsWith('\ufeff')) return 'a key does not begin with U+FEFF, the byte order mark';
   if (key === '' || !fits(key, entryKeyBytesMax))
     return `a key is text of 1 to ${entryKeyBytesMax} bytes`;
   if (value !== null && !fits(value, entryValueBytesMax))

@@ -1,5 +1,5 @@
 /** What a peer stores of a collection, and a transaction that asks its host for the records. */
-import { type Codec, codec } from '../codec/codec.ts';
+import { type Codec, codec, localCodec } from '../codec/codec.ts';
 import {
   fixedBytes,
   list,
@@ -70,7 +70,8 @@ export type RecordOf<T extends RecordTable> = ShapeOf<(typeof tables)[T]>;
 const codecs = new Map(
   Object.entries<Shape<unknown>>(tables).map(([name, shape]) => [
     name[0],
-    codec(name, 2 ** 26, shape, 2 ** 22),
+    // Stores can have a definition whose salt begins with U+FEFF.
+    name === 'definition' ? localCodec(name, 2 ** 26, shape) : codec(name, 2 ** 26, shape, 2 ** 22),
   ]),
 );
 export const recordKey = (table: RecordTable, key: string): string => table[0] + key;

@@ -5,7 +5,7 @@ import * as dagCbor from '@ipld/dag-cbor';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { concatBytes, hex, unhex } from '../../protocol/brand.ts';
-import { type Codec, type CodecOf, codec, tryDecode } from '../../protocol/codec/codec.ts';
+import { type Codec, type CodecOf, codec, localCodec, tryDecode } from '../../protocol/codec/codec.ts';
 import { CodecError } from '../../protocol/codec/error.ts';
 import {
   bigUint,
@@ -13,6 +13,7 @@ import {
   bytesUpTo,
   fixedBytes,
   list,
+  markedText,
   nullable,
   oneOf,
   type Shape,
@@ -366,4 +367,15 @@ describe('the count of items', () => {
     const value = Array.from({ length: 10 }, (_, i) => new Uint8Array(i * 1_000).fill(0x80));
     expect(blobs.decode(blobs.encode(value))).toEqual(value);
   });
+});
+
+test('a text that begins with U+FEFF is neither written nor accepted, except in a local record', () => {
+  const [strict, local] = [codec('text', 16, text(4)), localCodec('text', 16, markedText(4))];
+  expect(strict.decode(strict.encode('a\ufeff'))).toBe('a\ufeff');
+  for (const marked of ['\ufeffa', '\ufeff\ufeff']) {
+    expect(() => strict.encode(marked)).toThrow('U+FEFF');
+    const bytes = local.encode(marked);
+    expect(local.decode(bytes)).toBe(marked);
+    expect(() => strict.decode(bytes)).toThrow('not the one way');
+  }
 });
