@@ -3,6 +3,7 @@ import { hash, timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { unescape as percentDecoded } from 'node:querystring';
 import type { Readable, Writable } from 'node:stream';
 import { createWebSocketStream, WebSocketServer } from 'ws';
 import { CollectionError } from '../../protocol/replication/error.ts';
@@ -38,13 +39,13 @@ export function nodeStreams(
 }
 
 export type PeerServerOptions = {
-  /** Default: 127.0.0.1. Any but a loopback address needs a token. */
+  /** Default: 127.0.0.1. Any but a loopback address needs a token, and so does a proxy in front. */
   readonly host?: string | undefined;
   /** Default: 26924; 0 selects a free one. */
   readonly port?: number | undefined;
   /** Clients add `?token=…` to the URL. */
   readonly token?: string | undefined;
-  /** Sites, such as `https://example.org`, whose pages may connect without a token, as those of this machine may. */
+  /** Sites, such as `https://example.org`, whose pages may connect without a token from a browser on this machine. */
   readonly origins?: readonly string[] | undefined;
 };
 
@@ -63,6 +64,7 @@ export async function servePeer(
       'COLLECTION_LISTEN',
       `other machines reach ${host}: it needs a token`,
     );
+  const sites = options.token === undefined ? (options.origins ?? []).map(siteOf) : [];
   const sockets = new WebSocketServer({
     noServer: true,
     maxPayload: 4 + peerFrameCodec.bytesMax,
@@ -75,8 +77,9 @@ export async function servePeer(
   server.maxConnections = connectionCountMax;
   server.on('upgrade', (request, socket, head) => {
     socket.on('error', () => {});
-    if (!isAdmitted(request, options))
-      socket.end('HTTP/1.1 403 Forbidden\r\n\r\n', () => socket.destroy());
+    const refusal = refusalOf(request, options.token, sites);
+    if (refusal !== null)
+      socket.end(`HTTP/1.1 403 Forbidden\r\n\r\n${refusal}\n`, () => socket.destroy());
     else
       sockets.handleUpgrade(request, socket, head, (opened) => {
         // One pong at a time: those for a client that does not read would pile up without limit.
@@ -102,15 +105,50 @@ export async function servePeer(
   };
 }
 
-/** Browsers let any page open a WebSocket to loopback, and name its site. */
-function isAdmitted(
-  { url = '', headers: { origin } }: IncomingMessage,
-  { token, origins = [] }: PeerServerOptions,
-): boolean {
-  if (token !== undefined) {
-    const given = new URLSearchParams(url.split('?')[1]).get('token') ?? '';
-    return timingSafeEqual(hash('sha256', given, 'buffer'), hash('sha256', token, 'buffer'));
-  }
-  if (origin === undefined || origins.includes(origin)) return true;
-  return /^https?:\/\/(localhost|127\.0\.0\.1|\[::1\])(:\d+)?$/.test(origin);
+/** An origin as browsers send it. Without a scheme it is one of https. */
+function siteOf(origin: string): string {
+  const url = URL.parse(origin.includes('://') ? origin : `https://${origin}`);
+  // Any site can make a frame whose origin is "null".
+  if (url === null || origin === 'null' || !/^[^*]+$/.test(url.host))
+    throw new CollectionError(
+      'COLLECTION_LISTEN',
+      `the origin ${origin} is not one site, such as https://example.org; other pages need a token`,
+    );
+  return `${url.protocol}//${url.host}`;
+}
+
+/** People add a token to a URL as it is, and programs encode it. */
+function hasToken(url: string, token: string): boolean {
+  const rest = /[?&]token=(.*)/.exec(url)?.[1] ?? '';
+  const given = [rest, rest.split('&')[0]!].map((text) => percentDecoded(text));
+  given.push(new URLSearchParams(`token=${rest}`).get('token')!);
+  const digest = (text: string): Buffer => hash('sha256', text, 'buffer');
+  return [token, percentDecoded(token)].some((wanted) =>
+    given.some((text) => timingSafeEqual(digest(text), digest(wanted))),
+  );
+}
+
+function isOwnHost(url: string): boolean {
+  const name = URL.parse(url)?.hostname.replace(/^\[|\]$/g, '') ?? '';
+  return isLoopback(name) || name.endsWith('.localhost');
+}
+
+const proxyHeader = /^(forwarded|via|x-forwarded-.*|x-real-ip|(cf-connecting|true-client)-ip)$/;
+
+/** Why a request is not let in, or null. */
+function refusalOf(
+  { url = '', headers }: IncomingMessage,
+  token: string | undefined,
+  sites: readonly string[],
+): string | null {
+  if (token !== undefined) return hasToken(url, token) ? null : 'the token is missing or wrong';
+  if (
+    !isOwnHost(`ws://${headers.host}`) ||
+    Object.keys(headers).some((name) => proxyHeader.test(name))
+  )
+    return 'behind a proxy or under another host name, this server needs a token';
+  // Browsers let any page open a WebSocket to loopback, and name its site.
+  const { origin } = headers;
+  if (origin === undefined || sites.includes(origin)) return null;
+  return /^https?:/.test(origin) && isOwnHost(origin) ? null : 'pages of this site need a token';
 }

@@ -17,9 +17,11 @@ export function webSocket(url: string | URL): Dialer {
   const shown = String(url).split('?')[0];
   if (!/^(ws|http)s?:\/\//i.test(String(url)) || !URL.canParse(String(url)))
     throw new CollectionError('COLLECTION_UNREACHABLE', `${shown} is no URL like ws://HOST:PORT`);
+  // A WebSocket takes no fragment, so this character belongs to a token.
+  const address = String(url).replaceAll('#', '%23');
   return (signal) =>
     new Promise((resolve, reject) => {
-      const socket = new WebSocket(url);
+      const socket = new WebSocket(address);
       socket.binaryType = 'arraybuffer';
       let incoming: ReadableStreamDefaultController<Uint8Array>;
       const close = (): void => {
