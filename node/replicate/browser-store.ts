@@ -1,5 +1,5 @@
 /** A peer's store in IndexedDB. Tabs take turns by a Web Lock and hear of changes by a BroadcastChannel. */
-import { openDB } from 'idb';
+import { type IDBPDatabase, openDB } from 'idb';
 import { CollectionError } from '../../protocol/replication/error.ts';
 import type { Store } from '../ports.ts';
 import { type PeerStore, randomBytes, recordsOn } from './store.ts';
@@ -8,9 +8,11 @@ import { type PeerStore, randomBytes, recordsOn } from './store.ts';
 type PageGlobals = {
   readonly navigator?: {
     readonly locks?: { request<T>(name: string, work: () => Promise<T>): Promise<T> };
+    readonly storage?: { persist?(): Promise<boolean> };
   };
-  readonly IDBKeyRange?: { bound(from: unknown, to: unknown): never };
+  readonly IDBKeyRange?: KeyRanges;
 };
+type KeyRanges = { bound(from: unknown, to: unknown): never };
 
 export function browserStore(name: string): PeerStore {
   const { navigator, IDBKeyRange: ranges } = globalThis as PageGlobals;
@@ -21,14 +23,74 @@ export function browserStore(name: string): PeerStore {
       'browserStore needs a page from https: or localhost; use memoryStore elsewhere',
     );
   const full = `anwansi/${name}`;
-  const opening = openDB(full, 1, {
-    upgrade: (database) => void database.createObjectStore('records'),
-  });
   const channel = new BroadcastChannel(full);
-  const store: Omit<Store, 'close'> = {
-    get: async (_bucket, key) => (await (await opening).get('records', key as never)) ?? null,
+  let connection: IDBPDatabase | undefined;
+  let seed: Uint8Array | undefined;
+
+  /** The user can clear the site's data, and another tab can delete the database, at any time. */
+  const connect = async (): Promise<IDBPDatabase> => {
+    if (connection !== undefined && isOpen(connection)) return connection;
+    const database: IDBPDatabase = await openDB(full, 1, {
+      upgrade: (created) => void created.createObjectStore('records'),
+      blocking: () => database.close(),
+    });
+    connection = database;
+    // A store that was emptied keeps the key that this page writes with.
+    seed = (await database.get('records', 'seed')) ?? seed ?? randomBytes(32);
+    if ((await database.count('records', 'seed')) === 0)
+      await database.put('records', seed, 'seed');
+    // Otherwise the browser may evict what can be the only copy. It may ask the user, or say no.
+    navigator?.storage?.persist?.().catch(() => {});
+    return database;
+  };
+  /** Work keeps one connection, so that it never writes to another database than it has read. */
+  const locked = <T>(work: (database: IDBPDatabase) => Promise<T>): Promise<T> =>
+    locks.request(full, () =>
+      connect()
+        .then(work)
+        .catch((error: unknown) => {
+          if (!(error instanceof DOMException)) throw error;
+          if (error.name !== 'QuotaExceededError') connection?.close();
+          throw browserFailure(error);
+        }),
+    );
+  return {
+    identity: () => locked(async () => ({ seed: seed!, location: '' })),
+    exclusive: (work) => locked((database) => work(recordsOn(storeOn(database, ranges)))),
+    announce: () => channel.postMessage(null),
+    listen: (changed) => channel.addEventListener('message', changed),
+    close: async () => {
+      channel.close();
+      connection?.close();
+    },
+    bytesMax: 2 ** 30,
+  };
+}
+
+/** False after `close`, and after the browser has terminated the connection. */
+function isOpen(database: IDBPDatabase): boolean {
+  try {
+    database.transaction('records').done.catch(() => {});
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function browserFailure(cause: DOMException): CollectionError {
+  if (cause.name === 'QuotaExceededError')
+    return new CollectionError('COLLECTION_FULL', 'the browser gives this site no more space', {
+      cause,
+    });
+  const reason = `the browser has closed or refused the store: ${cause.message}`;
+  return new CollectionError('COLLECTION_CLOSED', reason, { cause });
+}
+
+function storeOn(database: IDBPDatabase, ranges: KeyRanges): Omit<Store, 'close'> {
+  return {
+    get: async (_bucket, key) => (await database.get('records', key as never)) ?? null,
     batch: async (changes) => {
-      const { store: records, done } = (await opening).transaction('records', 'readwrite', {
+      const { store: records, done } = database.transaction('records', 'readwrite', {
         durability: 'strict',
       });
       // A copy, because IndexedDB would keep the whole buffer behind a view.
@@ -40,30 +102,14 @@ export function browserStore(name: string): PeerStore {
       ]);
     },
     range: async (_bucket, { from, to, limit }) => {
-      const { store: records } = (await opening).transaction('records');
+      const { store: records, done } = database.transaction('records');
       const range = ranges.bound(from, to);
       const [keys, values] = await Promise.all([
         records.getAllKeys(range, limit),
         records.getAll(range, limit),
+        done,
       ]);
       return values.map((value, at) => [new Uint8Array(keys[at] as ArrayBuffer), value]);
     },
-  };
-  return {
-    identity: () =>
-      locks.request(full, async () => {
-        const database = await opening;
-        const seed: Uint8Array = (await database.get('records', 'seed')) ?? randomBytes(32);
-        await database.put('records', seed, 'seed');
-        return { seed, location: '' };
-      }),
-    exclusive: (work) => locks.request(full, () => work(recordsOn(store))),
-    announce: () => channel.postMessage(null),
-    listen: (changed) => channel.addEventListener('message', changed),
-    close: async () => {
-      channel.close();
-      (await opening).close();
-    },
-    bytesMax: 2 ** 30,
   };
 }

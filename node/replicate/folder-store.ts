@@ -1,9 +1,10 @@
 /** A peer's store in a folder. Processes that share it hand its database to one another. */
-import { unwatchFile, watchFile } from 'node:fs';
-import { realpath, stat, writeFile } from 'node:fs/promises';
+import { existsSync, unwatchFile, watchFile } from 'node:fs';
+import { readdir, realpath, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { hex } from '../../protocol/brand.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
+import { CollectionError } from '../../protocol/replication/error.ts';
 import { semaphore, wait } from '../async.ts';
 import { makeFolder, readKey, writeSecretOnce } from '../operator/files.ts';
 import type { Store } from '../ports.ts';
@@ -19,6 +20,13 @@ const patienceMs = 30_000;
 
 /** LevelDB loses its lock if its own process tries to open it again. */
 const openHere = new Set<string>();
+
+const damagedStore = (folder: string, cause?: unknown): CollectionError =>
+  new CollectionError(
+    'COLLECTION_STORE_DAMAGED',
+    `${folder} is damaged; keep it, since it may be the only copy of what was written here`,
+    { cause },
+  );
 
 /** @param keyFile - Created if it is missing. */
 export function folderStore(
@@ -46,6 +54,9 @@ export function folderStore(
     const untilMs = hasGivenUp ? 0 : performance.now() + patienceMs;
     await makeFolder(directory);
     const path = await realpath(directory);
+    // Without this file LevelDB would begin a new database, and delete the tables of the old one.
+    const hasTables = (await readdir(directory)).some((name) => /^\d+\.(ldb|sst|log)$/.test(name));
+    if (hasTables && !existsSync(join(directory, 'CURRENT'))) throw damagedStore(folder);
     for (; ; await wait(pollMs)) {
       let locked: unknown;
       if (!openHere.has(path)) {
@@ -101,7 +112,11 @@ export function folderStore(
       const { ctimeNs } = await stat(mark, { bigint: true });
       return { seed: await readKey({ keys }, keyFile), location: `${ino} ${ctimeNs}` };
     },
-    exclusive: (work) => inTurn(async () => work(held?.records ?? (await acquire()))),
+    exclusive: (work) =>
+      inTurn(async () => work(held?.records ?? (await acquire()))).catch((error: unknown) => {
+        const isCorrupt = error instanceof StorageError && error.code === 'STORE_CORRUPT';
+        throw isCorrupt ? damagedStore(folder, error) : error;
+      }),
     announce: () => {
       announcing ??= wait(pollMs).then(async () => {
         await touch('changed');

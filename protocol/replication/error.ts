@@ -22,13 +22,16 @@ export type CollectionCode =
   | 'COLLECTION_LISTEN'
   | 'COLLECTION_NOT_ORDERER'
   | 'COLLECTION_NOT_PROVED'
+  | 'COLLECTION_STORE_DAMAGED'
   | 'COLLECTION_UNREACHABLE'
+  | 'FOLDER_NAME_TAKEN'
+  | 'FOLDER_NO_VERSION'
   | 'FOLDER_UNUSABLE'
   | 'RULES_ENDLESS'
   | 'RULES_INVALID';
 
 export class CollectionError extends ProtocolError<{ readonly code: CollectionCode }> {
-  constructor(code: CollectionCode, message: string) {
-    super({ code }, message);
+  constructor(code: CollectionCode, message: string, options?: ErrorOptions) {
+    super({ code }, message, options);
   }
 }

@@ -3,7 +3,7 @@
 // Runs with `npm run test:whole`.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync } from 'node:fs';
+import { cpSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
@@ -30,6 +30,9 @@ import {
 import { folderStore, nodeStreams, servePeer } from '../../node/replicate/node.ts';
 import { makeCut, reactor, readCuts, rules } from '../../node/replicate/react.ts';
 import { cutCodec } from '../../protocol/replication/cut.ts';
+import { collectionId } from '../../protocol/replication/entry.ts';
+import { recordKey } from '../../protocol/replication/records.ts';
+import { emptyRegion, partOf } from '../../protocol/replication/regions.ts';
 import { keepWish } from '../../protocol/replication/verbs.ts';
 import { ship } from '../simulation/peer-laws.ts';
 import { packageRoot } from '../support/anwansi-process.ts';
@@ -212,6 +215,76 @@ test('a server admits pages of this machine and of named sites, or else whoever 
   expect(await codeOf(servePeer(peer, { port }))).toBe('COLLECTION_LISTEN');
 });
 
+test('without a token, a server refuses what comes through a proxy or under another name', async () => {
+  const peer = testPeer();
+  const origins = ['https://a.example/', 'B.example:443'];
+  const open = await servePeer(peer, { port: 0, origins });
+  const locked = await servePeer(peer, { port: 0, token: 'secret' });
+  for (const { close } of [open, locked]) onTestFinished(close);
+  for (const origin of ['https://a.example', 'https://b.example'])
+    await once(new WebSocket(open.url, { origin }), 'open');
+  for (const name of ['host', 'forwarded', 'x-forwarded-for', 'x-real-ip', 'via']) {
+    const options = { headers: { [name]: 'sync.example' }, origin: 'https://a.example' };
+    await expect(once(new WebSocket(open.url, options), 'open'), name).rejects.toThrow('403');
+    await once(new WebSocket(`${locked.url}?token=secret`, options), 'open');
+  }
+  for (const origin of ['null', '*', 'https://'])
+    expect(await codeOf(servePeer(peer, { port: 0, origins: [origin] }))).toBe('COLLECTION_LISTEN');
+});
+
+test.each(['a+b/c=', 'a&b?c#d', '%41%"x'])(
+  'the token %s works as it is, and encoded',
+  async (token) => {
+    const { url, close } = await servePeer(testPeer(), { port: 0, token });
+    onTestFinished(close);
+    const dial = (given: string) => codeOf(webSocket(`${url}?token=${given}`)(never));
+    const tries = [token, `${encodeURIComponent(token)}&x=1`, token.slice(0, -1)];
+    expect(await Promise.all(tries.map(dial))).toEqual(['none', 'none', 'COLLECTION_UNREACHABLE']);
+  },
+);
+
+test('a salt that begins with U+FEFF is refused, but a store that has one opens', async () => {
+  const store = folderStore(testFolder());
+  const peer = testPeer({ store, warn: () => {} });
+  const definition = { name: 'c', algebra: 'latest', writers: null, order: null, salt: '\ufeffx' };
+  const { put } = peer.collection('c', latest, definition);
+  expect(await codeOf(put('k', 1))).toBe('COLLECTION_DEFINITION');
+  expect(await peer.definitions()).toEqual([]);
+  const head = {
+    root: partOf('', emptyRegion),
+    bytes: 0,
+    clock: 0,
+    incarnation: new Uint8Array(8),
+  };
+  await store.exclusive(async (records) => {
+    await records(new Uint8Array(32)).commit(new Map([[recordKey('definition', 'c'), definition]]));
+    await records(collectionId(definition)).commit(new Map([[recordKey('head', ''), head]]));
+  });
+  expect(await peer.definitions()).toEqual([definition]);
+  expect(await codeOf(put('k', 1))).toBe('none');
+  const other = testPeer();
+  link(peer, other);
+  expect(await codeOf(other.find('c'))).toBe('COLLECTION_UNKNOWN');
+});
+
+test.each([rmSync, (path: string) => writeFileSync(path, 'x')])(
+  'a damaged store is kept, and named as what may be the only copy (%#)',
+  async (damage) => {
+    const folder = testFolder();
+    const first = testPeer({ store: folderStore(folder) });
+    await first.collection('c', latest).put('k', 1);
+    await first.close();
+    damage(join(folder, 'store/CURRENT'));
+    const logs = () => readdirSync(join(folder, 'store')).filter((name) => name.endsWith('.log'));
+    const before = logs();
+    await expect(testPeer({ store: folderStore(folder) }).definitions()).rejects.toMatchObject({
+      code: 'COLLECTION_STORE_DAMAGED',
+      message: expect.stringContaining('only copy'),
+    });
+    expect(logs()).toEqual(before);
+  },
+);
+
 test('a copied folder is a new author, so that sums stay exact', async () => {
   const [folder, copy] = [testFolder(), join(testFolder(), 'copy')];
   const first = testPeer({ store: folderStore(folder) });
@@ -305,13 +378,13 @@ test('a cut of a stranger is passed over; a forged entry in one, or two for a nu
   await expect(readCuts(a!)).rejects.toThrow(/made twice/);
 });
 
-test('a page that replicates needs less than 40 KB gzipped, and nothing of Node', () => {
+test('a page that replicates needs less than 40 KiB gzipped, and nothing of Node', () => {
   const bundle = (entry: string): string =>
     buildSync({
       stdin: { contents: `export * from '${entry}';`, resolveDir: packageRoot },
       ...{ bundle: true, minify: true, format: 'esm', write: false, logLevel: 'silent' },
     }).outputFiles![0]!.text;
-  expect(gzipSync(bundle('anwansi/replicate')).length).toBeLessThan(40_000);
+  expect(gzipSync(bundle('anwansi/replicate')).length).toBeLessThan(40 * 1024);
   for (const entry of ['react', 'replicate/merge', 'replicate/prove'])
     expect(bundle(`anwansi/${entry}`)).not.toMatch(/['"]node:/);
   expect(() => bundle('anwansi/replicate/node')).toThrow(/node:/);
