@@ -93,6 +93,9 @@ function listen<T>(listeners: Set<T>, listener: T): () => void {
 }
 
 function ownKey(key: string): string {
-  if (typeof key === 'string' && !isPermanent(key)) return key;
-  throw new CollectionError('COLLECTION_ENTRY_INVALID', 'a key is text that does not begin with $');
+  if (typeof key === 'string' && key.isWellFormed() && !isPermanent(key)) return key;
+  throw new CollectionError(
+    'COLLECTION_ENTRY_INVALID',
+    'a key is well-formed text that does not begin with $',
+  );
 }

@@ -28,7 +28,7 @@ import {
   replaceFile,
   skipped,
 } from './folder-files.ts';
-import { mergeThreeWay } from './merge.ts';
+import { mergeThreeWay } from './merge-values.ts';
 import {
   type Ancestor,
   commonBlob,

@@ -33,7 +33,7 @@ export function reactor(
   sequencer?: Sequencer,
 ): Reactor {
   return {
-    emit: (kind, body) => collection.put(hex(randomBytes(12)), [kind, body]),
+    emit: (kind, body = null) => collection.put(hex(randomBytes(12)), [kind, body]),
     guess: async () => {
       const cuts = await readCuts(collection, sequencer);
       const entries = cuts

@@ -2,6 +2,7 @@
 import { mark } from '../assert.ts';
 import type { EntryValue, NamedEntry } from './entry.ts';
 import { CollectionError } from './error.ts';
+import { exactJson } from './json.ts';
 
 /** Values are JSON, or one Uint8Array. Neither function may change its arguments. */
 export type Algebra<I, V> = {
@@ -32,6 +33,10 @@ export const siblings = {
 export const union = {
   ...siblings,
   name: 'union',
+  map: <T>(value: T): T[] => {
+    if (exactJson(value, valueDepthMax) === JSON.stringify(value)) return [value];
+    throw new CollectionError('COLLECTION_ENTRY_INVALID', 'a union does not tell -0 from 0');
+  },
   merge: <T>(a: T[], b: T[]): T[] =>
     [...new Set([...a, ...b].map(canonicalJson))].sort().map((one) => JSON.parse(one)),
 };
@@ -73,27 +78,18 @@ export function packValue<V>(algebra: Algebra<never, V>, value: V): EntryValue {
       `the algebra ${algebra.name} does not take this value`,
     );
   if (value instanceof Uint8Array) return new Uint8Array(value);
-  try {
-    const json = JSON.stringify(value);
-    if (json !== undefined && !isTooDeep(json)) return json;
-  } catch {
-    // A cycle or a bigint.
-  }
-  throw new CollectionError(
-    'COLLECTION_ENTRY_INVALID',
-    `a value is bytes, or JSON of at most ${depthMax} levels`,
-  );
+  return exactJson(value, valueDepthMax);
 }
 
 /** Deeper values would overflow the stack of some readers, and not of others. */
-const depthMax = 128;
+export const valueDepthMax = 128;
 
 function isTooDeep(json: string): boolean {
-  if (json.length <= 2 * depthMax) return false;
+  if (json.length <= 2 * valueDepthMax) return false;
   let depth = 0;
   for (const [token] of json.matchAll(/"(?:[^"\\]|\\.)*"|[[\]{}]/g)) {
     if (token.length === 1) depth += '[{'.includes(token) ? 1 : -1;
-    if (depth > depthMax) return true;
+    if (depth > valueDepthMax) return true;
   }
   return false;
 }
@@ -132,12 +128,19 @@ export function guessOf<V>(
   };
 }
 
-/** The first law that some of the samples break, or null. */
+/**
+ * The first law that some of the samples break, or null.
+ * @throws CollectionError COLLECTION_ENTRY_INVALID if the algebra gives what cannot be stored
+ */
 export function checkAlgebra<I, V>(
   { map, merge }: Algebra<I, V>,
   samples: readonly I[],
 ): { readonly law: 'associative' | 'commutative'; readonly samples: readonly I[] } | null {
-  const differ = (a: V, b: V): boolean => canonicalJson(a) !== canonicalJson(b);
+  const textOf = (value: V): string => {
+    packValue(latest, value);
+    return canonicalJson(value);
+  };
+  const differ = (a: V, b: V): boolean => textOf(a) !== textOf(b);
   const pairs = samples.flatMap((a) => samples.map((b) => [a, b] as const));
   for (const [a, b] of pairs)
     for (const c of samples)

@@ -1,5 +1,6 @@
 /** Finds out by examples whether the outcome of rules depends on the order of their firings. */
-import { canonicalJson } from './algebras.ts';
+import { canonicalJson, valueDepthMax } from './algebras.ts';
+import { exactJson } from './json.ts';
 import { fire, groupOf, type NamedRule, picks, type StatedFact } from './rules.ts';
 
 /** Facts of one example, of a state, and firings in all: some seconds of work. */
@@ -43,6 +44,8 @@ export function checkRules(all: readonly NamedRule[], examples: readonly StatedF
 }
 
 function stateText(facts: readonly StatedFact[]): string {
+  // Otherwise outcomes that differ only in a Map or a Set would count as one.
+  for (const [, body = null] of facts) exactJson(body, valueDepthMax);
   return `[${facts.map(canonicalJson).sort().join()}]`;
 }
 

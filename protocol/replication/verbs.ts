@@ -1,8 +1,9 @@
 /** The verbs `put`, `add` and `remove`, as wishes for entries. */
 import { sameBytes } from '../brand.ts';
-import { type Algebra, packValue, unpackValue } from './algebras.ts';
+import { type Algebra, packValue, sum, unpackValue } from './algebras.ts';
 import type { EntryWish } from './collection.ts';
 import type { EntryValue } from './entry.ts';
+import { CollectionError } from './error.ts';
 
 function sameValue(a: EntryValue, b: EntryValue): boolean {
   return a instanceof Uint8Array && b instanceof Uint8Array ? sameBytes(a, b) : a === b;
@@ -27,9 +28,16 @@ export function addWish<I, V>(algebra: Algebra<I, V>, key: string, written: I): 
     verb: 'add',
     value: (held, author) => {
       const own = unpackValue(algebra, held.find((one) => one.author === author)?.value ?? null);
-      return own === undefined
-        ? packed
-        : packValue(algebra, algebra.merge(own, unpackValue(algebra, packed)!));
+      if (own === undefined) return packed;
+      const added = unpackValue(algebra, packed)!;
+      const merged = algebra.merge(own, added);
+      const isWhole = algebra.name === sum.name && [own, added].every(Number.isSafeInteger);
+      if (isWhole && !Number.isSafeInteger(merged))
+        throw new CollectionError(
+          'COLLECTION_ENTRY_INVALID',
+          `${own} + ${added} is too large: sums of integers are exact below 2^53`,
+        );
+      return packValue(algebra, merged);
     },
   };
 }

@@ -4,8 +4,7 @@
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, test, vi } from 'vitest';
-import { latest, putBlob } from '../../node/replicate/index.ts';
-import { editDocument, mergeThreeWay, readDocument } from '../../node/replicate/merge.ts';
+import { putBlob } from '../../node/replicate/index.ts';
 import { files, syncFolder } from '../../node/replicate/node.ts';
 import { utf8 } from '../../protocol/brand.ts';
 import { chance } from '../simulation/random.ts';
@@ -216,32 +215,6 @@ test('a writer reaches nothing outside, no link is followed, and missing content
   expect(fs.readdirSync(outside).sort()).toEqual(['folder', 'secret']);
   expect(fs.readdirSync(a.root).sort()).toEqual(['.anwansi', 'good', 'link']);
   expect(fs.readFileSync(join(outside, 'secret'), 'utf8')).toBe('secret');
-});
-
-test('three-way merges of objects, lists and texts name their conflicts', () => {
-  const base = { list: [1, 2, 3], text: 'a\nb\nc\n', gone: 1, both: 1 };
-  const a = { list: [0, 1, 2, 3], text: 'A\nb\nc\n', both: 2 };
-  const b = { ...base, list: [1, 2], text: 'a\nb\nC\n', both: 3, new: {} };
-  expect(mergeThreeWay<object>(base, a, b)).toEqual({
-    value: { list: [0, 1, 2], text: 'A\nb\nC\n', both: 3, new: {} },
-    conflicts: [{ path: ['both'], kept: 3, other: 2 }],
-  });
-  // With that many equal lines diff3 would take hours.
-  const middle = '\n'.repeat(100_000);
-  expect(mergeThreeWay(`a${middle}b`, `A${middle}b`, `a${middle}B`).conflicts).toHaveLength(1);
-});
-
-test('two peers that edit a document apart read the same merge', async () => {
-  const peers = [testPeer(), testPeer()];
-  const [a, b] = peers.map((peer) => peer.collection('documents', latest));
-  const edit = (on: typeof a, change: object) =>
-    editDocument<object>(on!, 'd', ({ value }) => ({ ...value, ...change }));
-  await edit(a, { x: 0, y: 0 });
-  await meet(peers, a!, b!);
-  await Promise.all([edit(a, { x: 1 }), edit(a, { z: 1 }), edit(b, { y: 1 })]);
-  await meet(peers, a!, b!);
-  for (const one of [a!, b!])
-    expect(await readDocument(one, 'd')).toEqual({ value: { x: 1, y: 1, z: 1 }, conflicts: [] });
 });
 
 test('where a disk ignores case, removing one spelling leaves the file', async () => {

@@ -5,7 +5,13 @@ import * as dagCbor from '@ipld/dag-cbor';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { concatBytes, hex, unhex } from '../../protocol/brand.ts';
-import { type Codec, type CodecOf, codec, localCodec, tryDecode } from '../../protocol/codec/codec.ts';
+import {
+  type Codec,
+  type CodecOf,
+  codec,
+  localCodec,
+  tryDecode,
+} from '../../protocol/codec/codec.ts';
 import { CodecError } from '../../protocol/codec/error.ts';
 import {
   bigUint,

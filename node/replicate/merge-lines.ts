@@ -1,0 +1,102 @@
+/** Compares and merges sequences of lines, in bounded time. */
+import { diff3Merge, diffIndices } from 'node-diff3';
+
+type Lines = readonly string[];
+
+/** Pairs of equal lines, in which a comparison takes linear time: this many take some seconds. */
+const pairCountMax = 100_000_000;
+/** With more pairs, a text is merged piece by piece. */
+const wholePairCountMax = 1_000_000;
+
+/** The base and two changes, merged; undefined if they conflict, or would take too long. */
+export function mergeLines(sides: readonly Lines[]): Lines | undefined {
+  const pairsOf = ([was, a, b]: readonly Lines[]): number =>
+    pairCount(was!, a!) + pairCount(was!, b!);
+  const merged: Lines[] = [];
+  let pairsLeft = pairCountMax;
+  for (const piece of pairsOf(sides) > wholePairCountMax ? piecesOf(sides) : [sides]) {
+    const [head, tail] = commonEnds(piece);
+    const middle = piece.map((lines) => lines.slice(head, lines.length - tail));
+    const [was, a, b] = middle as [string[], string[], string[]];
+    merged.push(piece[0]!.slice(0, head));
+    if (isEqual(was, a) || isEqual(was, b)) merged.push(isEqual(was, a) ? b : a);
+    else {
+      pairsLeft -= pairsOf(middle);
+      if (pairsLeft < 0) return undefined;
+      for (const { ok } of diff3Merge(a, was, b)) {
+        if (ok === undefined) return undefined;
+        merged.push(ok);
+      }
+    }
+    merged.push(piece[0]!.slice(piece[0]!.length - tail));
+  }
+  return merged.flat();
+}
+
+/** Cuts all sides before each line that each has once, and in the same order as the others. */
+function* piecesOf(sides: readonly Lines[]): Generator<Lines[]> {
+  const places = sides.map(onlyPlaces);
+  const [was, ...changed] = sides.map((lines) =>
+    lines.filter((line) => places.every((place) => place.has(line))),
+  );
+  const moved = new Set(
+    changed.flatMap((lines) =>
+      differences(was!, lines).flatMap(({ from, to }) => was!.slice(from, to)),
+    ),
+  );
+  let starts = sides.map(() => 0);
+  for (const line of was!.filter((one) => !moved.has(one))) {
+    const ends = places.map((place) => place.get(line)!);
+    yield sides.map((lines, side) => lines.slice(starts[side], ends[side]));
+    starts = ends;
+  }
+  yield sides.map((lines, side) => lines.slice(starts[side]));
+}
+
+/** The lines that occur once, with their indexes. */
+function onlyPlaces(lines: Lines): Map<string, number> {
+  const counts = countsOf(lines);
+  return new Map(lines.flatMap((line, at) => (counts.get(line) === 1 ? [[line, at]] : [])));
+}
+
+/** The old lines `from` to `to` have become the new lines `start` to `end`; ends are exclusive. */
+export type Difference = Readonly<Record<'from' | 'to' | 'start' | 'end', number>>;
+
+/** In order. Where comparing would take too long, all between the common ends is one difference. */
+export function differences(was: Lines, now: Lines): Difference[] {
+  const [head, tail] = commonEnds([was, now]);
+  const [old, next] = [was.slice(head, was.length - tail), now.slice(head, now.length - tail)];
+  const found =
+    pairCount(old, next) > pairCountMax
+      ? [{ buffer1: [0, old.length], buffer2: [0, next.length] } as const]
+      : diffIndices(old, next);
+  return found.map(({ buffer1: [from, removed], buffer2: [start, added] }) => ({
+    from: head + from,
+    to: head + from + removed,
+    start: head + start,
+    end: head + start + added,
+  }));
+}
+
+function commonEnds(sides: readonly Lines[]): [head: number, tail: number] {
+  const shortest = Math.min(...sides.map(({ length }) => length));
+  const isCommon = (at: number): boolean => sides.every((one) => one.at(at) === sides[0]!.at(at));
+  let [head, tail] = [0, 0];
+  while (head < shortest && isCommon(head)) head++;
+  while (head + tail < shortest && isCommon(-1 - tail)) tail++;
+  return [head, tail];
+}
+
+const isEqual = (a: Lines, b: Lines): boolean =>
+  a.length === b.length && a.every((line, at) => line === b[at]);
+
+function countsOf(lines: Lines): Map<string, number> {
+  const counts = new Map<string, number>();
+  for (const line of lines) counts.set(line, (counts.get(line) ?? 0) + 1);
+  return counts;
+}
+
+function pairCount(was: Lines, now: Lines): number {
+  const counts = countsOf(was);
+  return now.reduce((sum, line) => sum + (counts.get(line) ?? 0), 0);
+}
