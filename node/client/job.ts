@@ -33,6 +33,7 @@ import {
   slowItemMs,
 } from '../program/measure.ts';
 import type { Program } from '../program/program.ts';
+import { trySmallerCut } from '../program/smaller-cut.ts';
 import type { Anchor, Gateway } from './gateway.ts';
 
 /** What a submitter asks for. */
@@ -66,6 +67,10 @@ export type Prepared = {
   readonly inputBytes: number;
   /** Notes about the input for the submitter. */
   readonly notes: readonly string[];
+  /** Which line of a table was taken for its titles. */
+  readonly reading?: string | null;
+  /** How a smaller cut of the input changed the result; null if it did not, or was not tried. */
+  readonly cutFault?: string | null;
   readonly programCid: Uint8Array;
   /** The most that it may offer when it is submitted again. */
   readonly feeMax: bigint;
@@ -117,7 +122,11 @@ export async function prepareJob(
     const parameters = read?.parameters ?? given;
     const sandboxed = { program, programPath, parameters, executor, files, signal };
     const items = await jobItems(read, { gateway, files }, signal, () => countItems(sandboxed));
-    return { parameters, items, measured: await measureJob(sandboxed, items, wished) };
+    const measured = await measureJob(sandboxed, items, wished);
+    // Their own tests show that the example programs do not depend on the cut.
+    const isTried = read !== null && !program.bundled && wish.unchecked !== true;
+    const cutFault = isTried ? await trySmallerCut(sandboxed, items, measured) : null;
+    return { parameters, items, measured, cutFault };
   };
   let measuring: ReturnType<typeof measure> | undefined;
   const list =
@@ -128,7 +137,7 @@ export async function prepareJob(
           gateway,
           (read) => (measuring = measure(read)),
         );
-  const { parameters, items, measured } = await (measuring ?? measure(null));
+  const { parameters, items, measured, cutFault } = await (measuring ?? measure(null));
   const limits = chooseLimits(wished, measured);
   const anchor = await gateway.anchor(signal);
   const fees = { fee: wish.fee, feeMax: feeMaxOf(wish, gateway) };
@@ -162,7 +171,8 @@ export async function prepareJob(
   const named = signJob(job, gateway, keys);
   const inputBytes = list?.bytes ?? 0;
   const notes = [...(list?.notes ?? []), ...feeNotes(job.fee, wish.fee)];
-  const rest = { notes, programCid, measured, feeMax: fees.feeMax, renewals: 0 };
+  const told = { notes, reading: list?.reading ?? null, cutFault };
+  const rest = { ...told, programCid, measured, feeMax: fees.feeMax, renewals: 0 };
   return { ...named, items: items.count, inputBytes, ...rest };
 }
 

@@ -158,12 +158,14 @@ export type RunOptions = {
 
 /** An event of {@link runJob}. `job` is an id of 64 hexadecimal digits. */
 export type RunEvent =
-  /** Nothing is submitted yet. `notes` are warnings about the input. */
+  /** Nothing is submitted yet. `notes` are warnings about the input, and about where it is cut. */
   | {
       readonly kind: 'prepared';
       readonly job: string;
       readonly items: number;
       readonly notes: readonly string[];
+      /** Which line of a table was taken for its titles; absent for other inputs. */
+      readonly reading?: string;
     }
   | { readonly kind: 'submitting'; readonly job: string }
   /** Reported by the node, not verified. */
@@ -290,8 +292,10 @@ function stepEvents(emit: (event: RunEvent) => void): OnStep {
   return (step) => {
     switch (step.kind) {
       case 'prepared': {
-        const { id, items, notes } = step.prepared;
-        return emit({ kind: 'prepared', job: hex(id), items, notes });
+        const { id, items, notes: own, reading, cutFault } = step.prepared;
+        const notes = cutFault == null ? own : [cutFault, ...own];
+        const table = reading == null ? {} : { reading };
+        return emit({ kind: 'prepared', job: hex(id), items, notes, ...table });
       }
       case 'submitting':
         return emit({ kind: 'submitting', job: hex(step.prepared.id) });

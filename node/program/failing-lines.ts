@@ -1,7 +1,8 @@
 /** Finds the lines that make an item fail, by running parts of it in the sandbox. */
+import { concatBytes } from '../../protocol/brand.ts';
 import { placeStates } from '../../protocol/execution/evaluate.ts';
 import { programForm } from '../../protocol/execution/form.ts';
-import { linesOfFile } from '../../protocol/execution/input.ts';
+import { linesOfFile, titleBytes } from '../../protocol/execution/input.ts';
 import type { FailureClass } from '../ports.ts';
 import type { FailingLines } from './failure.ts';
 import type { SandboxedProgram } from './sandboxed.ts';
@@ -34,12 +35,15 @@ export async function failingLines(
   item: FailedItem,
 ): Promise<FailingLines | null> {
   const { program, files, signal } = sandboxed;
-  const bytes = await files.read(item.path);
+  const form = programForm(program.bytes);
+  const whole = await files.read(item.path);
+  const titles = whole.subarray(0, titleBytes(whole, form));
+  const bytes = whole.subarray(titles.length);
   const ends = lineEnds(bytes);
   if (ends.length === 0 || item.class === 'out-of-fuel') return null;
   const startOf = (line: number): number => (line === 0 ? 0 : ends[line - 1]!);
   const part = (first: number, end: number): Uint8Array =>
-    bytes.subarray(startOf(first), startOf(end));
+    concatBytes(titles, bytes.subarray(startOf(first), startOf(end)));
   const within = AbortSignal.any([signal, AbortSignal.timeout(searchMsMax)]);
   let calls = 0;
   const fails = async (first: number, end: number): Promise<boolean | null> => {
@@ -52,8 +56,7 @@ export async function failingLines(
   signal.throwIfAborted();
   if (found === null) return null;
   const { first, end, least } = found;
-  const last = part(end - 1, end);
-  const form = programForm(program.bytes);
+  const last = part(end - 1, end).subarray(titles.length);
   const lineOf = (index: number): number => (item.line ?? 1) + linesOfFile(part(0, index), form);
   return {
     first: lineOf(first),

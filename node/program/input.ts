@@ -28,6 +28,8 @@ export type ReadInput = {
   readonly parameters: Uint8Array;
   /** What the submitter should know of the input. */
   readonly notes: readonly string[];
+  /** Which line of a table was taken for its titles; null if the form does not decide that. */
+  readonly reading: string | null;
   /** Whether the file was read into another form, so that bytes are not counted in it. */
   readonly isReformed: boolean;
   /** Bytes of the file. */
@@ -45,19 +47,21 @@ export async function readInput(
 ): Promise<ReadInput> {
   const reader = new InputReader(program, parameters);
   const form = programForm(program);
-  let [count, line, start, bytes] = [0, 1, 0, 0];
+  let [count, lines, start, bytes] = [0, 0, 0, 0];
   const keepAll = async (items: readonly Uint8Array[]): Promise<boolean> => {
     for (const item of items) {
       count += 1;
+      const line = reader.firstLine() + lines;
       if ((await keep({ bytes: item, line, start })) === false) return false;
-      line += linesOfFile(item, form);
+      lines += linesOfFile(item, form);
       start += item.length;
     }
     return true;
   };
   const isReformed = form.kind !== 'bytes';
   const read = (): ReadInput => {
-    return { parameters: reader.parameters(), notes: reader.notes(), isReformed, bytes };
+    const told = { notes: reader.notes(), reading: reader.reading() };
+    return { parameters: reader.parameters(), ...told, isReformed, bytes };
   };
   for await (const chunk of open(path, signal)) {
     bytes += chunk.length;

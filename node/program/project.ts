@@ -1,15 +1,16 @@
 /** Creates and reads projects: the folder of a program with its settings, sources and tests. */
-import { cp, lstat, mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { cp, lstat, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { z } from 'zod';
-import type { InputForm } from '../../protocol/execution/form.ts';
+import { declaredCountMax, type InputForm } from '../../protocol/execution/form.ts';
 import {
   type CutRule,
   programNameMax,
   programVersionMax,
 } from '../../protocol/execution/manifest.ts';
 import { itemBytesMax } from '../../protocol/params.ts';
+import { makeFolder } from '../folders.ts';
 import { nearestWord } from '../text.ts';
 import type { Recipe } from './build.ts';
 import { KitError } from './error.ts';
@@ -25,11 +26,23 @@ const parameterName = z.string().regex(/^[A-Za-z]\w{0,31}$/);
 const inputSchema = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.enum(['bytes', 'text', 'lines', 'table', 'numbers']) }),
   z.strictObject({
-    kind: z.literal('column'),
-    column: parameterName,
-    digits: parameterName,
-    digitsMax: z.int().min(0).max(19),
+    kind: z.literal('rows'),
+    columns: z
+      .record(z.string().regex(/\S/), z.enum(['text', 'number']))
+      .refine(
+        (columns) => Object.keys(columns).length <= declaredCountMax,
+        `expected at most ${declaredCountMax} columns`,
+      )
+      .optional(),
   }),
+  z
+    .strictObject({
+      kind: z.enum(['column', 'series']),
+      column: parameterName,
+      digits: parameterName,
+      digitsMax: z.int().min(0).max(19),
+    })
+    .refine(({ column, digits }) => column !== digits, 'column and digits name one parameter'),
 ]) satisfies z.ZodType<InputForm>;
 
 const projectSchema = z.strictObject({
@@ -69,12 +82,15 @@ export async function openProject(folder: string): Promise<Project> {
   });
   let data: unknown;
   try {
-    data = JSON.parse(text);
+    // Some editors begin a file with a byte-order mark.
+    data = JSON.parse(text.replace(/^\ufeff/, ''));
   } catch (cause) {
     throw wrong(`${projectFile} is not JSON: ${(cause as Error).message}`, cause);
   }
   const { success, data: project, error } = projectSchema.safeParse(data);
   if (!success) throw wrong(`${projectFile}: ${z.prettifyError(error)}`, error);
+  if (project.input?.kind === 'rows' && project.cut.kind === 'fixed')
+    throw wrong(`${projectFile}: rows cannot be cut by size; expected "cut": {"kind":"lines"}`);
   const source = join(folder, 'source');
   const { machine: isMachine = false, ...described } = project;
   return {
@@ -126,8 +142,10 @@ export async function beginProject(
   if ((await lstat(folder).catch(() => null)) !== null)
     throw new KitError({ code: 'PROGRAM_EXISTS', folder });
   const draft = `${folder}.new-${process.pid}`;
-  await mkdir(dirname(folder), { recursive: true });
+  await makeFolder(dirname(folder));
   try {
+    // Otherwise `cp` would make it, recursively.
+    await makeFolder(draft);
     await cp(join(programsFolder, `template-${machine ? 'machine' : language}`), draft, {
       recursive: true,
     });

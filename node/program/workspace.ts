@@ -14,6 +14,7 @@ import { chooseLimits } from './limits.ts';
 import { countItems, expectedFuel, type JobItems, type Measured, measureJob } from './measure.ts';
 import { loadProgram } from './program.ts';
 import type { SandboxedProgram } from './sandboxed.ts';
+import { itemParts } from './smaller-cut.ts';
 
 /** The required parts of a command's context. */
 type Place = {
@@ -50,6 +51,8 @@ export type Opened = {
   readonly items: Items;
   /** Notes about the input for the submitter. */
   readonly notes: readonly string[];
+  /** Which line of a table has its titles. */
+  readonly reading?: string | null;
 };
 
 /**
@@ -73,16 +76,19 @@ export async function openItems(
   const lines: number[] = [];
   const given = { parameters: sandboxed.parameters, program: program.bytes, signal };
   const input = { ...given, path: inputPath, open: files.open };
-  const { parameters, notes, isReformed } = await readInput(input, async ({ bytes, line }) => {
-    paths.push(await files.write(bytes));
-    lines.push(line);
-  });
+  const { parameters, notes, reading, isReformed } = await readInput(
+    input,
+    async ({ bytes, line }) => {
+      paths.push(await files.write(bytes));
+      lines.push(line);
+    },
+  );
   const items: Items = {
     ...fileItems(paths, files),
     line: (index) => lines[index]!,
     isReformed,
   };
-  return { sandboxed: { ...sandboxed, parameters }, items, notes };
+  return { sandboxed: { ...sandboxed, parameters }, items, notes, reading };
 }
 
 /** Items that are stored in files. */
@@ -107,34 +113,16 @@ export async function smallerItems(
 ): Promise<Items | null> {
   const bytes = items.count === 1 ? await items.bytes(0) : null;
   if (bytes === null || program.manifest.cut.kind !== 'lines') return null;
-  const lines = linesOf(bytes);
-  const count = Math.min(lines.length, smallerMax);
-  if (count < 2) return null;
-  const paths: string[] = [];
-  for (let index = 0; index < count; index++) {
-    const [first, end] = [index, index + 1].map((one) => Math.floor((lines.length * one) / count));
-    paths.push(await files.write(Buffer.concat(lines.slice(first, end))));
-  }
   const form = programForm(program.bytes);
-  return {
-    ...fileItems(paths, files),
-    line: (index) => {
-      const before = lines.slice(0, Math.floor((lines.length * index) / count));
-      return 1 + linesOfFile(Buffer.concat(before), form);
-    },
-  };
-}
-
-/** Lines with their line ends. The last line may have none. */
-function linesOf(bytes: Uint8Array): Uint8Array[] {
-  const lines: Uint8Array[] = [];
-  for (let start = 0; start < bytes.length; ) {
-    const at = bytes.indexOf(10, start);
-    const end = at < 0 ? bytes.length : at + 1;
-    lines.push(bytes.subarray(start, end));
-    start = end;
+  const parts = itemParts(bytes, form, smallerMax);
+  if (parts.length < 2) return null;
+  const paths: string[] = [];
+  const lines = [items.line?.(0) ?? 1];
+  for (const part of parts) {
+    paths.push(await files.write(part));
+    lines.push(lines.at(-1)! + linesOfFile(part, form));
   }
-  return lines;
+  return { ...fileItems(paths, files), line: (index) => lines[index]! };
 }
 
 // Estimates a job without a network: its items, the fuel of a few of them, its limits.
@@ -144,6 +132,7 @@ export type Estimate = {
   readonly sandboxed: SandboxedProgram;
   /** Notes about the input for the submitter. */
   readonly notes: readonly string[];
+  readonly reading?: string | null;
   readonly items: JobItems;
   readonly measured: Measured;
   /** The limits that `run` would choose. */
@@ -175,13 +164,14 @@ export async function estimateJob(
 
 /** Runs a few items, or those in `only`, and estimates what the whole job needs. */
 export async function estimateItems(
-  { sandboxed, notes }: Pick<Opened, 'sandboxed' | 'notes'>,
+  { sandboxed, notes, reading = null }: Omit<Opened, 'items'>,
   items: JobItems,
   wished: Partial<FuelLimits> = {},
 ): Promise<Estimate> {
   const measured = await measureJob(sandboxed, items, wished);
   const limits = chooseLimits(wished, measured);
-  return { sandboxed, notes, items, measured, limits, fuel: expectedFuel(measured, items) };
+  const fuel = expectedFuel(measured, items);
+  return { sandboxed, notes, reading, items, measured, limits, fuel };
 }
 
 /** Items with their sizes and offsets in the input. */

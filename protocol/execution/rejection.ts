@@ -37,6 +37,7 @@ export type InputErrorDetail = Readonly<
   | { code: 'INPUT_QUOTES'; line: number }
   | { code: 'INPUT_NUMBERS'; line: number; text: string; reason: string }
   | { code: 'INPUT_COLUMN'; column: string; reason: string }
+  | { code: 'INPUT_HEADER'; reason: string }
 >;
 
 /** An input that cannot be cut into items within the limits. */
@@ -74,6 +75,8 @@ function describe(detail: InputErrorDetail): string {
         `line ${detail.line} has ${JSON.stringify(detail.text.slice(0, 80))}: ${detail.reason}; ` +
         'write all numbers with a point, or with a comma and semicolons between cells'
       );
+    case 'INPUT_HEADER':
+      return detail.reason;
     case 'INPUT_COLUMN':
       return `column ${JSON.stringify(detail.column.slice(0, 80))}: ${detail.reason.slice(0, 400)}`;
   }

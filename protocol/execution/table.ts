@@ -3,6 +3,7 @@ import { mark } from '../assert.ts';
 import { concatBytes } from '../brand.ts';
 import { itemBytesMax } from '../params.ts';
 import { type DecimalSign, readDecimal } from './decimal.ts';
+import type { TableHead } from './layout.ts';
 import { InputError } from './rejection.ts';
 
 const nothing = new Uint8Array(0);
@@ -23,6 +24,12 @@ const separators = [tab, semicolon, 0x7c, comma];
  * name.
  */
 export type NumberCells = 'none' | 'all' | { readonly column: number | string };
+
+/** Chooses them by the head: some columns, from 0, in the records from `dataFrom` on. */
+export type CellChoice = (head: TableHead) => {
+  readonly columns: readonly number[];
+  readonly dataFrom: number;
+};
 
 /** Statistics about the cells with numbers. */
 export type NumberTally = {
@@ -51,7 +58,7 @@ type Sign = Cell & { readonly is: DecimalSign };
  * @see spec/protocol/execution.md X107 to X115
  */
 export class TableReader {
-  readonly #numbers: NumberCells;
+  readonly #numbers: NumberCells | CellChoice;
   /** Null until it was detected. */
   #separator: number | null;
   /** Buffered data: the head, or the start of a record. */
@@ -62,6 +69,13 @@ export class TableReader {
   #line = 1;
   #offset = 0;
   #column: number | null = null;
+  /** Whether the numbers of a column are converted, by its number from 1. */
+  readonly #wanted: boolean[] = [];
+  /** The line from which they are. */
+  #dataLine = 0;
+  #head: TableHead | null = null;
+  /** Whether the quotes of the head speak for another separator than the one that was taken. */
+  #isMisdivided = false;
   #sign: Sign | null = null;
   /** Whether an unambiguous number was seen. */
   #isSure = false;
@@ -72,13 +86,15 @@ export class TableReader {
   #found: number[] = [];
   /** Number of cells with text after a closing quote, which suggest another separator. */
   #strange = 0;
+  /** Number of quotes within cells that do not begin with one. */
+  #stray = 0;
   #foundOther: Cell | null = null;
   #title: Cell | null = null;
   #columns = 0;
   /** First cells of the table, for messages. */
   #titles = '';
 
-  constructor(numbers: NumberCells, separator: number | null = null) {
+  constructor(numbers: NumberCells | CellChoice, separator: number | null = null) {
     this.#numbers = numbers;
     this.#separator = separator;
   }
@@ -119,6 +135,20 @@ export class TableReader {
     return this.#strange;
   }
 
+  /** Whether every quote so far belongs to a quoted cell. */
+  hasTidyQuotes(): boolean {
+    return this.#strange + this.#stray === 0;
+  }
+
+  /** The first records; null until they have arrived. */
+  head(): TableHead | null {
+    return this.#head;
+  }
+
+  isMisdivided(): boolean {
+    return this.#isMisdivided;
+  }
+
   /** First cells of the table, for messages. */
   titles(): string {
     return this.#titles;
@@ -149,17 +179,32 @@ export class TableReader {
     const head = whole.subarray(named === null ? 0 : 6);
     const wanted = named === null ? separators : [named[1]!.charCodeAt(0)];
     const tries = wanted.map((separator) => divided(head, separator, isLast));
-    const best = tries.reduce((a, b) => (b.alike > a.alike ? b : a));
+    const most = mostAlike(tries)!;
+    const tidy = mostAlike(tries.filter((one) => one.isTidy && 2 * one.alike >= most.alike));
+    const byQuotes = tidy !== null && tidy.alike > 0 && !most.isTidy ? tidy : most;
+    const numbers = this.#numbers;
+    const best = typeof numbers === 'function' ? byQuotes : most;
+    if (best !== most) mark('X117');
+    this.#isMisdivided = best !== byQuotes;
     const { separator, rows } = best;
     if (separator === comma) this.#refuseLoneNumbers(rows);
     this.#separator = separator;
     this.#titles = (rows.find((row) => row.length === best.cells) ?? []).slice(0, 20).join(', ');
     this.#columns = best.cells;
-    if (typeof this.#numbers !== 'string') {
-      const { column } = this.#numbers;
+    this.#head = { rows, lines: linesOf(rows, this.#line) };
+    let from = 0;
+    if (typeof numbers === 'function') {
+      const { columns, dataFrom } = numbers(this.#head);
+      for (const column of columns) this.#wanted[column + 1] = true;
+      if (columns.length === 1) this.#column = columns[0]! + 1;
+      from = dataFrom;
+      this.#dataLine = this.#head.lines[dataFrom]!;
+    } else if (typeof numbers !== 'string') {
+      const { column } = numbers;
       this.#column = typeof column === 'number' ? column : this.#columnOf(column, rows);
+      this.#wanted[this.#column] = true;
     }
-    if (this.#numbers !== 'none') this.#sign = this.#signIn(rows);
+    if (numbers !== 'none') this.#sign = this.#signIn(rows, from);
     this.#isSure = this.#sign !== null;
   }
 
@@ -167,14 +212,14 @@ export class TableReader {
    * The decimal sign of the first unambiguous number in the wanted cells of the head; if there is
    * none, that of the other cells, if they agree.
    */
-  #signIn(rows: readonly (readonly string[])[]): Sign | null {
+  #signIn(rows: readonly (readonly string[])[], from: number): Sign | null {
     const others = new Map<DecimalSign, Sign>();
     for (const [row, cells] of rows.entries())
-      for (const [at, text] of cells.entries()) {
+      for (const [at, text] of row < from ? [] : cells.entries()) {
         const read = readDecimal(text);
         if (read === null || (read['.'] === null) === (read[','] === null)) continue;
         const sign: Sign = { is: read['.'] === null ? ',' : '.', line: this.#line + row, text };
-        if (this.#numbers === 'all' || at + 1 === this.#column) return sign;
+        if (this.#numbers === 'all' || this.#wanted[at + 1] === true) return sign;
         if (!others.has(sign.is)) others.set(sign.is, sign);
       }
     const [only, second] = others.values();
@@ -273,10 +318,13 @@ export class TableReader {
         while (text[at] === blank) at++;
         if (at < length && text[at] !== separator && text[at] !== lineFeed) this.#strange += 1;
       } else at = begin;
-      for (; at < length && text[at] !== separator && text[at] !== lineFeed; at++)
+      for (; at < length && text[at] !== separator && text[at] !== lineFeed; at++) {
+        if (text[at] === quote) this.#stray += 1;
         this.#put(text[at]!);
+      }
       if (at === length && !isLast) return brokenOff;
-      if (this.#numbers === 'all' || column === this.#column) this.#number(cell, line);
+      const isWanted = this.#numbers === 'all' || this.#wanted[column] === true;
+      if (isWanted && line >= this.#dataLine) this.#number(cell, line);
       if (text[at] !== separator) {
         if (this.#numbers === 'all') this.#dropEmpty(written);
         this.#byte(lineFeed);
@@ -411,7 +459,23 @@ type Division = {
   readonly cells: number;
   readonly alike: number;
   readonly rows: readonly (readonly string[])[];
+  readonly isTidy: boolean;
 };
+
+/** Of equals, the first. */
+function mostAlike(divisions: readonly Division[]): Division | null {
+  return divisions.reduce<Division | null>(
+    (a, b) => (a === null || b.alike > a.alike ? b : a),
+    null,
+  );
+}
+
+/** The line in which each record begins, and the one behind the last. */
+function linesOf(rows: Division['rows'], first: number): number[] {
+  const lines = [first];
+  for (const row of rows) lines.push(lines.at(-1)! + row.join('').split('\n').length);
+  return lines;
+}
 
 /** How a separator divides the head of a table. */
 function divided(head: Uint8Array, separator: number, isLast: boolean): Division {
@@ -427,11 +491,37 @@ function divided(head: Uint8Array, separator: number, isLast: boolean): Division
     .decode(concatBytes(...parts))
     .split('\n')
     .slice(0, -1);
-  const rows = lines.map((row) => row.split('\t').map(unescaped));
+  const rows = lines.map(cellsOf);
   const counts = new Map<number, number>();
   for (const { length } of rows) if (length > 1) counts.set(length, (counts.get(length) ?? 0) + 1);
   const [cells, alike] = [...counts].reduce((a, b) => (b[1] > a[1] ? b : a), [1, 0]);
-  return { separator, cells, alike: alike - reader.strange(), rows };
+  return {
+    separator,
+    cells,
+    alike: alike - reader.strange(),
+    rows,
+    isTidy: reader.hasTidyQuotes(),
+  };
+}
+
+/** The cells of a record as {@link TableReader} writes it. */
+export function cellsOf(record: string): string[] {
+  return record.split('\t').map(unescaped);
+}
+
+/** Cells as {@link TableReader} writes them, without a line end. */
+export function recordOf(cells: readonly string[]): string {
+  const escaped = (cell: string): string =>
+    cell.replaceAll('\\', '\\\\').replaceAll('\t', '\\t').replaceAll('\n', '\\n');
+  return cells.map(escaped).join('\t');
+}
+
+/** The number of newlines within the cells of some records. */
+export function escapedLineEnds(records: Uint8Array): number {
+  let count = 0;
+  for (let at = records.indexOf(backslash); at >= 0; at = records.indexOf(backslash, at + 2))
+    if (records[at + 1] === 0x6e) count += 1;
+  return count;
 }
 
 function unescaped(cell: string): string {

@@ -73,6 +73,7 @@ export const programCheck = defineCommand({
     const start = await sandboxProgram(context, program, params ?? '');
     const opened = await openItems(start, input ?? null);
     const { sandboxed, items } = opened;
+    if (opened.reading != null) context.output.note(opened.reading);
     for (const note of opened.notes) context.output.warn(note);
     const progress = checkProgress(context.output, runs);
     const { trying, broke } = progress;

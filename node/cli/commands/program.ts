@@ -1,9 +1,10 @@
 /** The commands `program new`, `program build` and `program test`. */
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { mkdir, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { ProtocolError } from '../../../protocol/errors.ts';
+import { makeFolder } from '../../folders.ts';
 import { type Language, languageNames, languages } from '../../program/languages/languages.ts';
 import { bundledProgram } from '../../program/program.ts';
 import type { TestedCase } from '../../program/test-case.ts';
@@ -145,7 +146,7 @@ export const programTest = defineCommand({
       );
     const sandboxed = await sandboxProgram(context, module, '');
     const told: TestedCase[] = [];
-    if (keep !== null) await makeFolder(keep);
+    if (keep !== null) await makeKeptFolder(keep);
     const kept = new Map<TestedCase, string>();
     for (const one of cases) {
       const tested = await (project.isMachine ? testMachine : testCase)(sandboxed, one, seed);
@@ -179,8 +180,8 @@ function isLong({ differing }: TestedCase): boolean {
   return differing !== null && differing.found.length > shownMax;
 }
 
-async function makeFolder(folder: string): Promise<void> {
-  await mkdir(folder, { recursive: true }).catch((cause: Error) => {
+async function makeKeptFolder(folder: string): Promise<void> {
+  await makeFolder(folder).catch((cause: Error) => {
     throw unwritable(folder, systemReason(cause), cause);
   });
 }

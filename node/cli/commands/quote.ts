@@ -138,6 +138,7 @@ async function estimateOf(values: QuoteValues, context: Context): Promise<FoundE
   const { estimateJob } = await import('../../program/workspace.ts');
   const sandboxed = await sandboxProgram(context, program, params ?? '');
   const estimate = await estimateJob(sandboxed, input ?? null, wished);
+  if (estimate.reading != null) context.output.note(estimate.reading);
   for (const note of estimate.notes) context.output.warn(note);
   const failures = failureLines(estimate, sandboxed.program, { program, input, params });
   return { estimate, failures };

@@ -94,7 +94,7 @@ const options = {
   },
   unchecked: {
     kind: 'flag',
-    describe: 'Submit without the law check, even if test items fail.',
+    describe: 'Submit without the checks of the laws and the cut, even if test items fail.',
   },
   nodes: {
     kind: 'integer',

@@ -1,13 +1,14 @@
 /** Checks the laws of a program before a job is submitted, and remembers reports in a folder. */
 import { randomBytes, randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
-import { mkdir, mkdtemp, open, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdtemp, open, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hex, sameBytes } from '../../../protocol/brand.ts';
 import { type Cid, formatCid, parseCid } from '../../../protocol/merkle/cid.ts';
 import { costTableVersion, itemCountMax, rewriterVersion } from '../../../protocol/params.ts';
 import { deadline } from '../../async.ts';
 import { nativeSha256 } from '../../crypto.ts';
+import { makeFolder } from '../../folders.ts';
 import type { Executor } from '../../ports.ts';
 import { nameBlob } from '../../storage/blob-files.ts';
 import { folderFiles } from '../files.ts';
@@ -69,7 +70,7 @@ export function rememberedIn(folder: string): Remembered {
       if (known?.verdict === 'refuted') return;
       const draft = join(folder, `${randomUUID()}.draft`);
       try {
-        await mkdir(folder, { recursive: true, mode: 0o700 });
+        await makeFolder(folder, 0o700);
         await writeFile(draft, bytes, { mode: 0o600 });
         await rename(draft, fileOf(program, digest));
         await bound(folder);

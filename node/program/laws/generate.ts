@@ -1,6 +1,9 @@
 /** Generates test data for the laws: items, samples and values, with many edge cases. */
 import { hash } from 'node:crypto';
+import { concatBytes } from '../../../protocol/brand.ts';
 import { type Stream, stream } from '../../../protocol/crypto/stream.ts';
+import { programForm } from '../../../protocol/execution/form.ts';
+import { titleBytes } from '../../../protocol/execution/input.ts';
 import type { CutRule } from '../../../protocol/execution/manifest.ts';
 import type { SandboxedProgram } from '../sandboxed.ts';
 import {
@@ -296,14 +299,20 @@ export async function fillPool(
   );
   if (!exports.generates) {
     const pieces: Uint8Array[] = [];
-    for (const index of places) pieces.push(...piecesOf(await items.bytes(index)));
+    let titles: Uint8Array = new Uint8Array(0);
+    for (const index of places) {
+      const item = await items.bytes(index);
+      if (item === null) continue;
+      titles = item.subarray(0, titleBytes(item, programForm(subject.program.bytes)));
+      pieces.push(...piecesOf(item.subarray(titles.length)));
+    }
     const isFixed = manifest.cut.kind === 'fixed';
     const lines = (isFixed ? pieces : pieces.flatMap(linesOf)).slice(0, lineCountMax);
     const made = madeItems(manifest.cut, lines, bounds.made, draw);
     if (!isFixed) made.unshift(...pieces.filter(({ length }) => length > 0));
     await keep(
       'made',
-      made.map((bytes) => ({ kind: 'made', bytes })),
+      made.map((bytes) => ({ kind: 'made', bytes: concatBytes(titles, bytes) })),
     );
   }
   if (exports.sample) {
@@ -371,8 +380,7 @@ function linesOf(bytes: Uint8Array): Uint8Array[] {
 }
 
 /** The beginning of a large item, up to a line end. */
-function piecesOf(bytes: Uint8Array | null): Uint8Array[] {
-  if (bytes === null) return [];
+function piecesOf(bytes: Uint8Array): Uint8Array[] {
   if (bytes.length <= pieceBytesMax) return [bytes];
   const end = bytes.subarray(0, pieceBytesMax).lastIndexOf(10) + 1;
   return end === 0 ? [] : [bytes.slice(0, end)];

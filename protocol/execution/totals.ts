@@ -1,0 +1,191 @@
+/** Recognizes the rows of a table that sum up other rows, by their labels and by their numbers. */
+import { type DecimalSign, readDecimal } from './decimal.ts';
+
+// The words are part of X124: a changed list gives other items, and so needs a new form.
+
+/** What spreadsheets and people call a sum. */
+const sumWords = [
+  '(?:sub|sous|grand|eind)?[- ]?(?:totals?|totale[ns]?|totali|totaux|totaal|totalt)',
+  '(?:zwischen|gesamt|end)?summen?|(?:gesamt|teil)ergebnis|gesamtbetrag|(?:ins)?gesamt',
+  'sum|somme|somma|suma|soma|summa|delsumma|i alt|yhteensä|razem|ogółem|celkem|součet|spolu',
+  'ukupno|összesen|toplam|σύνολο|итого?|всего|сумма|разом|всього|усього|общо|jumlah|tổng|cộng',
+  '合计|合計|总计|總計|小计|小計|総計|汇总|集計|합계|소계|총계|المجموع|الإجمالي|סה["״]כ|कुल|योग|รวม',
+].join('|');
+/** Words that ordinary rows have too often to be worth a warning by themselves. */
+const weakWords = 'all|alle|overall|result|ergebnis|som';
+/** Figures of other rows that are no sums. */
+const meanWords =
+  'average|avg|mean|median|mittelwert|durchschnitt|moyenne|promedio|média|gemiddelde|среднее|平均值?|평균';
+
+const anyWord = `(?<![a-z])(?:${sumWords}|${weakWords}|${meanWords})(?![a-z])`;
+/** Characters of a cell that can be a label. */
+const labelLengthMax = 48;
+
+/** `exact` is a cell that ends with the word, as in "North total"; "Total Energies" does not. */
+export type RowLabel = { readonly kind: 'sum' | 'weak' | 'mean'; readonly isExact: boolean };
+
+const labelPatterns = Object.entries({ sum: sumWords, weak: weakWords, mean: meanWords }).map(
+  ([kind, words]) => ({
+    kind: kind as RowLabel['kind'],
+    first: new RegExp(`^\\P{L}*(?:${words})(?!\\p{L})`, 'iu'),
+    last: new RegExp(`(?<!\\p{Script=Latin}|\\p{Script=Cyrillic})(?:${words})\\P{L}*$`, 'iu'),
+  }),
+);
+
+/** The labels among some records, by the index of the record. */
+export function rowLabels(records: Uint8Array): ReadonlyMap<number, RowLabel> {
+  const text = new TextDecoder('utf-8', { ignoreBOM: true }).decode(records);
+  const labels = new Map<number, RowLabel>();
+  // One pass finds the few records that are worth a closer look.
+  const search = new RegExp(anyWord, 'gi');
+  let [index, start] = [0, 0];
+  for (let hit = search.exec(text); hit !== null; hit = search.exec(text)) {
+    let end = text.indexOf('\n', start);
+    for (; end < hit.index; end = text.indexOf('\n', start)) [index, start] = [index + 1, end + 1];
+    const label = labelOf(text.slice(start, end).split('\t'));
+    if (label !== null) labels.set(index, label);
+    search.lastIndex = end;
+  }
+  return labels;
+}
+
+function labelOf(cells: readonly string[]): RowLabel | null {
+  const short = cells.filter(({ length }) => length > 0 && length <= labelLengthMax);
+  for (const { kind, first, last } of labelPatterns) {
+    const isExact = short.some((cell) => last.test(cell));
+    if (isExact || short.some((cell) => first.test(cell))) return { kind, isExact };
+  }
+  return null;
+}
+
+/** A column whose numbers are added up, from 0. */
+export type SummedColumn = { readonly column: number; readonly sign: DecimalSign };
+
+/** Numbers are added as whole units of so many decimal places; further places are cut off. */
+const places = 12;
+const scales = Array.from({ length: places + 1 }, (_, used) => 10n ** BigInt(places - used));
+/** Digits that a safe integer holds, and bytes of a cell that can be an amount. */
+const fastDigitsMax = 15;
+const amountBytesMax = 64;
+/** Earlier totals from which a sum may begin: groups inside groups. */
+const startsMax = 64;
+
+const [tab, minus, zero, nine] = [0x09, 0x2d, 0x30, 0x39];
+const decoder = new TextDecoder();
+
+function amountOf(text: Uint8Array, start: number, end: number, sign: DecimalSign): bigint | null {
+  if (start === end || end - start > amountBytesMax) return null;
+  const first = text[start] === minus ? start + 1 : start;
+  let [at, units, point] = [first, 0, -1];
+  for (; at < end && at - first < fastDigitsMax; at++) {
+    const byte = text[at]!;
+    if (byte >= zero && byte <= nine) units = 10 * units + byte - zero;
+    else if (byte === sign.charCodeAt(0) && point < 0 && at > first) point = at;
+    else break;
+  }
+  const scale = scales[point < 0 ? 0 : end - point - 1];
+  if (at === end && at > first && scale !== undefined)
+    return BigInt(first === start ? units : -units) * scale;
+  const number = readDecimal(decoder.decode(text.subarray(start, end)))?.[sign];
+  if (number == null) return null;
+  const [whole = '', part = ''] = number.text.split('.');
+  return BigInt(whole + part.slice(0, places).padEnd(places, '0'));
+}
+
+type Amounts = readonly (bigint | null)[];
+type Sums = { readonly sums: readonly bigint[]; readonly rows: number };
+
+/**
+ * `total` has the label and the numbers of one. `labelled` has only the label, `equal` only the
+ * numbers. `text` has no number.
+ */
+export type RowVerdict = 'data' | 'text' | 'total' | 'labelled' | 'equal';
+
+/**
+ * Adds up some columns, row by row, and compares each row with the sums above it.
+ * @see spec/protocol/execution.md X124
+ */
+export class TotalFinder {
+  readonly #columns: readonly SummedColumn[];
+  readonly #sums: bigint[];
+  #rows = 0;
+  /** The sums at the top of the table, and at the latest totals. */
+  readonly #starts: Sums[];
+  /** The last two rows of data. */
+  #last: Amounts = [];
+  #before: Amounts = [];
+  #hadName = false;
+
+  /** @param columns - In ascending order. */
+  constructor(columns: readonly SummedColumn[]) {
+    this.#columns = columns;
+    this.#sums = columns.map(() => 0n);
+    this.#starts = [{ sums: [...this.#sums], rows: 0 }];
+  }
+
+  /** Judges the record between `start` and its line end at `end`. */
+  add(text: Uint8Array, start: number, end: number, label: RowLabel | undefined): RowVerdict {
+    const amounts = this.#amounts(text, start, end);
+    if (amounts.every((amount) => amount === null)) return 'text';
+    const lacksName = this.#hadName && text[start] === tab;
+    this.#hadName = text[start] !== tab;
+    const verdict =
+      label === undefined && !lacksName ? 'data' : this.#verdict(amounts, label ?? null);
+    if (verdict !== 'data') {
+      this.#starts.push({ sums: [...this.#sums], rows: this.#rows });
+      if (this.#starts.length > startsMax) this.#starts.splice(1, 1);
+      return verdict;
+    }
+    for (let at = 0; at < amounts.length; at++) this.#sums[at]! += amounts[at] ?? 0n;
+    this.#rows += 1;
+    this.#before = this.#last;
+    this.#last = amounts;
+    return verdict;
+  }
+
+  /** Whether the last row of data equals the sums above it, more than by chance. */
+  endsWithSums(): boolean {
+    const sums = this.#sums.map((sum, at) => sum - (this.#last[at] ?? 0n));
+    const above = { sums, rows: this.#rows - 1 };
+    return this.#matches(this.#last, above, this.#before).some(
+      ({ rows, telling }) => rows >= 2 && telling > 0 && rows + telling > 3,
+    );
+  }
+
+  #verdict(amounts: Amounts, label: RowLabel | null): RowVerdict {
+    if (label?.kind === 'mean') return 'labelled';
+    const matches = this.#matches(amounts, { sums: this.#sums, rows: this.#rows }, this.#last);
+    const isSum = matches.some(({ rows, telling }) => rows >= 2 && telling > 0);
+    if (label === null) return isSum ? 'equal' : 'data';
+    if (label.kind === 'weak') return isSum ? 'total' : 'data';
+    const rowsMin = label.isExact ? 1 : 2;
+    const isWhole = matches.some(({ rows, isAll }) => rows >= rowsMin && isAll);
+    return isSum || isWhole ? 'total' : 'labelled';
+  }
+
+  /** For each place where a sum may begin: its rows, and how well the amounts equal its sums. */
+  #matches(amounts: Amounts, { sums, rows }: Sums, previous: Amounts) {
+    return this.#starts.map((start) => {
+      const isEqual = (at: number): boolean => amounts[at] === sums[at]! - start.sums[at]!;
+      // Zeros prove nothing, and in a column of row numbers 3 follows 1 and 2.
+      const telling = amounts.filter(
+        (amount, at) =>
+          isEqual(at) && amount !== 0n && amount !== (previous[at] ?? 0n) + scales[0]!,
+      );
+      const isAll = amounts.every((amount, at) => amount === null || isEqual(at));
+      return { rows: rows - start.rows, telling: telling.length, isAll };
+    });
+  }
+
+  #amounts(text: Uint8Array, start: number, end: number): Amounts {
+    const amounts: (bigint | null)[] = [];
+    let [at, column] = [start, 0];
+    for (const wanted of this.#columns) {
+      for (; column < wanted.column && at < end; at++) if (text[at] === tab) column++;
+      const cell = at;
+      while (at < end && text[at] !== tab) at++;
+      amounts.push(column === wanted.column ? amountOf(text, cell, at, wanted.sign) : null);
+    }
+    return amounts;
+  }
+}
