@@ -136,7 +136,11 @@ export function defineCommand<const A extends Arguments, const O extends Options
     const argumentSpecs = Object.entries(spec.arguments ?? {});
     const optionSpecs = Object.entries(spec.options ?? {});
     for (const [name, argument] of argumentSpecs) command.addArgument(argumentOf(name, argument));
-    for (const [name, option] of optionSpecs) command.addOption(optionOf(name, option));
+    for (const [name, option] of optionSpecs) {
+      command.addOption(optionOf(name, option));
+      if (option.kind !== 'flag' && !isList(option.kind))
+        refuseSecondValue(command, flagOf(name), spec.name);
+    }
     for (const [flag, hint] of Object.entries(spec.misnamed ?? {})) {
       command.addOption(new CommanderOption(`${flag} [VALUE]`).hideHelp());
       command.on(`option:${flag.slice(2)}`, () => {
@@ -159,7 +163,7 @@ export function defineCommand<const A extends Arguments, const O extends Options
       });
       const options = command.opts();
       for (const [name, { kind }] of optionSpecs) {
-        const none = kind === 'texts' || kind === 'sources' ? [] : undefined;
+        const none = isList(kind) ? [] : undefined;
         values[name] =
           kind === 'flag' ? options[name] === true : resolved(kind, options[name] ?? none);
       }
@@ -181,6 +185,7 @@ export function defineCommand<const A extends Arguments, const O extends Options
 const nounSummaries: Readonly<Record<string, string>> = {
   job: 'List, show, watch and cancel jobs; fetch results and receipts.',
   data: 'Store files on a node, and fetch them.',
+  account: 'Make keys of accounts, show their tokens and bonds, and send tokens.',
   machine: 'Create machines with state, send them messages, and share access.',
   collection: 'Write, replicate and prove data that needs no coordination.',
   folder: 'Keep a folder equal on several machines.',
@@ -259,11 +264,25 @@ async function settleFiles(
   return settled;
 }
 
+const isList = (kind: OptionSpec['kind']): boolean => kind === 'texts' || kind === 'sources';
+
+/** Commander would keep the last value, and drop the others in silence. */
+function refuseSecondValue(command: CommanderCommand, flag: string, name: string): void {
+  let first: string | undefined;
+  command.on(`option:${flag.slice(2)}`, (value: string) => {
+    first ??= value;
+    if (value !== first)
+      throw usageError(
+        `${flag} is given twice, and takes one value`,
+        `Give it once.\nSee: anwansi ${name} --help`,
+      );
+  });
+}
+
 function optionOf(name: string, spec: OptionSpec): CommanderOption {
   const flag = flagOf(name);
   if (spec.kind === 'flag') return new CommanderOption(flag, spec.describe);
-  const isList = spec.kind === 'texts' || spec.kind === 'sources';
-  const shown = `<${spec.placeholder}${isList ? '...' : ''}>`;
+  const shown = `<${spec.placeholder}${isList(spec.kind) ? '...' : ''}>`;
   const option = new CommanderOption(`${flag} ${shown}`, spec.describe);
   if (spec.kind === 'integer')
     option.argParser((text) => integer(text, spec.min, spec.max)).default(spec.default);

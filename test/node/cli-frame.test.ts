@@ -352,3 +352,16 @@ test('a table has its columns under one another', () => {
     ]),
   ).toBe('a    bb\nccc');
 });
+
+test('an option with one value is refused with two', async () => {
+  for (const twice of [
+    '--out-file a --out-file=b',
+    '--count 1 --count 2',
+    '--mode one --mode two',
+  ]) {
+    const { exitCode, out, err } = await run(['echo', 'a', ...twice.split(' ')]);
+    expect([exitCode, out]).toEqual([2, '']);
+    expect(err).toContain(`${twice.split(' ')[0]} is given twice`);
+  }
+  expect((await run('echo a --count 2 --count 2 --loud --loud'.split(' '))).exitCode).toBe(0);
+});
