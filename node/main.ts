@@ -1,7 +1,7 @@
 /** The entry point of the command line, with the list of all commands. */
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { accountSend, accountShow } from './cli/commands/account.ts';
+import { accountNew, accountPublicKey, accountSend, accountShow } from './cli/commands/account.ts';
 import { collectionCommands } from './cli/commands/collection.ts';
 import { collectionDemo } from './cli/commands/collection-demo.ts';
 import { collectionCut, collectionProve } from './cli/commands/collection-prove.ts';
@@ -20,7 +20,13 @@ import {
 } from './cli/commands/job.ts';
 import { machineCommands } from './cli/commands/machine.ts';
 import { nodeDoctor, nodeDuties, nodeInit, nodePeers, nodeStatus } from './cli/commands/node.ts';
-import { nodeEntrust, nodeJoin, nodeLeave, nodeRekey } from './cli/commands/node-seat.ts';
+import {
+  nodeEntrust,
+  nodeJoin,
+  nodeLeave,
+  nodeOffer,
+  nodeRekey,
+} from './cli/commands/node-seat.ts';
 import { nodeStart } from './cli/commands/node-start.ts';
 import { programBuild, programNew, programTest } from './cli/commands/program.ts';
 import { programBench } from './cli/commands/program-bench.ts';
@@ -45,6 +51,8 @@ const commands = [
   jobCancel,
   dataPut,
   dataGet,
+  accountNew,
+  accountPublicKey,
   accountShow,
   accountSend,
   ...machineCommands,
@@ -73,6 +81,7 @@ const commands = [
   nodePeers,
   nodeDuties,
   nodeDoctor,
+  nodeOffer,
   nodeJoin,
   nodeLeave,
   nodeRekey,

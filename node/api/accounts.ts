@@ -12,7 +12,7 @@ import {
   type TransactionView,
   transactionSchema,
 } from './contract.ts';
-import { epochOf, seatsOwnedBy } from './epoch-view.ts';
+import { bondsOf, epochOf, seatsOwnedBy } from './epoch-view.ts';
 import { ApiServerError, refused } from './error.ts';
 import type { ApiParts } from './parts.ts';
 import { hex32, json, type Route, route } from './route.ts';
@@ -26,7 +26,7 @@ export function accountRoutes({ node }: ApiParts): readonly Route[] {
     route({
       method: 'get',
       path: '/v1/accounts/{key}',
-      summary: 'An account by its public key: its tokens, and its seats',
+      summary: 'An account by its public key: its tokens, seats and bonds',
       params: z.strictObject({ key: hex32 }),
       answers: {
         200: {
@@ -78,12 +78,14 @@ export function accountRoutes({ node }: ApiParts): readonly Route[] {
 
 function accountView(node: AnwansiNode, key: Uint8Array): AccountView {
   const { header, map } = node.state().final;
-  const owns = seatsOwnedBy(epochOf(node), key);
+  const [cursor, epoch] = [new StateCursor(map), epochOf(node)];
+  const owns = seatsOwnedBy(epoch, key);
   return {
     key: hex(key),
-    tokens: String(new StateCursor(map).tokens(key)),
+    tokens: String(cursor.tokens(key)),
     seats: owns.flatMap(({ seat }) => (seat === null ? [] : [seat])),
     owns: [...owns],
+    bonds: bondsOf(cursor, epoch, key),
     at: header.height,
   };
 }

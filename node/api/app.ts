@@ -19,6 +19,8 @@ import { hash, timingSafeEqual } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { OpenAPIHono } from '@hono/zod-openapi';
 import type { Context } from 'hono';
+import { savedText } from '../saved-text.ts';
+import { systemReason } from '../system-error.ts';
 import { accountRoutes } from './accounts.ts';
 import { blobRoutes } from './blobs.ts';
 import { chainRoutes } from './chain.ts';
@@ -171,11 +173,13 @@ export function documentOf(app: App, software: string) {
 }
 
 // The guard: accepts known host names only, no foreign web pages, and requires the token if there
-// is one.
+// is one. Without one it answers no proxy.
 
 /** Minimum and maximum length of a token. */
 const tokenLengthMin = 32;
 const tokenLengthMax = 512;
+/** Room for the longest token in UTF-16, and for empty lines. */
+const tokenFileBytesMax = 2_048;
 
 const loopbackHost = /^(localhost|127\.0\.0\.1|\[::1\])(:\d{1,5})?$/;
 
@@ -184,7 +188,19 @@ export type GuardOptions = {
   readonly allowedHosts: readonly string[];
   /** Whether anyone who reaches the API may read; then only changes need the token. */
   readonly openToRead?: boolean;
+  /** Whether only requests that a proxy has forwarded need the token. */
+  readonly openToLocal?: boolean;
 };
+
+/** Headers by which a proxy says that a request comes from elsewhere, whatever host it names. */
+const proxyHeaders = [
+  'forwarded',
+  'via',
+  'x-forwarded-for',
+  'x-forwarded-host',
+  'x-forwarded-proto',
+  'x-real-ip',
+];
 
 /** Whether an address is only reachable from this machine. */
 export function isLoopback(host: string): boolean {
@@ -199,7 +215,7 @@ export function isLoopback(host: string): boolean {
  * need a known host: links may lead to them.
  */
 export function guard(
-  { token, allowedHosts, openToRead = false }: GuardOptions,
+  { token, allowedHosts, openToRead = false, openToLocal = false }: GuardOptions,
   isPublic: (request: Request) => boolean,
 ): (request: Request) => void {
   const allowed = new Set(allowedHosts.map((host) => host.toLowerCase()));
@@ -214,7 +230,9 @@ export function guard(
     if (!known(host) || !known(asked)) throw new ApiServerError({ code: 'API_HOST_REFUSED', host });
     if (isPublic(request)) return;
     refuseForeignPages(headers, host);
-    if (secret === null) return;
+    const isForwarded = proxyHeaders.some((name) => headers.has(name));
+    if (!isForwarded && (secret === null || openToLocal)) return;
+    if (secret === null) throw new ApiServerError({ code: 'API_PROXY_REFUSED' });
     const isRead = request.method === 'GET' || request.method === 'HEAD';
     // A wrong token is refused in any case, so that its owner learns that it is wrong.
     if (openToRead && isRead && !headers.has('authorization')) return;
@@ -244,14 +262,12 @@ export async function readTokenFile(path: string): Promise<string> {
   const refuse = (reason: string, cause?: unknown): never => {
     throw new ApiServerError({ code: 'API_TOKEN_FILE', path, reason }, { cause });
   };
-  const found = await stat(path).catch((cause: unknown) => refuse('it cannot be read', cause));
-  if (!found.isFile() || found.size > 2 * tokenLengthMax) refuse('it is not a short file');
+  const unreadable = (cause: unknown): never => refuse(systemReason(cause), cause);
+  const found = await stat(path).catch(unreadable);
+  if (!found.isFile() || found.size > tokenFileBytesMax) refuse('it is not a short file');
   if (process.platform !== 'win32' && (found.mode & 0o077) !== 0)
     refuse(`others may read it: run "chmod 600 ${path}"`);
-  const text = await readFile(path, 'utf8').catch((cause: unknown) =>
-    refuse('it cannot be read', cause),
-  );
-  const token = text.trim();
+  const token = savedText(await readFile(path).catch(unreadable))?.trim() ?? '';
   if (!new RegExp(`^[!-~]{${tokenLengthMin},${tokenLengthMax}}$`).test(token))
     refuse(`expected one word of ${tokenLengthMin} to ${tokenLengthMax} printable characters`);
   return token;

@@ -254,6 +254,19 @@ export const transactionSchema = z
   .openapi('Transaction');
 export type TransactionView = z.infer<typeof transactionSchema>;
 
+export const bondSchema = z
+  .object({
+    /** Key of the seat that it is staked for. */
+    key: digestText,
+    tokens: bigText,
+    /** `held`: the seat has left, and evidence against it can still take the bond. */
+    state: z.enum(['joining', 'staked', 'leaving', 'held']),
+    /** When the account has the tokens again; null unless the seat leaves or has left. */
+    returns: turnSchema,
+  })
+  .openapi('Bond');
+export type BondView = z.infer<typeof bondSchema>;
+
 export const accountSchema = z
   .object({
     key: digestText,
@@ -262,6 +275,8 @@ export const accountSchema = z
     seats: z.array(z.number().int()),
     /** These seats, and those that it will have; missing in older nodes. */
     owns: z.array(epochSeatSchema).optional(),
+    /** What it has at stake, beside its tokens; missing in older nodes. */
+    bonds: z.array(bondSchema).optional(),
     /** Height of the final block that this view is based on. */
     at: z.number().int(),
   })

@@ -1,11 +1,16 @@
 /** The epoch as the API shows it: its seats, who comes and goes, and when. */
-import { type Hex, hex } from '../../protocol/brand.ts';
+import { type Hex, hex, sameBytes } from '../../protocol/brand.ts';
 import { faultyMax } from '../../protocol/consensus/seats.ts';
-import type { Member, SeatChange } from '../../protocol/ledger/epoch.ts';
+import {
+  type Epoch,
+  heldEpochCount,
+  type Member,
+  type SeatChange,
+} from '../../protocol/ledger/epoch.ts';
 import { changeMembers } from '../../protocol/ledger/members.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { AnwansiNode } from '../runtime/types.ts';
-import type { EpochSeat, EpochView } from './contract.ts';
+import type { BondView, EpochSeat, EpochView } from './contract.ts';
 
 /** Epochs that are foreseen at most; each lets at least one of the seats that wait join. */
 const foreseenCountMax = 72;
@@ -35,13 +40,15 @@ export function epochOf(node: AnwansiNode): EpochView {
   const { number, endMs } = epoch;
   const holders = holdersOf(cursor, epoch.seats);
   const { later, left } = foresee(holders, cursor.members(), cursor.changes());
-  const turn = (ahead: number): EpochSeat['joins'] => ({
-    epoch: number + ahead,
-    time: new Date(endMs + (ahead - 1) * epochMs).toISOString(),
-  });
+  const turn = (ahead: number) => turnOf(number + ahead, epoch, epochMs);
   const seats = seatViews([holders, ...later], left, turn);
   const ends = new Date(endMs).toISOString();
   return { number, ends, stake: stakeOf(holders), seats, ...common };
+}
+
+/** About when a later epoch begins. */
+function turnOf(later: number, { number, endMs }: Epoch, epochMs: number): EpochSeat['joins'] {
+  return { epoch: later, time: new Date(endMs + (later - number - 1) * epochMs).toISOString() };
 }
 
 /** The seats of the epoch that goes on, with what they have at stake now. */
@@ -137,4 +144,36 @@ function seatViews(
 /** The seats that an account owns, in this epoch or a later one. */
 export function seatsOwnedBy({ seats }: EpochView, account: Uint8Array): readonly EpochSeat[] {
   return seats.filter(({ owner }) => owner === hex(account));
+}
+
+/** All tokens of an account that are at stake, and when they come back. */
+export function bondsOf(cursor: StateCursor, view: EpochView, account: Uint8Array): BondView[] {
+  const epoch = cursor.epoch();
+  if (epoch === null) return [];
+  const changes = cursor.changes();
+  const joining = changes.flatMap((change) => (change.kind === 'join' ? [change.member] : []));
+  const isOwn = ({ owner }: Pick<Member, 'owner'>): boolean => sameBytes(owner, account);
+  const staked = [...cursor.members(), ...joining].filter(isOwn).map(({ seat, bond }): BondView => {
+    const [key, tokens] = [hex(seat.publicKey), String(bond)];
+    const { joins = null, leaves = null } = view.seats.find((one) => one.key === key) ?? {};
+    // With other keys a seat keeps its bond, although the old key leaves.
+    const isRekeyed = changes.some((one) => one.kind === 'rekey' && hex(one.key) === key);
+    if (leaves === null || isRekeyed)
+      return { key, tokens, state: joins === null ? 'staked' : 'joining', returns: null };
+    const returns =
+      leaves.epoch === null ? leaves : turnOf(leaves.epoch + heldEpochCount, epoch, view.lengthMs);
+    return { key, tokens, state: 'leaving', returns };
+  });
+  const held = cursor
+    .bonds()
+    .filter(isOwn)
+    .map(
+      ({ key, tokens, until }): BondView => ({
+        key: hex(key),
+        tokens: String(tokens),
+        state: view.seats.some((one) => one.key === hex(key)) ? 'leaving' : 'held',
+        returns: turnOf(until + 1, epoch, view.lengthMs),
+      }),
+    );
+  return [...staked, ...held].filter(({ tokens }) => tokens !== '0');
 }

@@ -5,6 +5,7 @@ import { codeEntry } from '../codes.ts';
 export type ApiServerErrorDetail = Readonly<
   | { code: 'API_HOST_REFUSED'; host: string }
   | { code: 'API_ORIGIN_REFUSED'; origin: string }
+  | { code: 'API_PROXY_REFUSED' }
   | { code: 'API_UNAUTHORIZED' }
   | { code: 'API_MALFORMED'; at: string; expected: string }
   | { code: 'API_NOT_FOUND' }
@@ -57,6 +58,7 @@ export function refused({ verdict, code }: Exclude<Verdict, { verdict: 'accept' 
 export const apiStatuses: Readonly<Record<ApiServerErrorDetail['code'], number>> = {
   API_HOST_REFUSED: 403,
   API_ORIGIN_REFUSED: 403,
+  API_PROXY_REFUSED: 403,
   API_UNAUTHORIZED: 401,
   API_MALFORMED: 400,
   API_NOT_FOUND: 404,
@@ -94,6 +96,8 @@ function describe(detail: ApiServerErrorDetail): string {
       return `this node does not answer under the name "${shown(detail.host)}"`;
     case 'API_ORIGIN_REFUSED':
       return `a page of "${shown(detail.origin)}" may not ask this node`;
+    case 'API_PROXY_REFUSED':
+      return 'this node has no token, and so answers no request that a proxy forwards';
     case 'API_UNAUTHORIZED':
       return 'the request carries no token, or another one: "Authorization: Bearer TOKEN"';
     case 'API_MALFORMED':

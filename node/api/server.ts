@@ -48,7 +48,7 @@ export type StartOptions = {
   readonly host: string;
   /** 0 for any free port. */
   readonly port: number;
-  /** Whether an address that other machines can reach is intended. */
+  /** Whether other machines are to reach it, by its address or through a proxy. */
   readonly allowRemote: boolean;
   readonly log: ApiLog;
   readonly limits?: Partial<ServerLimits>;
@@ -69,10 +69,10 @@ export type Listening = {
 export async function startApi(options: StartOptions): Promise<Listening> {
   const { app, host, port, allowRemote, log } = options;
   const limits = { ...serverLimits, ...options.limits };
-  if (!isLoopback(host)) {
-    if (!allowRemote) throw new ApiServerError({ code: 'API_REMOTE_REFUSED', host });
-    if (await answersStrangers(app)) throw new ApiServerError({ code: 'API_REMOTE_OPEN', host });
-  }
+  if (!isLoopback(host) && !allowRemote)
+    throw new ApiServerError({ code: 'API_REMOTE_REFUSED', host });
+  if (allowRemote && (await answersStrangers(app)))
+    throw new ApiServerError({ code: 'API_REMOTE_OPEN', host });
   const server = boundedServer(app, limits, log);
   await listen(server, host, port);
   const bound = (server.address() as AddressInfo).port;
@@ -86,7 +86,9 @@ export async function startApi(options: StartOptions): Promise<Listening> {
 
 /** Whether an application has no token; then it must not be reachable from other machines. */
 async function answersStrangers(app: App): Promise<boolean> {
-  const { status } = await app.request('http://localhost/livez');
+  // With a wrong token, because reading may need none.
+  const headers = { authorization: 'Bearer wrong' };
+  const { status } = await app.request('http://localhost/livez', { headers });
   return status !== 401;
 }
 

@@ -1,4 +1,5 @@
 /** Says when seats come and go: in `node status`, and after what their owners ask for. */
+import type { BondView } from '../api/contract.ts';
 import type { EpochSeat, EpochView } from '../client/http.ts';
 import { spanText } from '../text.ts';
 import { shortened } from './connect.ts';
@@ -16,6 +17,25 @@ export function turnText({ epoch, time }: Turn, now = Date.now()): string {
   const day = ms > 12 * 3_600_000 ? `${time.slice(0, 10)} ` : '';
   const inText = ms > 0 ? `in about ${spanText(ms)} ` : 'any moment ';
   return `with epoch ${epoch}, ${inText}(${day}${time.slice(11, 19)}Z)`;
+}
+
+/** When a bond comes back; null while its seat stays. */
+export function returnText({ returns }: BondView): string | null {
+  if (returns === null) return null;
+  if (returns.epoch !== null) return `back ${turnText(returns)}`;
+  return 'back two epochs after the seat ends, which waits for another one to join';
+}
+
+/** `1000 for seat 2f…, which has left: back with epoch 14, …`. */
+export function bondText(bond: BondView): string {
+  const states = {
+    joining: ', which joins',
+    staked: '',
+    leaving: ', which leaves',
+    held: ', which has left',
+  };
+  const back = returnText(bond) ?? 'at stake until it leaves';
+  return `${bond.tokens} for seat ${shortened(bond.key)}${states[bond.state]}: ${back}`;
 }
 
 /** The lines of an epoch in the status of a node; none where seats never change. */

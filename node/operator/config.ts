@@ -1,9 +1,10 @@
 /** The settings of a node: flags over environment over file over defaults. */
 import { parse, TomlError } from 'smol-toml';
 import { z } from 'zod';
+import { savedText } from '../saved-text.ts';
 import { nearestWord } from '../text.ts';
 import { OperatorError } from './error.ts';
-import { readBounded } from './files.ts';
+import { type OperatorPaths, readBounded } from './files.ts';
 
 /** A port; 0 selects a free one. */
 export const networkPort = 26_920;
@@ -40,16 +41,23 @@ export const configSchema = z.strictObject({
       .default('127.0.0.1')
       .describe('Address on which the HTTP API listens.'),
     port: port.default(26_922).describe('Port of the HTTP API.'),
-    allow_remote: z.boolean().default(false).describe('Whether other machines may reach the API.'),
+    allow_remote: z
+      .boolean()
+      .default(false)
+      .describe(
+        'Whether other machines may reach the API, also through a proxy. It then needs the token.',
+      ),
     allowed_hosts: z
       .array(place)
       .max(64)
       .default([])
-      .describe('Host names that other machines may use for the API, in addition to its address.'),
+      .describe(
+        'Host names for the API, in addition to its address. With any, it needs the token.',
+      ),
     token_file: place
       .optional()
       .describe(
-        'File with the token that is required for changes. Default: api-token of this node.',
+        'File with the token that the API then needs. Default: api-token of this node, if other machines may reach it.',
       ),
     open_to_read: z
       .boolean()
@@ -81,7 +89,10 @@ export const configSchema = z.strictObject({
   }),
   log: z.strictObject({
     level: z
-      .enum(['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'])
+      .preprocess(
+        (level) => (typeof level === 'string' ? level.toLowerCase() : level),
+        z.enum(['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent']),
+      )
       .default('info')
       .describe('Minimum log level.'),
   }),
@@ -145,7 +156,8 @@ export async function settleConfig(sources: ConfigSources): Promise<Settled> {
   for (const [key, { setting, kind }] of leaves) {
     const [section, name] = key.split('.') as [string, string];
     const table = (chosen[section] ??= {});
-    const variable = environment[setting.variable];
+    // A file of variables with the line ends of Windows leaves a carriage return in each.
+    const variable = environment[setting.variable]?.trim();
     if (flags[key] !== undefined) {
       table[name] = flags[key];
       origins.set(key, flagOf(key));
@@ -210,6 +222,13 @@ function checkRemote({ api }: Config, origins: Origins): void {
   throw new OperatorError({ code: 'CONFIG_VALUE', key: 'api.host', origin, reason });
 }
 
+/** The file with the token that the API asks for; null if only this machine is to reach it. */
+export function tokenFileOf(api: Config['api'], { apiToken }: OperatorPaths): string | null {
+  // Any address but loopback needs `allow_remote`.
+  const isReachable = api.allow_remote || api.allowed_hosts.length > 0;
+  return api.token_file ?? (isReachable ? apiToken : null);
+}
+
 function leafOf(key: string, schema: z.ZodType): Leaf {
   const wrapped = schema instanceof z.ZodDefault || schema instanceof z.ZodOptional;
   const inner = wrapped ? schema.unwrap() : schema;
@@ -235,7 +254,7 @@ function ofText(text: string, kind: Leaf['kind']): unknown {
         .map((one) => one.trim())
         .filter((one) => one !== '');
     case 'boolean':
-      return text === 'true' ? true : text === 'false' ? false : text;
+      return /^(true|false)$/i.test(text) ? text.toLowerCase() === 'true' : text;
     case 'number':
       return /^\d{1,16}$/.test(text) ? Number(text) : text;
     case 'text':
@@ -276,13 +295,10 @@ export async function readToml(file: string): Promise<Tables | null> {
     throw new OperatorError({ code: 'CONFIG_UNREADABLE', file, reason });
   };
   if (bytes === 'too-long') return unreadable(`it has more than ${fileBytesMax} bytes`);
-  let text: string;
-  try {
-    text = new TextDecoder('utf-8', { fatal: true }).decode(bytes);
-  } catch {
-    return unreadable('it is not UTF-8');
-  }
-  return parseToml(text, file);
+  return parseToml(
+    savedText(bytes) ?? unreadable('it is not UTF-8 or UTF-16: save it as UTF-8'),
+    file,
+  );
 }
 
 /** Reads text. @throws OperatorError `CONFIG_SYNTAX` */

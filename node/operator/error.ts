@@ -9,11 +9,12 @@ export type OperatorErrorDetail = Readonly<
   | { code: 'DIRECTORY_UNUSABLE'; path: string; reason: string; userId: number | null }
   | { code: 'DIRECTORY_UNSAFE'; path: string; reason: string }
   | { code: 'HOME_MISSING' }
-  | { code: 'KEY_MISSING'; file: string }
+  | { code: 'KEY_MISSING'; file: string; madeBy?: string }
   | { code: 'KEY_MALFORMED'; file: string; reason: string }
   | { code: 'KEY_MODE'; path: string; mode: string; wanted: string }
   | { code: 'KEY_LOCKED'; processId: number | null; directory: string | null }
   | { code: 'KEY_NOT_SEATED'; publicKey: string; network: string }
+  | { code: 'SEAT_OFFER_UNUSABLE'; file: string; reason: string }
   | { code: 'VALIDATOR_FILE_MALFORMED'; file: string; reason: string }
   | { code: 'VALIDATOR_POSSESSION'; name: string }
   | { code: 'VALIDATOR_DUPLICATE'; name: string; other: string }
@@ -50,16 +51,15 @@ function describe(detail: OperatorErrorDetail): string {
       return `${detail.key} (${detail.origin}): ${detail.reason}`;
     case 'DIRECTORY_UNUSABLE': {
       const { path, reason, userId } = detail;
-      const who = userId === null ? 'this user' : `user ${userId}`;
-      const mend = userId === null ? '' : `; if it should be: chown -R ${userId} '${path}'`;
-      return `${path} cannot be used by ${who}: ${reason}${mend}`;
+      if (userId === null) return `${path} cannot be used: ${reason}`;
+      return `${path} cannot be used by user ${userId}: ${reason}; if it should be: chown -R ${userId} '${path}'`;
     }
     case 'DIRECTORY_UNSAFE':
       return `${detail.path} is not safe for locks: ${detail.reason}`;
     case 'HOME_MISSING':
       return 'this user has no home folder (HOME is empty or missing), so the node has no usual place';
     case 'KEY_MISSING':
-      return `there is no key ${detail.file}; make one with: anwansi node init`;
+      return `there is no key ${detail.file}; make one with: anwansi ${detail.madeBy ?? 'node init'}`;
     case 'KEY_MALFORMED':
       return `${detail.file} holds no key: ${detail.reason}`;
     case 'KEY_MODE':
@@ -76,6 +76,8 @@ function describe(detail: OperatorErrorDetail): string {
     }
     case 'KEY_NOT_SEATED':
       return `the key ${detail.publicKey} holds no seat in network ${detail.network}`;
+    case 'SEAT_OFFER_UNUSABLE':
+      return `${detail.file} is no offer that can be taken: ${detail.reason}`;
     default:
       return describeNetwork(detail);
   }

@@ -2,10 +2,12 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import { link, open, readFile, rename, rm, stat } from 'node:fs/promises';
 import { dirname, isAbsolute, join } from 'node:path';
-import { hex, unhex } from '../../protocol/brand.ts';
+import { hex } from '../../protocol/brand.ts';
 import { flushFolder, makeFolder as makeAnyFolder } from '../folders.ts';
+import { bareDigits, savedBytes, savedText } from '../saved-text.ts';
 import { isFull, StorageError } from '../storage/error.ts';
 import { systemCode, systemReason } from '../system-error.ts';
+import { shellWord } from '../text.ts';
 import { OperatorError } from './error.ts';
 
 const secretMode = 0o600;
@@ -204,10 +206,15 @@ async function usualFolders<K extends 'config' | 'data' | 'log' | 'cache'>(
 /** Length of the seed from which all keys of a seat, or a peer id, are derived. */
 export const seedBytes = 32;
 /** Maximum length of a key file. */
-const keyFileBytesMax = 1_024;
+const keyFileBytesMax = 4_096;
 
 /** The files that {@link makeKeys} created; existing ones are not changed. */
 export type MadeKeys = { readonly made: readonly string[]; readonly kept: readonly string[] };
+
+/** Writes a new key; false if the file exists. @throws OperatorError */
+export function makeKey(file: string): Promise<boolean> {
+  return writeSecretOnce(file, `${hex(randomBytes(seedBytes))}\n`);
+}
 
 /** Creates missing keys from this machine's randomness. @throws OperatorError */
 export async function makeKeys(paths: OperatorPaths): Promise<MadeKeys> {
@@ -216,25 +223,47 @@ export async function makeKeys(paths: OperatorPaths): Promise<MadeKeys> {
   const made: string[] = [];
   const kept: string[] = [];
   for (const file of [paths.seatKey, paths.peerKey, paths.apiToken]) {
-    const isNew = await writeSecretOnce(file, `${hex(randomBytes(seedBytes))}\n`);
+    const isNew = await makeKey(file);
     (isNew ? made : kept).push(file);
   }
   return { made, kept };
 }
 
-/** Reads a key file. @throws OperatorError `KEY_MISSING`, `KEY_MODE`, `KEY_MALFORMED` */
-export async function readKey(
-  paths: Pick<OperatorPaths, 'keys'>,
+/** Reads a key of a node. @throws OperatorError `KEY_MISSING`, `KEY_MODE`, `KEY_MALFORMED` */
+export function readKey(paths: Pick<OperatorPaths, 'keys'>, file: string): Promise<Uint8Array> {
+  return readSeed(file, [paths.keys, file], 'node init');
+}
+
+/** Reads the key of an account, which may lie in any folder. @throws as {@link readKey} */
+export function readAccountKey(file: string): Promise<Uint8Array> {
+  return readSeed(file, [file], `account new --key-file ${shellWord(file)}`);
+}
+
+async function readSeed(
   file: string,
+  secret: readonly string[],
+  madeBy: string,
 ): Promise<Uint8Array> {
   const bytes = await readBounded(file, keyFileBytesMax);
-  if (bytes === null) throw new OperatorError({ code: 'KEY_MISSING', file });
-  await checkPrivate(paths.keys);
-  await checkPrivate(file);
-  const text = bytes === 'too-long' ? null : new TextDecoder('latin1').decode(bytes);
-  const seed = text === null ? null : unhex(text.replace(/\r?\n$/, ''));
-  if (seed?.length === seedBytes) return seed;
-  // Never include the content: it may be most of a secret.
-  const reason = `it is not ${2 * seedBytes} lower-case hexadecimal digits and a line end`;
-  throw new OperatorError({ code: 'KEY_MALFORMED', file, reason });
+  if (bytes === null) throw new OperatorError({ code: 'KEY_MISSING', file, madeBy });
+  const text = bytes === 'too-long' ? null : savedText(bytes);
+  const seed = text === null ? null : savedBytes(text, seedBytes);
+  if (seed === null)
+    throw new OperatorError({
+      code: 'KEY_MALFORMED',
+      file,
+      reason: `${otherContent(text)}; a key is ${2 * seedBytes} hexadecimal digits`,
+    });
+  for (const path of secret) await checkPrivate(path);
+  return seed;
+}
+
+/** What a file has in place of a key. Never its content: that may be most of a secret. */
+function otherContent(text: string | null): string {
+  if (text === null) return 'it is no short text';
+  const digits = bareDigits(text);
+  if (digits === '') return 'it is empty';
+  if (digits.startsWith('{')) return 'it is JSON, as the public files are';
+  if (digits.startsWith('-----begin')) return 'it is in the PEM format of other programs';
+  return /^[0-9a-f]+$/.test(digits) ? `it has ${digits.length} digits` : 'it has other characters';
 }

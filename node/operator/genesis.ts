@@ -1,7 +1,8 @@
 /** Makes the genesis of a network, and reads that of a node. */
 import { basename } from 'node:path';
 import { publicSeat } from '../../protocol/account/seat.ts';
-import { hex, sameBytes, unhex } from '../../protocol/brand.ts';
+import { hex, sameBytes } from '../../protocol/brand.ts';
+import { tryDecode } from '../../protocol/codec/codec.ts';
 import { faultyMax } from '../../protocol/consensus/seats.ts';
 import { possessesVrfKey } from '../../protocol/crypto/vrf.ts';
 import {
@@ -26,6 +27,7 @@ import {
 } from '../../protocol/params.ts';
 import { checkpointOf, formatTrust, type Policy } from '../../protocol/receipt/trust.ts';
 import { nativeKeys, nativeSuite } from '../crypto.ts';
+import { savedBytes, savedText } from '../saved-text.ts';
 import { nearestWord } from '../text.ts';
 import { readToml } from './config.ts';
 import { OperatorError } from './error.ts';
@@ -98,7 +100,7 @@ export function makeGenesis(wish: GenesisWish): Genesis {
 }
 
 /** The least bond at which all tokens together buy no more seats than may be faulty. */
-function safeBond(accounts: Genesis['accounts'], seats: number): bigint {
+export function safeBond(accounts: Genesis['accounts'], seats: number): bigint {
   const all = accounts.reduce((sum, { tokens }) => sum + tokens, 0n);
   return all / BigInt(faultyMax(seats) + 1) + 1n;
 }
@@ -130,14 +132,14 @@ function readAccounts(texts: readonly string[]): Genesis['accounts'] {
     const [, keyText, tokenText] = /^([^=]*)=(\d{1,20})$/.exec(account) ?? [];
     if (keyText === undefined || tokenText === undefined)
       return refuse('write it KEY=TOKENS, the key in hexadecimal, the tokens as a whole number');
-    const key = unhex(keyText);
-    if (key?.length !== publicKeyBytes || !nativeSuite.validKey(key))
-      return refuse('its key is not a public key in lower-case hexadecimal');
-    if (accounts.has(keyText)) return refuse('its key is there twice');
+    const key = savedBytes(keyText, publicKeyBytes);
+    if (key === null || !nativeSuite.validKey(key))
+      return refuse('its key is not a public key in hexadecimal');
+    if (accounts.has(hex(key))) return refuse('its key is there twice');
     const tokens = BigInt(tokenText);
     sum += tokens;
     if (sum > tokensMax) return refuse(`with it there are more than ${tokensMax} tokens in all`);
-    accounts.set(keyText, { key, tokens });
+    accounts.set(hex(key), { key, tokens });
   }
   return [...accounts.values()];
 }
@@ -199,6 +201,7 @@ function checkParameters(parameters: NetworkParameters): void {
 // Reads a genesis file, and binds a data directory to its network.
 
 const genesisBytesMax = 1024 * 1024;
+const lineEndBytesMax = 8;
 
 export type GenesisFile = {
   readonly genesis: Genesis;
@@ -260,9 +263,9 @@ function decode(bytes: Uint8Array | 'too-long', file: string): Omit<GenesisFile,
   if (bytes === 'too-long') throw malformed(`it has more than ${genesisBytesMax} bytes`);
   let genesis: Genesis;
   try {
-    genesis = genesisCodec.decode(bytes);
+    genesis = withoutEditing(bytes) ?? genesisCodec.decode(bytes);
   } catch (cause) {
-    throw malformed((cause as Error).message, cause);
+    throw malformed(damageOf(bytes) ?? (cause as Error).message, cause);
   }
   const { version } = genesis;
   if (!isKnownVersion(version))
@@ -272,7 +275,32 @@ function decode(bytes: Uint8Array | 'too-long', file: string): Omit<GenesisFile,
       found: version,
       expected: rulesVersions.at(-1)!,
     });
-  return { genesis, bytes, network: networkId(genesis) };
+  return { genesis, bytes: genesisCodec.encode(genesis), network: networkId(genesis) };
+}
+
+/** The genesis between the mark and the line ends that an editor adds; its own last byte may be one. */
+function withoutEditing(bytes: Uint8Array): Genesis | null {
+  const start = hex(bytes.subarray(0, 3)) === 'efbbbf' ? 3 : 0;
+  for (let added = 0; added <= lineEndBytesMax; added++) {
+    const genesis = tryDecode(genesisCodec, bytes.subarray(start, bytes.length - added));
+    if (genesis !== null) return genesis;
+    if (![0x0a, 0x0d].includes(bytes.at(-1 - added) ?? 0)) break;
+  }
+  return null;
+}
+
+/** What has happened to a file that is no genesis, if that can be seen. */
+function damageOf(bytes: Uint8Array): string | null {
+  if (bytes.length === 0) return 'it is empty';
+  const digits = hex(bytes);
+  if (/^(fffe|feff)|efbfbd.*efbfbd/.test(digits))
+    return 'it was saved as text, which destroys it: copy it as a binary file';
+  if (savedText(bytes) !== null)
+    return 'it is a text, as a trust file or a web page is; genesis.cbor is binary';
+  const latin = Buffer.from(bytes).toString('latin1');
+  return latin.includes('\r\n') && !/(?<!\r)\n/.test(latin)
+    ? 'its line feeds were converted, as for a text: copy it as a binary file'
+    : null;
 }
 
 // The public part of a validator (validator.json), which is needed to create a genesis.
@@ -288,16 +316,18 @@ export function seatOf(seed: Uint8Array): Seat {
   return publicSeat(nativeKeys(seed));
 }
 
+/** A seat as the public files have it. */
+export function seatFields({ publicKey, vrfPublicKey, possession }: Seat) {
+  return {
+    publicKey: hex(publicKey),
+    vrfPublicKey: hex(vrfPublicKey),
+    possession: hex(possession),
+  };
+}
+
 /** Text of a validator file. */
 export function formatValidator({ seat, peerId }: PublicPart): string {
-  const written = {
-    schema: validatorSchema,
-    publicKey: hex(seat.publicKey),
-    vrfPublicKey: hex(seat.vrfPublicKey),
-    possession: hex(seat.possession),
-    peerId,
-  };
-  return `${JSON.stringify(written, null, 2)}\n`;
+  return `${JSON.stringify({ schema: validatorSchema, ...seatFields(seat), peerId }, null, 2)}\n`;
 }
 
 /**
@@ -308,12 +338,12 @@ export async function readValidator(file: string): Promise<PublicPart> {
   const refuse = (reason: string): never => {
     throw new OperatorError({ code: 'VALIDATOR_FILE_MALFORMED', file, reason });
   };
-  const bytes = await readBounded(file, fileBytesMax);
-  if (bytes === null) return refuse('there is no such file');
-  if (bytes === 'too-long') return refuse(`it has more than ${fileBytesMax} bytes`);
-  const read = parseValidator(new TextDecoder().decode(bytes), refuse);
-  checkSeat(read.seat, basename(file));
-  return read;
+  const { seat, fields } = await readPublicFile(file, validatorSchema, ['peerId'], refuse);
+  const { peerId } = fields;
+  if (typeof peerId !== 'string' || !/^[1-9A-HJ-NP-Za-km-z]{1,128}$/.test(peerId))
+    return refuse('peerId is not a peer id');
+  checkSeat(seat, basename(file));
+  return { seat, peerId };
 }
 
 /**
@@ -328,33 +358,38 @@ export function checkSeat({ publicKey, vrfPublicKey, possession }: Seat, name: s
   if (!good) throw new OperatorError({ code: 'VALIDATOR_POSSESSION', name });
 }
 
-function parseValidator(text: string, refuse: (reason: string) => never): PublicPart {
+/** Reads a JSON file with a schema, a seat, and the fields in `others`. */
+export async function readPublicFile(
+  file: string,
+  schema: string,
+  others: readonly string[],
+  refuse: (reason: string) => never,
+) {
+  const content = await readBounded(file, fileBytesMax);
+  if (content === null) return refuse('there is no such file');
+  if (content === 'too-long') return refuse(`it has more than ${fileBytesMax} bytes`);
   let value: unknown;
   try {
-    value = JSON.parse(text);
+    value = JSON.parse(savedText(content) ?? '');
   } catch {
     return refuse('it is not JSON');
   }
   if (typeof value !== 'object' || value === null || Array.isArray(value))
     return refuse('it is not a JSON object');
   const fields = value as Record<string, unknown>;
-  if (fields.schema !== validatorSchema) return refuse(`its schema is not "${validatorSchema}"`);
-  const names = ['schema', 'publicKey', 'vrfPublicKey', 'possession', 'peerId'];
+  if (fields.schema !== schema) return refuse(`its schema is not "${schema}"`);
+  const names = ['schema', 'publicKey', 'vrfPublicKey', 'possession', ...others];
   const foreign = Object.keys(fields).find((name) => !names.includes(name));
   if (foreign !== undefined) return refuse(`it has an unknown field ${JSON.stringify(foreign)}`);
   const bytes = (name: string, length: number): Uint8Array => {
     const field = fields[name];
-    const read = typeof field === 'string' ? unhex(field) : null;
-    if (read?.length === length) return read;
-    return refuse(`${name} is not ${length} bytes in lower-case hexadecimal`);
+    const read = typeof field === 'string' ? savedBytes(field, length) : null;
+    return read ?? refuse(`${name} is not ${length} bytes in hexadecimal`);
   };
-  const { peerId } = fields;
-  if (typeof peerId !== 'string' || !/^[1-9A-HJ-NP-Za-km-z]{1,128}$/.test(peerId))
-    return refuse('peerId is not a peer id');
   const seat = {
     publicKey: bytes('publicKey', publicKeyBytes),
     vrfPublicKey: bytes('vrfPublicKey', publicKeyBytes),
     possession: bytes('possession', vrfProofBytes),
   };
-  return { seat, peerId };
+  return { seat, fields, bytes };
 }

@@ -5,6 +5,7 @@ import type { Peer } from '../api/contract.ts';
 import { createMetrics, createMetricsApp, type Metrics } from '../api/metrics.ts';
 import { type ApiEvent, boundedLog } from '../api/parts.ts';
 import { startApi } from '../api/server.ts';
+import { tokenFileOf } from './config.ts';
 import { findingsOf, freeBytes } from './findings.ts';
 import type { Log } from './log.ts';
 import type { ServerParts, ServerStart } from './start.ts';
@@ -14,16 +15,13 @@ const { version } = JSON.parse(
 ) as { version: string };
 const software = `anwansi/${version}`;
 
-// The metrics include counters of the API, so they start after it.
-const measuring = new WeakMap<ServerParts, Metrics>();
+// The metrics include counters of the API and share its token, so they start after it.
+const measuring = new WeakMap<ServerParts, { metrics: Metrics; token: string | null }>();
 
 const apiServer: ServerStart = async (parts) => {
   const { node, network, executor, scratch, config, paths, log } = parts;
-  const { host, port } = config.api;
-  const { allow_remote: allowRemote, token_file: tokenFile } = config.api;
-  const allowedNames = config.api.allowed_hosts;
-  // On loopback no token is needed; otherwise it is required.
-  const file = tokenFile ?? (isLoopback(host) ? null : paths.apiToken);
+  const { host, port, allow_remote: allowRemote, allowed_hosts: allowedNames } = config.api;
+  const file = tokenFileOf(config.api, paths);
   const token = file === null ? null : await readTokenFile(file);
   const peers = (): readonly Peer[] => peersOf(network);
   // Rate-limited, so that refused requests cannot fill the log.
@@ -34,7 +32,7 @@ const apiServer: ServerStart = async (parts) => {
     read: () => freeBytes(paths.data),
   };
   const metrics = createMetrics({ node, software, peers, measures: [disk], process: true });
-  measuring.set(parts, metrics);
+  measuring.set(parts, { metrics, token });
   const app = createApi({
     node,
     executor,
@@ -64,9 +62,9 @@ const apiServer: ServerStart = async (parts) => {
 };
 
 const metricsServer: ServerStart = async (parts) => {
-  const metrics = measuring.get(parts)!;
+  const { metrics, token } = measuring.get(parts)!;
   const log = boundedLog((event) => logAnswer(parts.log, event));
-  const app = createMetricsApp(metrics, { token: null, allowedHosts: [] }, log);
+  const app = createMetricsApp(metrics, { token, openToLocal: true, allowedHosts: [] }, log);
   const { port } = parts.config.metrics;
   const listening = await startApi({ app, host: '127.0.0.1', port, allowRemote: false, log });
   return {

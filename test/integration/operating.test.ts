@@ -211,7 +211,8 @@ test(
     const lost = await setUp('c');
     const { key: owner } = await on('c', 'anwansi account show --key-file owner.key');
     await on('a', `anwansi account send --to ${owner} --tokens 1100 --key-file a0/keys/seat.key`);
-    await on('c', ofPage('join --bond'));
+    await on('c', ofPage('offer').replace('2f…', owner));
+    await on('c', ofPage('join'));
     const spare = await setUp('d');
     await lost.says('this node votes with its seat');
     await on('d', ofPage('rekey'));

@@ -11,7 +11,13 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { wait } from '../../node/async.ts';
 import { accountSend, accountShow } from '../../node/cli/commands/account.ts';
 import { nodeInit, nodeStatus } from '../../node/cli/commands/node.ts';
-import { nodeEntrust, nodeJoin, nodeLeave, nodeRekey } from '../../node/cli/commands/node-seat.ts';
+import {
+  nodeEntrust,
+  nodeJoin,
+  nodeLeave,
+  nodeOffer,
+  nodeRekey,
+} from '../../node/cli/commands/node-seat.ts';
 import { nodeStart } from '../../node/cli/commands/node-start.ts';
 import type { EpochView } from '../../node/client/http.ts';
 import { hex } from '../../protocol/brand.ts';
@@ -23,7 +29,7 @@ const msMax = 170_000;
 const epochMs = 10_000;
 const commands = [
   ...[accountSend, accountShow, nodeInit, nodeStatus],
-  ...[nodeEntrust, nodeJoin, nodeLeave, nodeRekey],
+  ...[nodeEntrust, nodeJoin, nodeLeave, nodeOffer, nodeRekey],
 ];
 
 const page = readFileSync(join(packageRoot, 'docs', 'operating.md'), 'utf8');
@@ -133,6 +139,7 @@ test(
 
     const fifth = await another();
     await refuseCopy(fifth);
+    await on(fifth, lineOf('node offer').replace('2f…', one.key));
     const joined = await on(fifth, lineOf('node join'));
     const seated = await until(fifth, (epoch) => numberOf(epoch, joined.key) !== null);
     expect(seated.number).toBe(joined.joins.epoch);

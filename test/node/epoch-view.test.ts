@@ -4,12 +4,13 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { EpochView } from '../../node/api/contract.ts';
-import { epochOf, seatsOwnedBy } from '../../node/api/epoch-view.ts';
+import { bondsOf, epochOf, seatsOwnedBy } from '../../node/api/epoch-view.ts';
 import { epochLines, ownState, turnText } from '../../node/cli/seat-text.ts';
 import { openLog } from '../../node/operator/log.ts';
 import { seatWords } from '../../node/operator/seat-lines.ts';
 import type { Action } from '../../protocol/account/transaction.ts';
 import { hex } from '../../protocol/brand.ts';
+import { StateCursor } from '../../protocol/ledger/state.ts';
 import { join, keyOf, rekey } from '../support/changing-world.ts';
 import { hiddenWorld, type LedgerWorld } from '../support/ledger-world.ts';
 import { signedTransfer } from '../support/transactions.ts';
@@ -99,6 +100,33 @@ test('law: seats vote from and until the epochs that were foretold', () => {
   // Otherwise the law would say nothing.
   expect(changes).toBeGreaterThan(10);
 }, 60_000);
+
+test('a bond is shown in every epoch until it comes back, in the one that was foretold', () => {
+  const world = changing(4);
+  const owner = keyOf(world, 7);
+  const cursor = () => new StateCursor(world.tip.map);
+  const bonds = () => bondsOf(cursor(), view(world), owner);
+  /** State and epoch of return, now and after each of some epochs. */
+  const watch = (epochs: number): readonly string[] =>
+    Array.from({ length: epochs + 1 }, (_, at) => {
+      if (at > 0) nextEpoch(world);
+      const staked = bonds().reduce((sum, { tokens }) => sum + BigInt(tokens), 0n);
+      // All but what at most three transactions have cost.
+      expect(1_000_000n - cursor().tokens(owner) - staked).toBeLessThanOrEqual(3n);
+      return bonds()
+        .map(({ state, returns }) => `${state} ${returns?.epoch}`)
+        .join();
+    });
+  act(world, 7, join(world, 7, 1_234n));
+  expect(watch(2)).toEqual(['joining undefined', 'joining undefined', 'staked undefined']);
+  expect(bonds()).toMatchObject([{ key: hex(owner), tokens: '1234' }]);
+  expect(bondsOf(cursor(), view(world), keyOf(world, 8))).toEqual([]);
+  act(world, 7, rekey(world, 7, 27));
+  expect(watch(2)).toEqual(['staked undefined', 'joining undefined', 'staked undefined']);
+  expect(act(world, 7, { kind: 'leave', key: keyOf(world, 27) })).toEqual([]);
+  expect(watch(4)).toEqual(['leaving 8', 'leaving 8', 'held 8', 'held 8', '']);
+  expect(view(world).number).toBe(8);
+});
 
 test('a node tells its own seat from others, before it votes and until it has ended', () => {
   const lines: { msg: string; epoch?: number; seat?: number }[] = [];

@@ -111,10 +111,10 @@ test('a genesis that is there is left as it is, unless it is to be replaced', as
   expect(bytesOf('kept.cbor')).not.toEqual(kept[0]);
   // Named twice, and once where the other has that name by itself.
   for (const [names, because] of [
-    [['--trust', 'fresh.cbor'], '--out and --trust are the same file'],
+    [['--out', 'fresh.cbor', '--trust', 'fresh.cbor'], '--out and --trust are the same file'],
     [['--out', 'trust.json'], '--out and --trust name one file'],
   ] as const) {
-    const one = await run([...fresh, ...names]);
+    const one = await run([...fresh.slice(0, -2), ...names]);
     expect([one.exitCode, one.err]).toEqual([2, expect.stringContaining(because)]);
   }
 });
@@ -375,4 +375,13 @@ test('a start that cannot be is refused before anything runs', async () => {
   expect(document).toMatchObject({ success: false, errors: [{ code: 'KEY_MISSING' }] });
   const bound = (await operatorPaths(join(folder, 'v0'))).genesis;
   expect(() => readFileSync(bound), 'a refused start binds nothing').toThrow();
+});
+
+test('a bond with which the tokens buy more seats than may be faulty gets a warning', async () => {
+  const said = async (bond: string) => {
+    const words = ['--account', `${four[0]}=100000`, '--least-bond', bond, '--force'];
+    return (await run(['genesis', 'new', '--validator', ...four, ...words])).err;
+  };
+  expect(await said('50000')).toContain('--least-bond 50001 prevents that');
+  expect(await said('50001')).not.toContain('prevents');
 });

@@ -94,7 +94,7 @@ describe('keys', () => {
     await expect(readKey(paths, join(paths.keys, 'no.key'))).rejects.toMatchObject({
       detail: { code: 'KEY_MISSING' },
     });
-    for (const text of ['', secret.slice(1), `${secret}00`, secret.toUpperCase(), ` ${secret}`]) {
+    for (const text of ['', secret.slice(1), `${secret}00`]) {
       writeFileSync(paths.seatKey, text);
       const detail = await refused(readKey(paths, paths.seatKey));
       expect(detail.code).toBe('KEY_MALFORMED');

@@ -3,14 +3,20 @@
 // Method: the commands on a running network of four seats and two newcomers, over its real API.
 // Runs with `npm run test:whole`.
 import { randomBytes } from 'node:crypto';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Listening, startApi } from '../../node/api/server.ts';
 import { accountSend, accountShow } from '../../node/cli/commands/account.ts';
 import { nodeInit, nodeStatus } from '../../node/cli/commands/node.ts';
-import { nodeEntrust, nodeJoin, nodeLeave, nodeRekey } from '../../node/cli/commands/node-seat.ts';
+import {
+  nodeEntrust,
+  nodeJoin,
+  nodeLeave,
+  nodeOffer,
+  nodeRekey,
+} from '../../node/cli/commands/node-seat.ts';
 import type { EpochView } from '../../node/client/http.ts';
 import { nativeKeys } from '../../node/crypto.ts';
 import { createLibp2pNetwork } from '../../node/network/network.ts';
@@ -25,7 +31,7 @@ import { runWords } from '../support/command-line.ts';
 const folder = mkdtempSync(join(tmpdir(), 'anwansi-seats-'));
 const commands = [
   ...[accountSend, accountShow, nodeInit, nodeStatus],
-  ...[nodeJoin, nodeLeave, nodeRekey, nodeEntrust],
+  ...[nodeOffer, nodeJoin, nodeLeave, nodeRekey, nodeEntrust],
 ];
 
 async function served(epochMs: number) {
@@ -111,7 +117,21 @@ test('a seat is asked for, handed over, given other keys, and given up', async (
   expect([low.exitCode, low.err]).toEqual([2, expect.stringContaining('SEAT_BOND_TOO_LOW')]);
 
   await until(({ number }) => number > 0);
-  const joined = await done('node join --data-dir a --key-file owner.key --bond 2000');
+  const short = await run('node join --data-dir a --key-file owner.key --bond 9000');
+  expect(short.err).toContain('has 9000 tokens and needs 9001');
+  // The owner has no key of a validator, and the validator none of the owner.
+  await done(`node offer --data-dir a --owner 0x${owner.toUpperCase()}`);
+  const taken = await run('node join --offer offer.json --key-file other.key');
+  expect([taken.exitCode, taken.err]).toEqual([2, expect.stringContaining(`for account ${owner}`)]);
+  const offer = readFileSync(join(folder, 'offer.json'), 'utf8');
+  writeFileSync(
+    join(folder, 'changed.json'),
+    offer.replace(/("consent": ")\w{16}/, `$1${'0'.repeat(16)}`),
+  );
+  expect((await run('node join --offer changed.json --key-file owner.key')).err).toContain(
+    'signature is wrong',
+  );
+  const joined = await done('node join --offer offer.json --key-file owner.key --bond 2000');
   const { key, joins } = joined;
   expect(joined).toMatchObject({
     owner,
@@ -128,7 +148,7 @@ test('a seat is asked for, handed over, given other keys, and given up', async (
 
   const { key: other } = await done('account show --key-file other.key');
   await done(`account send --to ${other} --tokens 100`);
-  await done(`node entrust --data-dir a --key-file owner.key --to ${other}`);
+  await done(`node entrust --key-file owner.key --to ${other}`);
   const lost = await run('node rekey --data-dir b --seat 4 --key-file owner.key');
   expect([lost.exitCode, lost.err]).toEqual([7, expect.stringContaining('SEAT_OF_ANOTHER')]);
   const none = await run('node rekey --data-dir b --key-file owner.key');
@@ -143,13 +163,20 @@ test('a seat is asked for, handed over, given other keys, and given up', async (
   const left = await done('node leave --data-dir b --key-file other.key');
   expect(left).toMatchObject({ key: renewed.key, leaves: { epoch: expect.any(Number) } });
   expect((await until(({ seats }) => seats.length === 4)).number).toBe(left.leaves.epoch);
+  expect(left.returns.epoch).toBe(left.leaves.epoch + 2);
+  expect((await run('account show --key-file other.key')).out).toContain(
+    `bond     2000 for seat ${renewed.key.slice(0, 12)}, which has left: back with epoch ${left.returns.epoch},`,
+  );
   const gone = await run('node leave --data-dir b --key-file other.key');
   expect([gone.exitCode, gone.err]).toEqual([3, expect.stringContaining('SEAT_UNKNOWN')]);
 }, 180_000);
 
 test('a seat of the genesis belongs to its own key, and the last four stay', async () => {
-  await done(`account send --to ${hex(network.genesis.seats[0]!.publicKey)} --tokens 10`);
-  const { leaves } = await done('node leave --data-dir a --seat 0 --key-file seat0.key');
+  const poor = await run('node leave --seat 0 --key-file seat0.key');
+  const [, advice] = /anwansi (account send --to \w{64} --tokens \d+) /.exec(poor.err) ?? [];
+  expect([poor.exitCode, advice], poor.err).toEqual([2, expect.any(String)]);
+  await done(advice!);
+  const { leaves } = await done('node leave --seat 0 --key-file seat0.key');
   expect(leaves).toEqual({ epoch: null, time: null });
   const shown = await run('node status');
   expect(shown.out).toMatch(/^epoch +\d+, the next one begins in about/m);

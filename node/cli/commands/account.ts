@@ -1,12 +1,15 @@
-/** The commands under `account`: show, send. */
-import { hex, unhex } from '../../../protocol/brand.ts';
+/** The commands under `account`: new, key, show, send. */
+import { hex } from '../../../protocol/brand.ts';
+import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { publicKeyBytes } from '../../../protocol/params.ts';
+import { shellWord } from '../../text.ts';
 import { type Context, defineCommand } from '../command.ts';
 import { askNode, nodeOptions, shortened } from '../connect.ts';
 import { usageError } from '../error.ts';
-import { turnText } from '../seat-text.ts';
-import { costText, orderActions } from '../transaction.ts';
+import { checkTarget } from '../options.ts';
+import { bondText, turnText } from '../seat-text.ts';
+import { catalogued, costText, orderActions } from '../transaction.ts';
 
 export const keyFile = {
   kind: 'source',
@@ -17,9 +20,48 @@ export const keyFile = {
 /** Forms in which a person names an account. */
 export const keyForms = '64 hexadecimal digits, or dev0 to dev9 on development networks';
 
+export const accountNew = defineCommand({
+  name: 'account new',
+  summary: 'Make the key of a new account, and print its public key. Needs no network.',
+  examples: [['anwansi account new --key-file owner.key', 'Only you can read the file.']],
+  options: {
+    keyFile: { kind: 'target', placeholder: 'FILE', describe: 'New file for the secret key.' },
+  },
+  run: async ({ output }, values) => {
+    const file = namedKeyFile(values.keyFile);
+    await checkTarget(file);
+    const { makeKey } = await import('../../operator/files.ts');
+    if (!(await makeKey(file)))
+      throw catalogued(
+        'OUTPUT_EXISTS',
+        `${file} is there already, and is left as it is`,
+        `Name another file, or print its public key: anwansi account key --key-file ${shellWord(file)}`,
+      );
+    const key = hex((await keysIn(file)).publicKey);
+    output.note(`made ${file}: keep it secret, with a copy in a safe place. Its public key:`);
+    output.result({ key, file }, key);
+  },
+});
+
+export const accountPublicKey = defineCommand({
+  name: 'account key',
+  summary: 'Print the public key of a key file. Needs no network.',
+  examples: [['anwansi account key --key-file owner.key', 'For `--to`, and for a genesis.']],
+  options: { keyFile: { ...keyFile, describe: 'Key of an account, or keys/seat.key of a node.' } },
+  run: async ({ output }, values) => {
+    const key = hex((await keysIn(namedKeyFile(values.keyFile))).publicKey);
+    output.result({ key }, key);
+  },
+});
+
+function namedKeyFile(file: string | undefined): string {
+  if (file === undefined) throw usageError('missing --key-file', 'Add --key-file FILE.');
+  return file;
+}
+
 export const accountShow = defineCommand({
   name: 'account show',
-  summary: 'Show the tokens and the seats of an account.',
+  summary: 'Show the tokens, seats and bonds of an account.',
   examples: [
     ['anwansi account show dev1', 'A public account of a development network.'],
     ['anwansi account show --key-file owner.key', 'Your own.'],
@@ -32,17 +74,22 @@ export const accountShow = defineCommand({
     askNode(values, context, async (client) => {
       if (values.key !== undefined && values.keyFile !== undefined)
         throw usageError('a KEY and --key-file exclude each other', 'Name one account.');
-      const genesis = await client.genesis({ signal: context.signal });
+      const genesis = await client.genesis({ signal: context.signal }).catch((error: unknown) => {
+        if (values.keyFile !== undefined)
+          context.output.note('`anwansi account key` prints the public key without a network');
+        throw error;
+      });
       const key =
         values.key === undefined
           ? (await ownKeys(genesis, values.keyFile, context)).publicKey
           : await accountKey(values.key, genesis);
       const account = await client.account(key, { signal: context.signal });
-      const { tokens, seats, owns = [] } = account;
+      const { tokens, seats, owns = [], bonds = [] } = account;
       const lines = [`account  ${account.key}`, `tokens   ${tokens}`];
       if (seats.length > 0) lines.push(`seats    ${seats.join(', ')}`);
       for (const { key: seat, joins } of owns)
         if (joins !== null) lines.push(`joins    ${shortened(seat)}: ${turnText(joins)}`);
+      for (const bond of bonds) lines.push(`bond     ${bondText(bond)}`);
       context.output.result(account, lines.join('\n'));
       return undefined;
     }),
@@ -85,7 +132,17 @@ export const accountSend = defineCommand({
     }),
 });
 
+/** @throws OperatorError KEY_MISSING, KEY_MODE, KEY_MALFORMED */
+export async function keysIn(file: string): Promise<SeatKeys> {
+  const [{ readAccountKey }, { nativeKeys }] = await Promise.all([
+    import('../../operator/files.ts'),
+    import('../../crypto.ts'),
+  ]);
+  return nativeKeys(await readAccountKey(file));
+}
+
 export async function ownKeys(genesis: Genesis, file: string | undefined, context: Context) {
+  if (file !== undefined) return keysIn(file);
   const { submitterKeys } = await import('../remote-job.ts');
   return submitterKeys(genesis, file, context);
 }
@@ -103,9 +160,9 @@ export async function accountKey(text: string, genesis: Genesis): Promise<Uint8A
       throw usageError(`${text} is an account of development networks`, 'Give a public key.');
     return devAccount(Number(index)).publicKey;
   }
-  const key = unhex(text);
-  if (key?.length !== publicKeyBytes)
-    throw usageError(`${text} is no public key`, `Expected ${keyForms}.`);
+  const { savedBytes } = await import('../../saved-text.ts');
+  const key = savedBytes(text, publicKeyBytes);
+  if (key === null) throw usageError(`${text} is no public key`, `Expected ${keyForms}.`);
   const { nativeSuite } = await import('../../crypto.ts');
   if (nativeSuite.validKey(key)) return key;
   throw usageError(`${text} is the key of nobody`, 'A digit is wrong: copy it again.');

@@ -21,7 +21,7 @@ export const genesisNew = defineCommand({
       'With tokens for whoever submits jobs, by a public part or a public key in hexadecimal.',
     ],
     [
-      'anwansi genesis new --validator v*.json --epoch 1h --least-bond 50000',
+      'anwansi genesis new --validator v*.json --account carol.json=100000 --epoch 1h',
       'Validators can join and leave from hour to hour.',
     ],
     ['anwansi genesis new --validator v*.json --epoch none', 'The validators never change.'],
@@ -94,9 +94,8 @@ export const genesisNew = defineCommand({
   run: async ({ output, resolvePath }, values) => {
     if (values.validator.length === 0)
       throw usageError('no validator', 'Name their files: --validator a.json b.json c.json d.json');
-    const { makeGenesis, readParameters, readValidator, trustOf, usualPolicy } = await import(
-      '../../operator/genesis.ts'
-    );
+    const { makeGenesis, readParameters, readValidator, safeBond, trustOf, usualPolicy } =
+      await import('../../operator/genesis.ts');
     // Only version 1 takes jobs from anybody for nothing.
     const isFree = values.contracts === 'none' && values.account.every((one) => /=0+$/.test(one));
     const rules = values.rules ?? (isFree ? 1 : usualRules);
@@ -110,7 +109,7 @@ export const genesisNew = defineCommand({
     // Accepts a validator.json file instead of a key of 64 digits.
     const keyedAccount = async (account: string): Promise<string> => {
       const [, file, tokens] = /^(.+)=(\d{1,20})$/.exec(account) ?? [];
-      if (file === undefined || !file.endsWith('.json')) return account;
+      if (file === undefined || !/\.json$/i.test(file)) return account;
       const { seat } = await readValidator(resolvePath(file));
       return `${hex(seat.publicKey)}=${tokens}`;
     };
@@ -148,6 +147,11 @@ export const genesisNew = defineCommand({
     if ('epochMs' in epochs)
       output.note(
         `any account that stakes ${genesis.leastBond} tokens can add a validator; --least-bond sets that price, --epoch none forbids it`,
+      );
+    const safe = safeBond(genesis.accounts, seats.length);
+    if ('epochMs' in epochs && isFunded && genesis.leastBond! < safe)
+      output.warn(
+        `the tokens of this genesis can buy more seats than may be faulty, and with these the whole network; --least-bond ${safe} prevents that`,
       );
     output.result(
       { network, genesis: out, trust, seats: seats.length, contracts: genesis.contracts, rules },

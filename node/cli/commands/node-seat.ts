@@ -1,16 +1,21 @@
-/** The commands with which owners change seats: `node join`, `leave`, `rekey` and `entrust`. */
+/** The commands with which owners change seats: `node offer`, `join`, `leave`, `rekey`, `entrust`. */
+import { basename } from 'node:path';
 import type { Action } from '../../../protocol/account/transaction.ts';
-import { hex, unhex } from '../../../protocol/brand.ts';
+import { hex, unhex, utf8 } from '../../../protocol/brand.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
-import { networkId, type Seat } from '../../../protocol/ledger/genesis.ts';
+import { ProtocolError } from '../../../protocol/errors.ts';
+import { type Genesis, networkId } from '../../../protocol/ledger/genesis.ts';
 import { wait } from '../../async.ts';
 import type { Client, EpochSeat, EpochView } from '../../client/http.ts';
+import type { SeatOffer } from '../../operator/offer.ts';
+import { shellWord } from '../../text.ts';
 import { type Context, defineCommand } from '../command.ts';
 import { askNode, dataDirectory, dataDirOption, nodeOptions, shortened } from '../connect.ts';
 import { usageError } from '../error.ts';
-import { turnText } from '../seat-text.ts';
+import { writeTarget } from '../options.ts';
+import { returnText, turnText } from '../seat-text.ts';
 import { catalogued, costText, orderActions } from '../transaction.ts';
-import { accountKey, parseTokens } from './account.ts';
+import { accountKey, keysIn, parseTokens } from './account.ts';
 
 const seatOptions = {
   ...nodeOptions,
@@ -29,24 +34,53 @@ const seatOption = (otherwise: string) =>
     describe: `Number or public key of the seat, as \`node status\` shows them. Default: ${otherwise}.`,
   }) as const;
 
+const offerOption = {
+  kind: 'source',
+  placeholder: 'FILE',
+  describe: 'File of `node offer` from the validator’s machine. Default: the keys of this node.',
+} as const;
+
+const defaultSeat = seatOption(
+  'that of this node’s key, or else the only one that the account owns',
+);
+
 type SeatValues = {
   readonly api: string | undefined;
   readonly tokenFile: string | undefined;
   readonly dataDir: string | undefined;
-  readonly keyFile: string | undefined;
+  readonly keyFile?: string | undefined;
+  readonly offer?: string | undefined;
 };
 
 /** What these commands know before they ask for something. */
 type SeatGround = {
   readonly client: Client;
   readonly context: Context;
-  /** The public part of the keys on this machine. */
-  readonly seat: Seat;
-  /** Its signature by which the owner may register it. */
-  readonly consent: Uint8Array;
+  readonly values: SeatValues;
+  readonly genesis: Genesis;
   readonly owner: SeatKeys;
   readonly epoch: EpochView;
 };
+
+/** The keys of the validator on this machine. @throws OperatorError */
+async function localKeys(values: SeatValues, context: Context): Promise<SeatKeys> {
+  const [{ operatorPaths, readKey }, { nativeKeys }] = await Promise.all([
+    import('../../operator/files.ts'),
+    import('../../crypto.ts'),
+  ]);
+  const paths = await operatorPaths(dataDirectory(context, values.dataDir));
+  return nativeKeys(await readKey(paths, paths.seatKey));
+}
+
+/** The same; null on a machine without a validator, such as the owner's. */
+function localKeysIfAny(values: SeatValues, context: Context): Promise<SeatKeys | null> {
+  return localKeys(values, context).catch((error: unknown) => {
+    const isAbsent = error instanceof ProtocolError && /^(KEY|HOME)_MISSING$/.test(error.code);
+    // A data directory that was named is meant to have one.
+    if (isAbsent && dataDirectory(context, values.dataDir) === null) return null;
+    throw error;
+  });
+}
 
 /** @throws CliError SEATS_FIXED; OperatorError for missing keys; others */
 async function withSeats(
@@ -54,18 +88,20 @@ async function withSeats(
   context: Context,
   act: (ground: SeatGround) => Promise<void>,
 ): Promise<undefined> {
-  const [files, { offerSeat }, { settledApi }, { nativeKeys }, { submitterKeys }] =
-    await Promise.all([
-      import('../../operator/files.ts'),
-      import('../../../protocol/account/seat.ts'),
-      import('../doctor.ts'),
-      import('../../crypto.ts'),
-      import('../remote-job.ts'),
-    ]);
-  const directory = dataDirectory(context, values.dataDir);
-  const paths = await files.operatorPaths(directory);
-  const seed = await files.readKey(paths, paths.seatKey);
-  const api = values.api ?? (await settledApi(directory, context.environment)) ?? undefined;
+  const { keyFile, dataDir } = values;
+  const owner =
+    keyFile === undefined ? await localKeysIfAny(values, context) : await keysIn(keyFile);
+  if (owner === null)
+    throw catalogued(
+      'KEY_MISSING',
+      'this machine has no key of a validator, and no key of an owner was named',
+      'As the owner of a seat, add --key-file FILE. On the machine of a validator, name its --data-dir, or run `anwansi node init`.',
+    );
+  const { settledApi } = await import('../own-node.ts');
+  const api =
+    values.api ??
+    (await settledApi(dataDirectory(context, dataDir), context.environment)) ??
+    undefined;
   return askNode({ ...values, api }, context, async (client) => {
     const { signal } = context;
     await caughtUp(client, context);
@@ -75,13 +111,26 @@ async function withSeats(
     ]);
     if (epoch.ends === null)
       throw catalogued('SEATS_FIXED', 'the seats of this network never change');
-    const { keyFile } = values;
-    const owner =
-      keyFile === undefined ? nativeKeys(seed) : await submitterKeys(genesis, keyFile, context);
-    const offer = offerSeat(nativeKeys(seed), owner.publicKey, networkId(genesis));
-    await act({ client, context, ...offer, owner, epoch });
+    await act({ client, context, values, genesis, owner, epoch });
     return undefined;
   });
+}
+
+/** The keys that the owner is to register: those of an offer, or of this machine. */
+async function offered({ values, context, genesis, owner }: SeatGround): Promise<SeatOffer> {
+  const [{ readOffer }, { offerSeat }] = await Promise.all([
+    import('../../operator/offer.ts'),
+    import('../../../protocol/account/seat.ts'),
+  ]);
+  const network = networkId(genesis);
+  if (values.offer !== undefined) return readOffer(values.offer, owner.publicKey, network);
+  const keys = await localKeysIfAny(values, context);
+  if (keys !== null) return offerSeat(keys, owner.publicKey, network);
+  throw catalogued(
+    'SEAT_WITHOUT_CONSENT',
+    'this machine has no key of a validator, and no offer of one was named',
+    `On the machine of the validator: anwansi node offer --owner ${hex(owner.publicKey)} --out offer.json\nThen add --offer offer.json here. If this is that machine, name its --data-dir, or run \`anwansi node init\`.`,
+  );
 }
 
 /** Milliseconds that a node may take to catch up, and between two looks at it. */
@@ -108,8 +157,8 @@ async function caughtUp(client: Client, { output, signal }: Context): Promise<vo
 }
 
 /** Orders an action, and returns the transaction for the document with the epoch after it. */
-async function order({ client, context, owner }: SeatGround, action: Action) {
-  const outcome = await orderActions(client, owner, [action], context);
+async function order({ client, context, owner }: SeatGround, action: Action, otherwise?: string) {
+  const outcome = await orderActions(client, owner, [action], context, otherwise);
   const { id: transaction, height, price } = outcome;
   const epoch = await client.epoch({ signal: context.signal });
   const document = { transaction, height, owner: hex(owner.publicKey), price: String(price) };
@@ -119,16 +168,53 @@ async function order({ client, context, owner }: SeatGround, action: Action) {
 const seatWith = ({ seats }: EpochView, key: string): EpochSeat | undefined =>
   seats.find((one) => one.key === key);
 
+export const nodeOffer = defineCommand({
+  name: 'node offer',
+  summary: 'Let an account on another machine ask for a seat for this node.',
+  examples: [
+    [
+      'anwansi node offer --owner 2f… --out offer.json',
+      'Beside the running node. The file is public; its owner gives it to `node join` or `node rekey`.',
+    ],
+  ],
+  options: {
+    ...nodeOptions,
+    dataDir: dataDirOption,
+    owner: { kind: 'text', placeholder: 'KEY', describe: 'Public key of the account.' },
+    out: { kind: 'target', placeholder: 'FILE', describe: 'Output file (default: offer.json).' },
+  },
+  run: async (context, values) => {
+    const { owner: named, out = context.resolvePath('offer.json') } = values;
+    if (named === undefined)
+      throw usageError('missing --owner', 'Add --owner KEY, as `anwansi account key` prints it.');
+    const [{ formatOffer }, { offerSeat }] = await Promise.all([
+      import('../../operator/offer.ts'),
+      import('../../../protocol/account/seat.ts'),
+    ]);
+    const keys = await localKeys(values, context);
+    return withSeats(values, context, async ({ genesis }) => {
+      const [owner, network] = [await accountKey(named, genesis), networkId(genesis)];
+      await writeTarget(out, utf8(formatOffer(offerSeat(keys, owner, network), owner, network)));
+      context.output.result(
+        { offer: out, key: hex(keys.publicKey), owner: hex(owner), network: hex(network) },
+        `made ${out}. With it the owner runs: anwansi node join --offer ${shellWord(basename(out))} --key-file FILE`,
+      );
+    });
+  },
+});
+
 export const nodeJoin = defineCommand({
   name: 'node join',
   summary: 'Ask for a seat for this node, stake a bond, and say when it votes.',
   examples: [
     ['anwansi node join --bond 1000 --key-file owner.key', 'Beside the running node.'],
+    ['anwansi node join --offer offer.json --key-file owner.key', 'On the owner’s machine.'],
     ['anwansi node join', 'With the least bond, from the account of the node’s own key.'],
     ['anwansi node join --replace-keys --key-file owner.key', 'In place of a lost machine.'],
   ],
   options: {
     ...seatOptions,
+    offer: offerOption,
     bond: {
       kind: 'text',
       placeholder: 'TOKENS',
@@ -156,7 +242,8 @@ export const nodeJoin = defineCommand({
 });
 
 async function askForSeat(ground: SeatGround, staked: string | undefined): Promise<void> {
-  const { client, context, seat, consent, owner, epoch } = ground;
+  const { context, epoch } = ground;
+  const { seat, consent } = await offered(ground);
   const key = hex(seat.publicKey);
   const bond = staked === undefined ? BigInt(epoch.leastBond) : parseTokens(staked, '--bond');
   const known = seatWith(epoch, key);
@@ -165,22 +252,13 @@ async function askForSeat(ground: SeatGround, staked: string | undefined): Promi
     const short = `a bond of ${bond} tokens is too low: this network asks for ${epoch.leastBond}`;
     throw catalogued('SEAT_BOND_TOO_LOW', short);
   }
-  const { tokens } = await client.account(owner.publicKey, { signal: context.signal });
-  // What the transaction itself costs rises with the load, and is judged with it.
-  if (BigInt(tokens) <= bond) {
-    const account = hex(owner.publicKey);
-    throw catalogued(
-      'TRANSACTION_TOKENS',
-      `account ${account} has ${tokens} tokens, and needs ${bond} for the bond and 1 or more for the transaction`,
-      `Send it some: anwansi account send --to ${account} --tokens ${bond + 100n - BigInt(tokens)}\nOr let another account own the seat: --key-file FILE.`,
-    );
-  }
   const action = { kind: 'join', seat, consent, bond } as const;
-  const { document, cost, epoch: after } = await order(ground, action);
+  const otherwise = 'Or let another account own the seat: --key-file FILE.';
+  const { document, cost, epoch: after } = await order(ground, action, otherwise);
   const { joins = null } = seatWith(after, key) ?? {};
   const text = `seat ${shortened(key)} votes ${joins === null ? 'now' : turnText(joins)}; ${cost}`;
   context.output.result({ ...document, key, bond: String(bond), joins }, text);
-  tellKey(after, key, context);
+  tellKey(after, key, ground);
 }
 
 /** What a key has already. */
@@ -190,9 +268,10 @@ function seatedText({ key, seat, joins }: EpochSeat): string {
 }
 
 /** A seat whose node runs without its key would be silent. */
-function tellKey({ own }: EpochView, key: string, { output }: Context): void {
-  if (own === key) return;
-  output.warn(
+function tellKey({ own }: EpochView, key: string, { context, values }: SeatGround): void {
+  // With an offer the owner may well ask another node.
+  if (own === key || values.offer !== undefined) return;
+  context.output.warn(
     `the node that was asked ${own === null ? 'runs as an observer, without a key' : 'has another key'}: ` +
       'start one with the key of this seat before it votes (`anwansi node start`, without --observer)',
   );
@@ -206,50 +285,68 @@ export const nodeLeave = defineCommand({
       'anwansi node leave --key-file owner.key',
       'The seat of this node. Its bond comes back later.',
     ],
-    ['anwansi node leave --seat 3 --key-file owner.key', 'Another seat of this owner.'],
+    [
+      'anwansi node leave --seat 3 --key-file owner.key',
+      'On the owner’s machine, which needs no node.',
+    ],
   ],
-  options: { ...seatOptions, seat: seatOption('that of this node’s key') },
+  options: { ...seatOptions, seat: defaultSeat },
   run: (context, values) =>
     withSeats(values, context, async (ground) => {
-      const seat = chosenSeat(values.seat ?? hex(ground.seat.publicKey), ground.epoch);
-      const { document, cost, epoch } = await order(ground, {
-        kind: 'leave',
-        key: unhex(seat.key)!,
-      });
-      const { leaves = null } = seatWith(epoch, seat.key) ?? {};
-      const when = leaves === null ? 'now' : turnText(leaves);
-      const text = `seat ${shortened(seat.key)} ends ${when}: keep its node running until then; ${cost}`;
-      context.output.result({ ...document, key: seat.key, leaves }, text);
+      const { key } = await meantSeat(values.seat, ground);
+      const { document, cost, epoch } = await order(
+        ground,
+        { kind: 'leave', key: unhex(key)! },
+        'Or only stop its node: a silent seat gives way to the next newcomer, but counts as faulty until then.',
+      );
+      const { leaves = null } = seatWith(epoch, key) ?? {};
+      const { bonds = [] } = await ground.client.account(ground.owner.publicKey, context);
+      const bond = bonds.find((one) => one.key === key);
+      const when =
+        leaves === null ? 'now' : `${turnText(leaves)}: keep its node running until then`;
+      const back = bond && returnText(bond);
+      context.output.result(
+        { ...document, key, leaves, returns: bond?.returns ?? null },
+        `seat ${shortened(key)} ends ${when}; ${cost}${back ? `\nits bond of ${bond.tokens} comes ${back}` : ''}`,
+      );
     }),
 });
 
 export const nodeRekey = defineCommand({
   name: 'node rekey',
-  summary: 'Give a seat that you own the keys of this machine, after the old ones were lost.',
+  summary: 'Give a seat that you own the keys of another machine, after the old ones were lost.',
   examples: [
-    ['anwansi node rekey --key-file owner.key', 'The one seat of this owner.'],
-    ['anwansi node rekey --seat 3 --key-file owner.key', 'One of several.'],
+    ['anwansi node rekey --key-file owner.key', 'On the new machine: the one seat of this owner.'],
+    [
+      'anwansi node rekey --seat 3 --offer offer.json --key-file owner.key',
+      'On the owner’s machine: one of several.',
+    ],
   ],
-  options: { ...seatOptions, seat: seatOption('the only one that the account owns') },
+  options: {
+    ...seatOptions,
+    offer: offerOption,
+    seat: seatOption('the only one that the account owns'),
+  },
   run: (context, values) =>
     withSeats(values, context, (ground) => replaceKeys(ground, values.seat)),
 });
 
-/** Gives a seat of the owner the keys of this machine. */
+/** Gives a seat of the owner other keys. */
 async function replaceKeys(ground: SeatGround, named: string | undefined): Promise<void> {
-  const { context, seat, consent, owner, epoch } = ground;
+  const { context, owner, epoch } = ground;
+  const { seat, consent } = await offered(ground);
   const key = hex(seat.publicKey);
   const known = seatWith(epoch, key);
   if (known !== undefined) throw catalogued('SEAT_KEY_USED', seatedText(known));
   const old =
-    named === undefined ? onlySeat(hex(owner.publicKey), epoch) : chosenSeat(named, epoch);
+    named === undefined ? onlySeat(hex(owner.publicKey), epoch) : await chosenSeat(named, epoch);
   const action = { kind: 'rekey', key: unhex(old.key)!, seat, consent } as const;
   const { document, cost, epoch: after } = await order(ground, action);
   const { joins = null } = seatWith(after, key) ?? {};
   const when = joins === null ? 'now' : turnText(joins);
   const text = `seat ${shortened(old.key)} has the key ${shortened(key)} ${when}; ${cost}`;
   context.output.result({ ...document, key, replaced: old.key, joins }, text);
-  tellKey(after, key, context);
+  tellKey(after, key, ground);
 }
 
 export const nodeEntrust = defineCommand({
@@ -263,23 +360,33 @@ export const nodeEntrust = defineCommand({
   ],
   options: {
     ...seatOptions,
-    seat: seatOption('that of this node’s key'),
+    seat: defaultSeat,
     to: { kind: 'text', placeholder: 'KEY', describe: 'Public key of the new owner.' },
   },
   run: (context, values) =>
     withSeats(values, context, async (ground) => {
       if (values.to === undefined) throw usageError('missing --to', 'Add --to KEY, a public key.');
-      const genesis = await ground.client.genesis({ signal: context.signal });
-      const to = await accountKey(values.to, genesis);
-      const { key } = chosenSeat(values.seat ?? hex(ground.seat.publicKey), ground.epoch);
+      const to = await accountKey(values.to, ground.genesis);
+      const { key } = await meantSeat(values.seat, ground);
       const { document, cost } = await order(ground, { kind: 'entrust', key: unhex(key)!, to });
       const text = `seat ${shortened(key)} belongs to ${hex(to)}; ${cost}`;
       context.output.result({ ...document, key, to: hex(to) }, text);
     }),
 });
 
+/** The seat that was named, else that of the validator on this machine, else the owner's only one. */
+async function meantSeat(named: string | undefined, ground: SeatGround): Promise<EpochSeat> {
+  const { values, context, owner, epoch } = ground;
+  if (named !== undefined) return chosenSeat(named, epoch);
+  const local = await localKeysIfAny(values, context);
+  return local === null
+    ? onlySeat(hex(owner.publicKey), epoch)
+    : chosenSeat(hex(local.publicKey), epoch);
+}
+
 /** A seat by its number in this epoch, or by the first digits of its key. @throws CliError */
-function chosenSeat(text: string, { seats }: EpochView): EpochSeat {
+async function chosenSeat(named: string, { seats }: EpochView): Promise<EpochSeat> {
+  const text = (await import('../../saved-text.ts')).bareDigits(named);
   const isNumber = /^\d{1,4}$/.test(text);
   const found = seats.filter(({ seat, key }) =>
     isNumber ? seat === Number(text) : /^[0-9a-f]{8,64}$/.test(text) && key.startsWith(text),
@@ -293,7 +400,10 @@ function chosenSeat(text: string, { seats }: EpochView): EpochSeat {
 function onlySeat(owner: string, { seats }: EpochView): EpochSeat {
   const owned = seats.filter((one) => one.owner === owner && one.leaves === null);
   const [only, ...others] = owned;
-  if (only === undefined) throw catalogued('SEAT_UNKNOWN', `account ${owner} owns no seat`);
+  if (only === undefined) {
+    const leaving = seats.some((one) => one.owner === owner) ? ' but those that leave already' : '';
+    throw catalogued('SEAT_UNKNOWN', `account ${owner} owns no seat${leaving}`);
+  }
   if (others.length === 0) return only;
   const named = owned.map(({ seat, key }) => `--seat ${seat ?? key}`).join('\n');
   throw usageError(`account ${owner} owns ${owned.length} seats`, `Name one of them:\n${named}`);

@@ -248,10 +248,12 @@ export const nodeDoctor = defineCommand({
     },
   },
   run: async (context, values) => {
-    const { output, environment, resolvePath } = context;
-    const { diagnose, settledApi } = await import('../doctor.ts');
-    const named = environment.ANWANSI_DATA_DIR ?? '';
-    const directory = values.dataDir ?? (named === '' ? null : resolvePath(named));
+    const { output, environment } = context;
+    const [{ diagnose }, { settledApi }] = await Promise.all([
+      import('../doctor.ts'),
+      import('../own-node.ts'),
+    ]);
+    const directory = dataDirectory(context, values.dataDir);
     const api =
       values.api ?? (directory && (await settledApi(directory, environment))) ?? undefined;
     const client = await openClient({ ...values, api }, context);
