@@ -56,6 +56,7 @@ export default defineConfig({
           exclude: [fleets],
           testTimeout: 3_600_000,
           maxWorkers: 2,
+          setupFiles: shared.setupFiles,
         },
       },
       { test: { name: 'fleets', include: [fleets], testTimeout: 3_600_000, maxWorkers: 1 } },

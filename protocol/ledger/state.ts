@@ -159,21 +159,34 @@ export class StateCursor {
   }
 
   /**
-   * Makes a change wholly or not at all: if it returns the code of a refusal, every entry of the
-   * state is again what it was. Costs no more than the change itself. Attempts can be nested.
+   * Makes a change wholly or not at all: if it throws, or returns the code of a refusal, the cursor
+   * is again what it was. Costs no more than the change itself. Attempts can be nested.
    */
   attempt(change: () => string | null): string | null {
     const outer = this.#before;
     const before = new Map<Hex, NewValue | null | undefined>();
+    const [touched, transactions] = [this.touched.size, this.transactions];
+    let refusal: string | null | undefined;
     this.#before = before;
-    const refusal = change();
-    this.#before = outer;
-    for (const [name, old] of before)
-      if (refusal === null) {
-        if (outer?.has(name) === false) outer.set(name, old);
-      } else if (old === undefined) this.#changes.delete(name);
-      else this.#changes.set(name, old);
-    return refusal;
+    try {
+      refusal = change();
+      return refusal;
+    } finally {
+      this.#before = outer;
+      for (const [name, old] of before)
+        if (refusal === null) {
+          if (outer?.has(name) === false) outer.set(name, old);
+        } else if (old === undefined) this.#changes.delete(name);
+        else this.#changes.set(name, old);
+      if (refusal !== null) this.transactions = transactions;
+      if (refusal !== null && this.touched.size > touched)
+        for (const lane of [...this.touched.keys()].slice(touched)) this.touched.delete(lane);
+    }
+  }
+
+  /** Encodes what the attempt at hand has written, so that it fails now if `finish` would. */
+  encodeAttempt(): void {
+    for (const name of this.#before?.keys() ?? []) this.#changes.get(name)?.encode();
   }
 
   /** An entry whose key and codec belong to a module. */

@@ -31,6 +31,7 @@ import { type ChainState, childHistory, type LedgerRules } from './chain.ts';
 import type { BlockContext } from './context.ts';
 import type { EndedJob } from './end.ts';
 import { type Header, headerHash } from './header.ts';
+import { refusalOf, unlessFault } from './item-fault.ts';
 import { ledgerModules, orderItem } from './modules.ts';
 import { StateCursor } from './state.ts';
 import { isClosed, rulesOnParent } from './succession.ts';
@@ -70,7 +71,28 @@ export function applyBlock(
   if (!bodyFits(items)) return refused('L10', 'BLOCK_FULL');
   if (!sameBytes(itemsRoot(items), header.itemsRoot)) return refused('L11', 'BLOCK_ITEMS_ROOT');
   if (isOverrun(parent, rules)) return applyOverrun(parent, header, items);
-  const work = beginBlock(parent, header, rules);
+  return blamingItems((isCareful) =>
+    applyItems(beginBlock(parent, header, rules, isCareful), parent, header, items),
+  );
+}
+
+/**
+ * Entries are encoded once, at the end of a block, where no item can be blamed for one that fails.
+ * So a block that fails is made a second time, and then each item's entries are encoded with it.
+ */
+function blamingItems<T>(make: (isCareful: boolean) => T): T {
+  return unlessFault(
+    () => make(false),
+    () => make(true),
+  );
+}
+
+function applyItems(
+  work: BlockWork,
+  parent: ChainState,
+  header: Header,
+  items: readonly Uint8Array[],
+): Applied {
   for (const item of decodeBody(items)) {
     if (item === null) return refused('L12', 'BLOCK_ITEM_MALFORMED');
     const code = work.order(item);
@@ -159,6 +181,7 @@ function beginBlock(
   parent: ChainState,
   seal: BlockSeal & { readonly height: number },
   rules: LedgerRules,
+  isCareful: boolean,
 ): BlockWork {
   const cursor = new StateCursor(parent.map);
   const { header } = parent;
@@ -178,7 +201,14 @@ function beginBlock(
   const modules = ledgerModules(rules);
   for (const { begin } of modules) begin(cursor, block, rules);
   return {
-    order: (item) => orderItem(cursor, item, block, rules),
+    order: (item) =>
+      refusalOf(() =>
+        cursor.attempt(() => {
+          const refusal = orderItem(cursor, item, block, rules);
+          if (isCareful && refusal === null) cursor.encodeAttempt();
+          return refusal;
+        }),
+      ),
     end: () => {
       const ended: EndedJob[] = [];
       for (const { end } of modules) ended.push(...end(cursor, block, rules, ended));
@@ -216,9 +246,19 @@ export function draftBlock(
   offered: readonly BlockItem[],
   rules: LedgerRules,
 ): Draft {
+  return blamingItems((isCareful) => draftItems(parent, seal, offered, rules, isCareful));
+}
+
+function draftItems(
+  parent: ChainState,
+  seal: BlockSeal,
+  offered: readonly BlockItem[],
+  rules: LedgerRules,
+  isCareful: boolean,
+): Draft {
   const height = parent.header.height + 1;
   const isAfter = isOverrun(parent, rules);
-  const work = isAfter ? idle(parent) : beginBlock(parent, { ...seal, height }, rules);
+  const work = isAfter ? idle(parent) : beginBlock(parent, { ...seal, height }, rules, isCareful);
   const items: Uint8Array[] = [];
   const left: { item: BlockItem; code: string }[] = [];
   let bytes = bodyBytes([]);

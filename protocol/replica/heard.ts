@@ -6,6 +6,7 @@ import { awaitsDraw, endHidden, isComplete } from '../hidden/phases.ts';
 import type { SignedStatement } from '../job/statement.ts';
 import type { ChainState } from '../ledger/chain.ts';
 import type { NetworkParameters } from '../ledger/genesis.ts';
+import { unlessFault } from '../ledger/item-fault.ts';
 import { hiddenRules } from '../ledger/record.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { isOrderable, rankOf } from './offer.ts';
@@ -21,8 +22,11 @@ export function withOne(
   message: Uint8Array,
   at: OrderedAt,
 ): HiddenLane | null {
-  const change = orderHidden(lane, rules, statement, message, at);
-  return change.ok ? change.lane : null;
+  const change = unlessFault(
+    () => orderHidden(lane, rules, statement, message, at),
+    () => null,
+  );
+  return change?.ok ? change.lane : null;
 }
 
 /** The lane after all statements about it that wait in the pool. */

@@ -23,6 +23,7 @@ import { type ItemOf, itemsRoot } from '../ledger/block.ts';
 import type { LedgerRules } from '../ledger/chain.ts';
 import type { Seat } from '../ledger/genesis.ts';
 import { type Header, type Proposal, proposalCodec, proposalMessage } from '../ledger/header.ts';
+import { itemFault, unlessFault } from '../ledger/item-fault.ts';
 import { hasEpochs } from '../ledger/succession.ts';
 import { plainBytesMax } from '../ledger/transactions.ts';
 import { inlineValueBytesMax, machineRules } from '../params.ts';
@@ -97,6 +98,14 @@ export type JudgeRules = LedgerRules & {
  * @see spec/protocol/replica.md R1 to R11
  */
 export function judgeGossip(topic: Topic, bytes: Uint8Array, rules: JudgeRules): Verdict {
+  // Our bug is no reason to penalize the sender.
+  return unlessFault(
+    () => judgeMessage(topic, bytes, rules),
+    () => ignore(itemFault),
+  );
+}
+
+function judgeMessage(topic: Topic, bytes: Uint8Array, rules: JudgeRules): Verdict {
   const message = readGossip(topic, bytes);
   if (message === null) return refuse('R1', 'GOSSIP_MALFORMED');
   switch (message.topic) {

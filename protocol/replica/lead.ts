@@ -209,6 +209,7 @@ const hopeless = new Set([
   'LANE_REVEAL_MISMATCH',
   'LANE_VALUE_MISMATCH',
   'LANE_OPENING_WRONG',
+  'ITEM_FAULT',
 ]);
 
 function dropHopeless(state: ReplicaState, left: ReturnType<typeof draftBlock>['left']): void {

@@ -8,6 +8,7 @@ import type { SignedStatement, Statement, StatementKind } from '../job/statement
 import type { BlockItem } from '../ledger/block.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
 import { entryOf } from '../ledger/entry-fee.ts';
+import { refusalOf, unlessFault } from '../ledger/item-fault.ts';
 import { jobEscrow } from '../ledger/items.ts';
 import { hidesClaims } from '../ledger/record.ts';
 import { StateCursor } from '../ledger/state.ts';
@@ -26,6 +27,10 @@ const offeredStatementCountMax = 2 * blockItemCountMax;
  * @see spec/protocol/replica.md R35, R36
  */
 export function jobFault(state: ReplicaState, { job }: SignedJob, own: boolean): string | null {
+  return refusalOf(() => finalFault(state, job, own));
+}
+
+function finalFault(state: ReplicaState, job: Job, own: boolean): string | null {
   const { final } = state;
   const cursor = new StateCursor(final.map);
   if (job.includeByMs <= final.header.timeMs) return 'JOB_NOT_INCLUDED_IN_TIME';
@@ -56,6 +61,13 @@ function anchorTime(state: ReplicaState, cursor: StateCursor, job: Job): number 
 
 /** Whether a statement is in a chain, or can never be in it or in one that grows from it. */
 export function isOrdered(cursor: StateCursor, { statement }: SignedStatement): boolean {
+  return unlessFault(
+    () => isPast(cursor, statement),
+    () => true,
+  );
+}
+
+function isPast(cursor: StateCursor, statement: Statement): boolean {
   const record = cursor.job(statement.job);
   if (record === null) return false;
   if (record.ended !== null) return true;
@@ -128,10 +140,10 @@ function isUnshown(cursor: StateCursor, statement: Statement): boolean {
 /** Whether the next block on a chain may have a place for a statement, as far as is seen at once. */
 function isPlaceable(cursor: StateCursor, signed: SignedStatement): boolean {
   const { job, lane, wave } = signed.statement;
-  if (!cursor.hasLane(job, lane)) return false;
+  if (isOrdered(cursor, signed) || !cursor.hasLane(job, lane)) return false;
   const isHidden = hidesClaims(cursor.job(job)!);
   const { waves } = isHidden ? cursor.hidden(job, lane)! : cursor.lane(job, lane)!;
-  return waves[wave] !== undefined && !isOrdered(cursor, signed);
+  return waves[wave] !== undefined;
 }
 
 const ranks: Partial<Record<StatementKind, number>> = { name: 1, publish: 2 };

@@ -4,6 +4,7 @@ import { mark } from '../assert.ts';
 import { type Hex, hex } from '../brand.ts';
 import type { ItemOf } from '../ledger/block.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
+import { refusalOf } from '../ledger/item-fault.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { applyTransaction } from '../ledger/transactions.ts';
 import { blockTransactionCountMax } from '../params.ts';
@@ -50,8 +51,8 @@ function faultAt(
   rules: LedgerRules,
 ): string | null {
   // Refused in any case, so that the next one finds the state as it is.
-  const code = cursor.attempt(
-    () => applyTransaction(cursor, transaction, header, rules) ?? noFault,
+  const code = refusalOf(() =>
+    cursor.attempt(() => applyTransaction(cursor, transaction, header, rules) ?? noFault),
   );
   return code === noFault ? null : code;
 }

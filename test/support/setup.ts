@@ -4,4 +4,7 @@ import { observeMarks } from '../../protocol/assert.ts';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
 
 installSha256(sha256);
-observeMarks(null);
+// A node survives a bug that an item runs into; a test must not.
+observeMarks((line) => {
+  if (line === 'L52') throw new Error('an item failed an assertion or a codec');
+});

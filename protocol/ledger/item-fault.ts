@@ -1,0 +1,25 @@
+/** Keeps a bug that one item runs into from ending the node: the item is refused instead. */
+import { AssertionError, mark } from '../assert.ts';
+import { CodecError } from '../codec/error.ts';
+
+export const itemFault = 'ITEM_FAULT';
+
+/**
+ * What `work` returns, or what `instead` does if it fails an assertion or a codec. Those fail alike
+ * on every node. A lack of memory or stack does not, so nodes that went on after it could disagree.
+ * @see spec/protocol/ledger.md L52
+ */
+export function unlessFault<T>(work: () => T, instead: () => T): T {
+  try {
+    return work();
+  } catch (error) {
+    if (!(error instanceof AssertionError || error instanceof CodecError)) throw error;
+    mark('L52');
+    return instead();
+  }
+}
+
+/** The code with which `judge` refuses an item, which is `ITEM_FAULT` if it fails; null if it does not. */
+export function refusalOf(judge: () => string | null): string | null {
+  return unlessFault(judge, () => itemFault);
+}
