@@ -4,10 +4,12 @@ export { installSha256 } from './crypto/hash.ts';
 export { portableSuite } from './crypto/signature.ts';
 export type { CryptoSuite } from './crypto/suite.ts';
 export { ProtocolError } from './errors.ts';
+export { InputReader } from './execution/input.ts';
+export { programSource } from './execution/source.ts';
 export { formatStateKey, readStateEntry, type StateReading } from './ledger/entry.ts';
-export { type Cid, formatCid, parseCid } from './merkle/blob.ts';
+export { blobCid, type Cid, formatCid, parseCid } from './merkle/blob.ts';
 export { formatRatio, type Ratio } from './ratio.ts';
-export { type Assurance, assuranceSentence } from './receipt/assurance.ts';
+export { type Assurance, assuranceSentence, plainAssurance } from './receipt/assurance.ts';
 export {
   type Audit,
   type AuditOptions,
@@ -31,9 +33,11 @@ export {
 } from './receipt/finding.ts';
 export { type ProofKind, proofKindOf } from './receipt/kind.ts';
 export type { LaneReport } from './receipt/lane.ts';
+export type { InputCopy, Question } from './receipt/question.ts';
 export { parseReceipt, type Receipt, receiptBytesMax, receiptCodec } from './receipt/receipt.ts';
 export type { ReexecutedSubtask, ReexecutionTask, ReexecutionWish } from './receipt/reexecution.ts';
 export { renewTrust } from './receipt/renewal.ts';
+export { type Signers, signerSentences } from './receipt/signers.ts';
 export {
   auditStateProof,
   type ProvedEntry,

@@ -40,7 +40,7 @@ def main():
     try:
         trust = words.trust
         if trust not in (None, 'dev'):
-            trust = read_trust(Path(trust).read_text())
+            trust = read_trust(Path(trust).read_bytes())
         files = [Path(file).read_bytes() for file in words.files]
     except (OSError, Refused) as why:
         parser.error(str(why))

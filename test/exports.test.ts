@@ -90,6 +90,7 @@ const coreTypes = [
   ...['Stepped', 'Topic', 'Transaction', 'Verdict'],
 ];
 const verifyValues = [
+  ...['InputReader', 'blobCid', 'plainAssurance', 'programSource', 'signerSentences'],
   ...['ProtocolError', 'ReceiptError', 'StateProofError', 'TrustError', 'assuranceSentence'],
   ...['auditReceipt', 'auditStateProof', 'checks', 'concludeAudit', 'devPolicy', 'devTrust'],
   ...['failureSentence', 'formatCid', 'formatRatio', 'formatStateKey', 'formatTrust', 'hex'],
@@ -98,7 +99,7 @@ const verifyValues = [
   ...['receiptBytesMax', 'receiptCodec', 'renewTrust'],
   ...['stateChecks', 'stateProofBytesMax', 'stateProofCodec'],
   ...['unhex'],
-];
+].sort();
 
 test('the core exports the names that were decided on, and no other', () => {
   const { values, types } = exported(read('protocol/index.ts'));

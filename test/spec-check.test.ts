@@ -39,9 +39,9 @@ import {
 import { devWorld, smallProgram } from './support/ledger-world.ts';
 import { forge, mutations } from './support/receipt-forger.ts';
 import { lateLies, lies } from './support/receipt-lies.ts';
-import { rendered, scene } from './support/receipt-scene.ts';
+import { redrawnScene, rendered, scene } from './support/receipt-scene.ts';
 import { renewalScene } from './support/renewal-scene.ts';
-import { proofOf } from './support/state-proof-scene.ts';
+import { proofOf, resigned } from './support/state-proof-scene.ts';
 
 const checker = fileURLToPath(new URL('../spec/check.py', import.meta.url));
 const vectors = fileURLToPath(new URL('../spec/vectors/', import.meta.url));
@@ -233,6 +233,35 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     expect(compare(changed)).not.toContain('VERIFIED');
   });
 
+  test('a lane that was drawn again, by policies just above and below its bound', () => {
+    const world = devWorld(31, 2);
+    const { bytes, audit } = redrawnScene({ silent: 1, world, adversary: 'max', lossExponent: 2 });
+    const { bound, isRedrawn } = audit('1').assurance!;
+    const thousandths = Number((1_000n * bound!.numerator) / bound!.denominator);
+    expect([isRedrawn, thousandths > 10]).toEqual([true, true]);
+    const verdicts = [thousandths, thousandths + 1].flatMap((limit) => {
+      const file = join(folder, 'redrawn.json');
+      const trust = checkpointOf(world.genesis, { ...devPolicy, loss: `${limit}e-3` });
+      // As an editor of Windows saves it.
+      writeFileSync(file, `\ufeff${formatTrust(trust)}`);
+      return compare([['redrawn', bytes]], file);
+    });
+    expect(verdicts).toEqual(['CANNOT TELL', 'VERIFIED']);
+  });
+
+  test('headers that no chain has reached', () => {
+    const world = devWorld(4, 2, changingGenesis(devWorld(4, 2)));
+    const later = devWorld(4, 2, { timeMs: Date.now() + 3_600_000 });
+    for (const one of [world, later]) one.block();
+    const proofs = [
+      ...[{}, { epoch: 1 }, { timeMs: 2 ** 48 }].map((change) => resigned(world, change)),
+      resigned(later, {}),
+    ];
+    const cases = proofs.map((proof, at): Case => [`${at}`, stateProofCodec.encode(proof)]);
+    const refuted = 'REFUTED finality';
+    expect(compare(cases)).toEqual(['VERIFIED', refuted, refuted, 'CANNOT TELL']);
+  });
+
   test('a job and a state of later epochs, whose seats have changed', () => {
     const world = devWorld(5, 2, changingGenesis(devWorld(5, 2)));
     for (const [comes, leaves] of [[7, 1] as const, [8, 2] as const]) {
@@ -271,8 +300,10 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     expect(verdicts(renewed, forged)).toEqual(['REFUTED finality']);
     const old = { ...renewed, policy: { ...devPolicy, recent: true } };
     expect(verdicts(old, honest)).toEqual(['CANNOT TELL']);
-    const fresh = { ...old, renewed: { ...old.renewed!, timeMs: Date.now() + 3_600_000 } };
+    const fresh = { ...old, renewed: { ...old.renewed!, timeMs: Date.now() + 240_000 } };
     expect(verdicts(fresh, honest)).toEqual(['CANNOT TELL', 'VERIFIED']);
+    const spoilt = { ...renewed, renewed: { ...renewed.renewed!, timeMs: 2 ** 48 } };
+    expect(verdicts(spoilt, honest)).toEqual(['CANNOT TELL']);
   });
 
   test('lies that a quorum signed', () => {

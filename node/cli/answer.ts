@@ -1,14 +1,20 @@
 /** Verifies the proof of a machine's answer, and prints what it shows. */
 import { hex } from '../../protocol/brand.ts';
+import { answerProofCodec } from '../../protocol/receipt/answer-proof.ts';
+import { compareProgram, identify } from '../../protocol/receipt/question.ts';
+import { auditStateProof } from '../../protocol/receipt/state-audit.ts';
 import type { Trust } from '../../protocol/receipt/trust.ts';
 import { auditAnswer } from '../client/ask.ts';
+import { nativeSuite } from '../crypto.ts';
 import { createExecutor } from '../executor/pool.ts';
 import type { FiledExecutor } from '../executor/thread.ts';
 import { folderFiles } from '../program/files.ts';
 import { withoutControls } from '../text.ts';
-import { trustLines, verdictCode } from './audit-text.ts';
+import type { ProgramCopy } from './audit-files.ts';
+import { developmentLines, signerLines, trustLines, verdictCode } from './audit-text.ts';
 import type { Context } from './command.ts';
 import { scratchFolder } from './connect.ts';
+import { programWords } from './question-text.ts';
 
 /** A sandbox process that ends with the command. */
 export async function sandboxFor(context: Context): Promise<FiledExecutor> {
@@ -22,6 +28,7 @@ export async function sandboxFor(context: Context): Promise<FiledExecutor> {
 export async function verifyAnswer(
   bytes: Uint8Array,
   trust: Trust | null,
+  copy: ProgramCopy | null,
   context: Context,
 ): Promise<number> {
   const { signal, output } = context;
@@ -34,6 +41,20 @@ export async function verifyAnswer(
     const verdict = audit.verdict === 'refuted' ? 'REFUTED' : 'CANNOT TELL';
     return tell(audit, `      ${audit.because}`, ...trustLines(audit), `${verdict}: ${audit.code}`);
   }
+  // Verified, so that its parts can be read, and its program is the machine's.
+  const { program, proofs } = answerProofCodec.decode(bytes);
+  const compared = copy && compareProgram(program, copy.bytes);
+  if (compared?.code) {
+    const { code, because } = compared;
+    const verdict = 'cannot-tell';
+    output.result(
+      { kind: 'answer-proof', verdict, code, because },
+      `      ${because}\nCANNOT TELL: ${code}`,
+    );
+    return verdictCode({ verdict });
+  }
+  const state = auditStateProof(proofs[0]!, trust, { suite: nativeSuite, nowMs: Date.now() });
+  const identity = identify(program);
   const {
     message: { to, method, value, reply },
     ...found
@@ -42,6 +63,7 @@ export async function verifyAnswer(
   return tell(
     {
       ...found,
+      programIdentity: identity,
       machine: hex(to.to),
       asker: hex(reply!.to),
       context: to.context,
@@ -49,6 +71,9 @@ export async function verifyAnswer(
       text: value.text,
       capabilities,
     },
+    ...developmentLines(audit.verdict, state),
+    `program ${copy === null ? programWords(identity) : `the same as ${copy.name}`}`,
+    `        content id ${identity.id}`,
     `asked   ${JSON.stringify(method)} with ${value.text}`,
     ...capabilities.map(
       (one) => `        and a capability to ${one.to} as ${JSON.stringify(one.context)}`,
@@ -62,6 +87,7 @@ export async function verifyAnswer(
         ]
       : []),
     `loss    ${found.loss}, without that of the machines that sent to it`,
+    ...signerLines(state),
     `VERIFIED machine ${hex(to.to)} at height ${found.height}, ${new Date(found.timeMs).toISOString()}`,
   );
 }

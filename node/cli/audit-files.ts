@@ -1,8 +1,10 @@
-/** Reads the files of an audit: a receipt or state proof, and the trust file. */
+/** Reads the files of an audit, a receipt or state proof and the trust file, and writes what it proves. */
 import { createReadStream } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
+import { utf8 } from '../../protocol/brand.ts';
 import { isAnswerProof } from '../../protocol/receipt/answer-proof.ts';
 import { proofKindOf } from '../../protocol/receipt/kind.ts';
+import { sourceOf } from '../../protocol/receipt/question.ts';
 import {
   devTrust,
   parseTrust,
@@ -10,8 +12,10 @@ import {
   trustTextLengthMax,
 } from '../../protocol/receipt/trust.ts';
 import { isMissing } from '../system-error.ts';
+import type { Audited } from './audit-text.ts';
 import type { Context } from './command.ts';
-import { CliError, exitCodes } from './error.ts';
+import { CliError, exitCodes, usageError } from './error.ts';
+import type { Output } from './output.ts';
 
 const proofFileBytesMax = 512 * 1024 * 1024;
 const hint = 'Name a file that `anwansi run --receipt` or `anwansi state get --proof` wrote.';
@@ -45,13 +49,10 @@ export async function readProof(file: string): Promise<Uint8Array> {
 /** The trust of an auditor: a trust file, or `dev`. @throws CliError TRUST_NOT_FOUND; TrustError */
 export async function readTrust(
   name: string | null,
-  context: Pick<Context, 'output' | 'resolvePath'>,
+  context: Pick<Context, 'resolvePath'>,
 ): Promise<Trust | null> {
   if (name === null) return null;
-  if (name === 'dev') {
-    context.output.note('dev keys are public: anyone could have made this file, with any content');
-    return devTrust;
-  }
+  if (name === 'dev') return devTrust;
   const file = context.resolvePath(name);
   const text = await readTrustText(file).catch((cause: unknown) => {
     // Opening a folder succeeds; reading it fails with an error that lacks its name.
@@ -74,4 +75,33 @@ async function readTrustText(file: string): Promise<string> {
   const pieces: Uint8Array[] = [];
   for await (const piece of createReadStream(file, { end: trustTextLengthMax })) pieces.push(piece);
   return Buffer.concat(pieces).toString();
+}
+
+/** The reader's copy of a program, and what he knows it as. */
+export type ProgramCopy = { readonly name: string; readonly bytes: Uint8Array };
+
+/** @throws CliError USAGE for an option that only receipts take. */
+export function refuseJobOptions(file: string, options: Readonly<Record<string, unknown>>): void {
+  const given = Object.keys(options).find((name) => (options[name] ?? null) !== null);
+  if (given === undefined) return;
+  const what = given === 'out' ? 'result' : given;
+  throw usageError(`${file} is a state proof: it has no ${what}`, `Leave out --${given}.`);
+}
+
+/** Writes the verified result and the source of the program to their files, or says why not. */
+export async function writeProved(
+  { audit, conclusion }: Audited,
+  { out, source }: { readonly out: string | null; readonly source: string | null },
+  write: (file: string, bytes: Uint8Array) => Promise<void>,
+  output: Output,
+): Promise<void> {
+  if (out !== null && conclusion.result !== null) await write(out, conclusion.result);
+  else if (out !== null) output.warn(`${out} was not written: there is no result`);
+  if (source === null) return;
+  const carried = audit.question && sourceOf(audit.receipt!.program);
+  if (carried === null)
+    return output.warn(`${source} was not written: the receipt proves no program with a source`);
+  await write(source, utf8(carried.text));
+  const what = carried.isWhole ? 'the source' : 'the functions, without the other statements,';
+  output.note(`${source} has ${what} inside the program; only --program proves that this ran`);
 }

@@ -1,12 +1,20 @@
-/** Prints the findings of an audit, and the result that a receipt proves. */
+/** Prints an audit: what was asked, the result that a receipt proves, and the findings. */
 import { hex } from '../../protocol/brand.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { assuranceSentence } from '../../protocol/receipt/assurance.ts';
-import type { Audit, Conclusion } from '../../protocol/receipt/audit.ts';
-import type { Finding } from '../../protocol/receipt/finding.ts';
+import { type Audit, type Conclusion, failureSentence } from '../../protocol/receipt/audit.ts';
+import type { AuditVerdict, Check, Finding } from '../../protocol/receipt/finding.ts';
+import { developmentSentence, signerSentences } from '../../protocol/receipt/signers.ts';
 import type { StateAudit, StateFinding } from '../../protocol/receipt/state-audit.ts';
 import { exitCodes } from './error.ts';
 import type { Output } from './output.ts';
+import {
+  type CopyWords,
+  certaintySentences,
+  oneLine,
+  questionDocument,
+  questionRows,
+} from './question-text.ts';
 import { stateDocument, stateVerdictLines } from './state-text.ts';
 
 const marks = { ok: 'ok  ', failed: 'FAIL', skipped: 'skip', unknown: '?   ' } as const;
@@ -14,35 +22,98 @@ const marks = { ok: 'ok  ', failed: 'FAIL', skipped: 'skip', unknown: '?   ' } a
 /** An audited receipt with its conclusion. */
 export type Audited = { readonly audit: Audit; readonly conclusion: Conclusion };
 
-/** Prints the audit of a receipt; `out` is the file with its result. Returns the exit code. */
+/** The files that the reader named: for the result, and his copies. */
+export type NamedFiles = Pick<CopyWords, 'input' | 'program'> & { readonly out: string | null };
+
+const howToGive = { input: 'give yours with --input', program: 'compare it with --program' };
+
+/** Prints what was asked, the result, how sure it is, and the verdict. Returns the exit code. */
 export function tellReceipt(
   { audit, conclusion }: Audited,
-  out: string | null,
+  files: NamedFiles,
   output: Output,
 ): number {
-  const { result } = conclusion;
-  const lines = conclusion.findings.map(findingLine);
-  if (result !== null) lines.push(...resultLines(result, out));
-  if (audit.assurance !== null) lines.push(`      ${assuranceSentence(audit.assurance)}`);
-  lines.push(...trustLines(conclusion), verdictLine(conclusion, audit));
-  output.result(receiptDocument(audit, conclusion, out), lines.join('\n'));
+  const { verdict, result, failure, findings } = conclusion;
+  const isVerified = verdict === 'verified';
+  const question = verdict === 'refuted' ? null : audit.question;
+  const asked = (question === null ? [] : questionRows(question, { ...files, howToGive })).flatMap(
+    ({ name, text, details }) => [row(name, text), ...details.map((one) => row('', one))],
+  );
+  const ofCheck = (name: Check) => findings.find(({ check }) => check === name)?.because;
+  const answer = !isVerified
+    ? []
+    : result !== null
+      ? resultLines(result, files.out)
+      : [row('result', `none: ${failure === null ? ofCheck('fold') : failureSentence(failure)}`)];
+  const again = isVerified ? ofCheck('reexecution') : undefined;
+  const lines = [
+    ...developmentLines(verdict, audit),
+    ...(isVerified ? asked : asked.map(withoutVerdict)),
+    ...answer,
+    ...(again === undefined ? [] : [row('run again', again)]),
+    ...(isVerified ? certaintySentences(audit) : []),
+    ...findingLines(findings, output),
+    ...trustLines(conclusion),
+    verdictLine(conclusion, audit),
+  ];
+  output.result(receiptDocument(audit, conclusion, files.out), lines.join('\n'));
   return verdictCode(conclusion);
 }
 
 /** Prints the audit of a state proof; returns the exit code. */
 export function tellStateProof(audit: StateAudit, output: Output): number {
+  const verdictLines = stateVerdictLines(audit);
   const lines = [
-    ...audit.findings.map(findingLine),
+    ...developmentLines(audit.verdict, audit),
+    ...findingLines(audit.findings, output),
     ...trustLines(audit),
-    ...stateVerdictLines(audit),
+    ...verdictLines.slice(0, -1),
+    ...(audit.proved === null ? [] : signerLines(audit)),
+    verdictLines.at(-1),
   ];
-  output.result(stateDocument(audit), lines.join('\n'));
+  output.result({ ...stateDocument(audit), signers: signersDocument(audit) }, lines.join('\n'));
   return verdictCode(audit);
+}
+
+/** Notes how sure a result is, for commands that print the result alone. */
+export function tellCertainty(audit: Pick<Audit, 'assurance' | 'signers'>, output: Output): void {
+  for (const sentence of certaintySentences(audit)) output.note(sentence);
+  if (audit.assurance !== null) output.detail(assuranceSentence(audit.assurance));
+}
+
+type Signed = Pick<Audit, 'signers'>;
+
+export function developmentLines(verdict: AuditVerdict, { signers }: Signed): readonly string[] {
+  return verdict !== 'refuted' && signers?.isDevelopment ? [developmentSentence] : [];
+}
+
+export function signerLines({ signers }: Signed): readonly string[] {
+  return signers === null ? [] : signerSentences(signers);
+}
+
+function signersDocument({ signers }: Signed) {
+  const takeover = signers?.takeover ?? null;
+  return (
+    signers && { ...signers, takeover: takeover && { ...takeover, tokens: `${takeover.tokens}` } }
+  );
+}
+
+const row = (name: string, text: string): string => `${name.padEnd(12)}${text}`;
+
+/** Scripts look for the word, which a stranger's name or parameters must not bring in. */
+const withoutVerdict = (line: string): string => line.replaceAll('VERIFIED', '\\u{56}ERIFIED');
+
+/** The lines of the findings that decide. The others are details, which are printed here. */
+function findingLines(findings: readonly (Finding | StateFinding)[], output: Output): string[] {
+  const decides = ({ status, code }: Finding | StateFinding): boolean =>
+    status !== 'ok' && code !== 'AUDIT_NOT_REACHED';
+  for (const one of findings) if (!decides(one)) output.detail(findingLine(one));
+  return findings.filter(decides).map(findingLine);
 }
 
 function findingLine({ status, code, because, ...looked }: Finding | StateFinding): string {
   const name = 'lane' in looked && looked.lane !== null ? `lane ${looked.lane}` : looked.check;
-  return `${marks[status]}  ${name}: ${because}${code === null ? '' : ` (${code})`}`;
+  return `${marks[status]}  ${name}: ${withoutVerdict(oneLine(because))}${code === null ? '' : ` (${code})`}`;
 }
 
 /** What to do if no trust was given. */
@@ -86,6 +157,9 @@ function receiptDocument(
     failure,
     assurance: audit.assurance === null ? null : assuranceSentence(audit.assurance),
     result: result === null ? null : provedResult(result, out),
+    question: verdict === 'refuted' ? null : audit.question && questionDocument(audit.question),
+    certainty: verdict === 'verified' ? certaintySentences(audit) : [],
+    signers: signersDocument(audit),
   };
 }
 
@@ -102,8 +176,8 @@ const shownLinesMax = 24;
 export function resultLines(result: Uint8Array, file: string | null): readonly string[] {
   const where = file === null ? '' : `, in ${file}`;
   const shown = file === null ? (shownText(result) ?? []) : [];
-  const first = `ok    result: ${result.length} bytes, SHA-256 ${hex(sha256(result))}${where}`;
-  return [first, ...shown.map((line) => `      | ${line}`.trimEnd())];
+  const first = row('result', `${result.length} bytes, SHA-256 ${hex(sha256(result))}${where}`);
+  return [first, ...shown.map((line) => row('', `| ${line}`).trimEnd())];
 }
 
 /** The lines of a short text without control characters; null for other bytes. */

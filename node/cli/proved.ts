@@ -1,4 +1,5 @@
 /** What commands say about programs over a collection: guesses, cuts and proved results. */
+import { plainAssurance } from '../../protocol/receipt/assurance.ts';
 import { bundledProgram, exampleNames, loadProgram } from '../program/program.ts';
 import type { Collection } from '../replicate/collection.ts';
 import { readCuts } from '../replicate/cuts.ts';
@@ -30,6 +31,7 @@ export function provedDocument(program: string, proved: Proved) {
     cut,
     job,
     assurance,
+    certainty: plainAssurance(proved.assurance),
     since,
     final: true,
   };
@@ -41,7 +43,7 @@ export function provedLines(one: ReturnType<typeof provedDocument>): string[] {
   return [
     `proved   up to cut ${one.cut}: ${one.program} ${one.params}`.trimEnd(),
     ...one.result.split('\n').map((line) => `         ${line}`),
-    `         ${one.assurance}`,
+    `         ${one.certainty}`,
     `since    ${length === 0 ? 'nothing' : `${length} ${length === 1 ? 'key' : 'keys'}: ${keys.join(' ')}`}`,
   ];
 }

@@ -35,6 +35,6 @@ async function renew(node: AnwansiNode, file: string): Promise<void> {
   if (!sameBytes(trust.network, node.rules.network)) throw new Error('it is of another network');
   const other = otherSuccession(trust, proof);
   if (other !== null) throw new Error(`this node follows another chain: ${other}`);
-  const later = renewTrust(trust, proof);
+  const later = renewTrust(trust, proof, Date.now());
   if (later !== trust) await writeWhole(file, formatTrust(later));
 }

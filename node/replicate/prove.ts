@@ -4,13 +4,14 @@ import { hex, sameBytes, utf8 } from '../../protocol/brand.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
 import { portableSuite } from '../../protocol/crypto/signature.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
-import { programForm } from '../../protocol/execution/form.ts';
+import { isColumnForm, isTableForm, programForm } from '../../protocol/execution/form.ts';
 import { InputReader } from '../../protocol/execution/input.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { cidDigest } from '../../protocol/merkle/cid.ts';
 import { listBlob } from '../../protocol/merkle/list-blob.ts';
 import { type Assurance, assuranceSentence } from '../../protocol/receipt/assurance.ts';
 import { auditReceipt, concludeAudit } from '../../protocol/receipt/audit.ts';
+import { isSameExample } from '../../protocol/receipt/question.ts';
 import { receiptBytesMax } from '../../protocol/receipt/receipt.ts';
 import { parseTrust, type Trust } from '../../protocol/receipt/trust.ts';
 import { type Algebra, latest, unpackValue } from '../../protocol/replication/algebras.ts';
@@ -54,7 +55,7 @@ export type Proved = {
 
 export type ProvedOptions = Pick<RunOptions, 'executor' | 'signal'> & {
   readonly trust: Trust;
-  /** Any writer can have any program run over a cut: only results of these count. */
+  /** Any writer can have any program run over a cut: only results of these count, and of other releases of an example. */
   readonly programs: readonly Uint8Array[];
   readonly sequencer?: Sequencer | undefined;
 };
@@ -66,11 +67,11 @@ const entriesOf = (cuts: readonly CollectionCut[]): NamedEntry[] =>
 function paramsOf({ program, params }: Computation): string {
   if (params !== undefined) return typeof params === 'string' ? params : JSON.stringify(params);
   const form = programForm(program);
-  return form.kind === 'column' ? JSON.stringify({ [form.column]: 1 }) : '';
+  return isColumnForm(form) ? JSON.stringify({ [form.column]: 1 }) : '';
 }
 
 function linesFor(program: Uint8Array, values: readonly unknown[]): Generator<Uint8Array> {
-  return inputLines(values, ['table', 'numbers', 'column'].includes(programForm(program).kind));
+  return inputLines(values, isTableForm(programForm(program)));
 }
 
 /** The items and parameters that a job over some values has. @throws InputError */
@@ -157,14 +158,16 @@ async function audited(
   const { trust, executor = threadExecutor(), signal = new AbortController().signal } = options;
   // Before the signatures, which take longer.
   const carried = auditReceipt(receipt, null).receipt?.program ?? new Uint8Array();
-  const program = options.programs.find((one) => sameBytes(one, carried));
+  const program = options.programs.find(
+    (one) => sameBytes(one, carried) || isSameExample(one, carried),
+  );
   if (program === undefined) return null;
   const audit = auditReceipt(receipt, trust, { suite: portableSuite, nowMs: Date.now() });
   const { job, work, assurance } = audit;
   if (work === null || assurance === null || job?.input.kind !== 'list') return null;
   try {
     const values = valuesAfter(collection.algebra, entriesOf(cuts.slice(0, cut)));
-    const { items, parameters } = itemsOf(program, params, values);
+    const { items, parameters } = itemsOf(carried, params, values);
     const root = cidDigest(listBlob(items.map(blobCid)).cid);
     const isSame = job.input.items === items.length && sameBytes(job.input.root, root);
     if (!isSame || !sameBytes(job.parameters, parameters)) return null;

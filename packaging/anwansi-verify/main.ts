@@ -1,16 +1,25 @@
 /** The command `anwansi-verify`: audits receipts and state proofs, in one file. */
-import { writeFile } from 'node:fs/promises';
-import { resolve } from 'node:path';
+import { readdir, readFile, stat, writeFile } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { Worker as Thread } from 'node:worker_threads';
 import { foldAndRender, type PageWorker } from '../../node/browser/executor.ts';
-import { readProof, readTrust } from '../../node/cli/audit-files.ts';
+import {
+  type ProgramCopy,
+  readProof,
+  readTrust,
+  refuseJobOptions,
+  writeProved,
+} from '../../node/cli/audit-files.ts';
 import { tellReceipt, tellStateProof } from '../../node/cli/audit-text.ts';
 import { CliError, exitCodes, usageError } from '../../node/cli/error.ts';
 import { type Output, openOutput } from '../../node/cli/output.ts';
 import { nativeSuite } from '../../node/crypto.ts';
+import { checkInput, openFile } from '../../node/program/files.ts';
+import { readInputCopy } from '../../node/program/input-copy.ts';
 import { systemRefusal } from '../../node/system-error.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
+import { programBytesMax } from '../../protocol/params.ts';
 import { auditReceipt, concludeAudit } from '../../protocol/receipt/audit.ts';
 import { proofKindOf } from '../../protocol/receipt/kind.ts';
 import { auditStateProof } from '../../protocol/receipt/state-audit.ts';
@@ -19,13 +28,17 @@ import { auditStateProof } from '../../protocol/receipt/state-audit.ts';
 declare const version: string;
 declare const workerSource: string;
 
-const help = `Usage: anwansi-verify FILE [--trust FILE|dev] [--out FILE] [--json]
+const help = `Usage: anwansi-verify FILE [--trust FILE|dev] [options]
 
 Verifies a receipt or a state proof offline and renders the proved result.
 It cannot execute subtasks again; \`anwansi verify --reexecute\` can.
 
   --trust FILE|dev  Trust file with the network and your policy; dev for a development network.
+  --input FILE      Your copy of the input; the job must have run on it.
+  --program FILE    Your copy of the built program, or its folder; the job must have run it.
   --out FILE        Output file for the verified result.
+  --source FILE     Output file for the source inside a JavaScript program.
+  -v, --verbose     Print every check.
   --json            Print one JSON document.
   --version         Show the version.
 
@@ -33,7 +46,11 @@ Exit codes: 0 verified, 2 usage, 3 not found, 4 refuted, 5 cannot tell.`;
 
 const options = {
   trust: { type: 'string' },
+  input: { type: 'string' },
+  program: { type: 'string' },
   out: { type: 'string' },
+  source: { type: 'string' },
+  verbose: { type: 'boolean', short: 'v' },
   json: { type: 'boolean' },
   help: { type: 'boolean', short: 'h' },
   version: { type: 'boolean', short: 'V' },
@@ -41,7 +58,13 @@ const options = {
 
 function readWords(args: readonly string[]) {
   try {
-    return parseArgs({ args: [...args], options, allowPositionals: true });
+    const read = parseArgs({ args: [...args], options, allowPositionals: true, tokens: true });
+    const named = read.tokens.flatMap((one) =>
+      one.kind === 'option' && one.value ? one.name : [],
+    );
+    const twice = named.find((name, at) => named.indexOf(name) < at);
+    if (twice !== undefined) throw new Error(`--${twice} is given twice`);
+    return read;
   } catch (error) {
     throw usageError((error as Error).message, 'See: anwansi-verify --help');
   }
@@ -57,18 +80,35 @@ async function verify(args: readonly string[], output: Output): Promise<number> 
   if (file === undefined || more.length > 0)
     throw usageError('expected one file', 'See: anwansi-verify --help');
   const bytes = await readProof(file);
-  const trust = await readTrust(values.trust ?? null, { output, resolvePath: resolve });
-  const suite = nativeSuite;
-  if (proofKindOf(bytes) === 'state-proof')
-    return tellStateProof(auditStateProof(bytes, trust, { suite, nowMs: Date.now() }), output);
-  const audit = auditReceipt(bytes, trust, { suite, nowMs: Date.now() });
+  const trust = await readTrust(values.trust ?? null, { resolvePath: resolve });
+  const clock = { suite: nativeSuite, nowMs: Date.now() };
+  const { input: path = null, out = null, source = null } = values;
+  if (proofKindOf(bytes) === 'state-proof') {
+    refuseJobOptions(file, { input: path, program: values.program, source });
+    return tellStateProof(auditStateProof(bytes, trust, clock), output);
+  }
+  if (path !== null) await checkInput(path);
+  const program = values.program === undefined ? null : await readModule(values.program);
+  const input = path === null ? undefined : await readInputCopy(bytes, { path, open: openFile });
+  const audit = auditReceipt(bytes, trust, { ...clock, input, program: program?.bytes });
   const fold = await foldAndRender(audit.work, { workerSource, startWorker: startThread });
-  const conclusion = concludeAudit(audit, { fold });
-  const out = values.out ?? null;
-  const { result } = conclusion;
-  if (out !== null && result !== null) await writeFile(out, result);
-  if (out !== null && result === null) output.warn(`${out} was not written: there is no result`);
-  return tellReceipt({ audit, conclusion }, out, output);
+  const audited = { audit, conclusion: concludeAudit(audit, { fold }) };
+  await writeProved(audited, { out, source }, writeFile, output);
+  return tellReceipt(audited, { out, input: path, program: program?.name ?? null }, output);
+}
+
+/** A module, or the one that was built in a folder: this command has no compiler. */
+async function readModule(path: string): Promise<ProgramCopy> {
+  const inside = (await stat(path)).isDirectory() ? await readdir(path) : null;
+  const built = inside?.filter((name) => name.endsWith('.wasm')).map((name) => join(path, name));
+  const [name, other] = built ?? [path];
+  const hint = 'Name a .wasm file. `anwansi verify --program` can build the source in a folder.';
+  if (name === undefined || other !== undefined)
+    throw usageError(`${path} does not have exactly one built program`, hint);
+  const found = await stat(name);
+  if (!found.isFile() || found.size > programBytesMax)
+    throw usageError(`${name} is no program`, hint);
+  return { name, bytes: await readFile(name) };
 }
 
 /** What a worker of a page has, for a thread. */
@@ -100,7 +140,7 @@ function told(error: unknown): CliError {
     refusal ??
     (error instanceof ProtocolError ? error : { code: 'UNEXPECTED', message: `${error}` });
   const exitCode =
-    code === 'FILE_NOT_FOUND'
+    code === 'FILE_NOT_FOUND' || code === 'INPUT_NOT_FOUND'
       ? exitCodes.notFound
       : code === 'UNEXPECTED'
         ? exitCodes.unexpected
@@ -115,7 +155,7 @@ const output = openOutput({
   environment: process.env,
   json: args.includes('--json'),
   quiet: false,
-  verbosity: 0,
+  verbosity: Number(args.includes('-v') || args.includes('--verbose')),
   color: true,
 });
 // Whoever reads us may stop reading.

@@ -2,15 +2,18 @@
  * The audit page: says of a receipt or a state proof whether it holds, without any network.
  *
  * The files that a reader drops or chooses are sorted by their content (`take`): a receipt, a state
- * proof, or a trust file. Each change of one of them audits again (`audit`), and the report
- * replaces the one before. The program of a receipt runs in the sandboxed worker.
+ * proof, a trust file, or his own copy of a job's program or input. Each change of one of them audits
+ * again (`audit`), and the report replaces the one before. The program of a receipt runs in the sandboxed worker.
  *
  * `packaging/bundle.ts` makes one HTML file of this folder. It puts in the worker's source, and the
  * meanings of the codes.
  */
 import { foldAndRender } from '../../node/browser/executor.ts';
-import { hex, utf8 } from '../../protocol/brand.ts';
+import { readInputCopy } from '../../node/program/input-copy.ts';
+import { hex, sameBytes, utf8 } from '../../protocol/brand.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
+import { moduleMagic } from '../../protocol/execution/module.ts';
+import { programBytesMax } from '../../protocol/params.ts';
 import { isAnswerProof } from '../../protocol/receipt/answer-proof.ts';
 import { auditReceipt, concludeAudit } from '../../protocol/receipt/audit.ts';
 import { TrustError } from '../../protocol/receipt/error.ts';
@@ -31,6 +34,10 @@ const proofBytesMax = 512 * 1024 * 1024;
 
 let proof: { readonly name: string; readonly bytes: Uint8Array } | null = null;
 let trust: { readonly name: string; readonly trust: Trust } | null = null;
+type Copies = { input?: File; program?: File };
+let copies: Copies = {};
+/** They move into each report. */
+const buttons = byId('copies');
 /** Number of the latest audit: a report that comes after a later one began is dropped. */
 let latest = 0;
 
@@ -40,12 +47,21 @@ function computesRight(): boolean {
   return hex(sha256(utf8('abc'))) === known;
 }
 
-/** Takes files by what is in them, and audits if there is something to audit. */
-async function take(files: readonly File[]): Promise<void> {
+/** Takes files by what is in them, or as the reader says, and audits if there is something to audit. */
+async function take(files: readonly File[], as?: keyof Copies): Promise<void> {
   const notices: string[] = [];
+  const before = proof;
+  const given: Copies = {};
   for (const file of files) {
-    const fault = await takeFile(file).catch(() => 'cannot be read');
+    const fault = await takeFile(file, given, as).catch(() => 'cannot be read');
     if (fault !== null) notices.push(`${visible(file.name)} ${fault}.`);
+  }
+  // Copies belong to the receipt that they came with, or after.
+  copies = proof === before ? { ...copies, ...given } : given;
+  if (proof === null || proofKindOf(proof.bytes) !== 'receipt') {
+    for (const { name } of Object.values(given))
+      notices.push(`${visible(name)} is no receipt, state proof or trust file.`);
+    copies = {};
   }
   const isUseless = notices.length === files.length;
   if (isUseless && proof !== null)
@@ -56,24 +72,48 @@ async function take(files: readonly File[]): Promise<void> {
   await audit();
 }
 
-/** Why a file is of no use here; null if it was taken. */
-async function takeFile(file: File): Promise<string | null> {
-  if (file.size > proofBytesMax) return 'is larger than any receipt or state proof';
-  const bytes = new Uint8Array(await file.arrayBuffer());
-  if (proofKindOf(bytes) !== null) {
-    proof = { name: file.name, bytes };
+/** Why a file is of no use here; null if it was taken. What is nothing else is an input. */
+async function takeFile(file: File, given: Copies, as?: keyof Copies): Promise<string | null> {
+  const start = new Uint8Array(await file.slice(0, trustTextLengthMax + 1).arrayBuffer());
+  const isProgram = sameBytes(start.subarray(0, moduleMagic.length), moduleMagic);
+  if (as === 'program' || (as === undefined && isProgram)) {
+    if (!isProgram || file.size > programBytesMax) return 'is no built program (.wasm)';
+    given.program = file;
     return null;
   }
-  if (isAnswerProof(bytes)) return 'proves the answer of a machine: check it with anwansi verify';
-  const text = new TextDecoder().decode(bytes.subarray(0, trustTextLengthMax + 1));
-  if (!text.trimStart().startsWith('{')) return 'is no receipt, state proof or trust file';
+  if (as === undefined && proofKindOf(start) !== null) {
+    if (file.size > proofBytesMax) return 'is larger than any receipt or state proof';
+    proof = { name: file.name, bytes: new Uint8Array(await file.arrayBuffer()) };
+    return null;
+  }
+  if (as === undefined && isAnswerProof(start))
+    return 'proves the answer of a machine: check it with anwansi verify';
+  const text = new TextDecoder().decode(start);
+  if (as === 'input' || !/^\s*\{.*"(anwansi\/trust\/\d+|headerHash)"/s.test(text)) {
+    given.input = file;
+    return null;
+  }
+  return takeTrust(file.name, text);
+}
+
+function takeTrust(name: string, text: string): string | null {
   try {
-    trust = { name: file.name, trust: parseTrust(text) };
+    trust = { name, trust: parseTrust(text) };
     return null;
   } catch (error) {
     if (!(error instanceof TrustError)) throw error;
     return `is not a valid trust file: ${visible(error.message)}`;
   }
+}
+
+/** A file that the reader has chosen as a trust file, which is never taken for anything else. */
+async function takeAsTrust([file]: readonly File[]): Promise<void> {
+  const start = new Uint8Array(await file!.slice(0, trustTextLengthMax + 1).arrayBuffer());
+  const fault = takeTrust(file!.name, new TextDecoder().decode(start));
+  byId('notice').textContent = fault === null ? '' : `${visible(file!.name)} ${fault}.`;
+  if (fault !== null) return;
+  showTrust();
+  await audit();
 }
 
 async function audit(): Promise<void> {
@@ -82,12 +122,14 @@ async function audit(): Promise<void> {
   const { name, bytes } = proof;
   byId('chosen').textContent = visible(name);
   byId('choose').textContent = 'Choose another file';
-  byId('report').after(byId('trust'));
+  byId('report').after(buttons, byId('trust'));
   byId('report').replaceChildren();
   byId('busy').textContent = 'Checking …';
+  byId('no-copies').hidden = Object.keys(copies).length === 0;
+  buttons.hidden = byId('no-copies').hidden;
   // Lets the browser paint: the next step keeps it busy.
   await new Promise((resolve) => setTimeout(resolve, 40));
-  const report = await reportOf(name, bytes).catch((error: unknown) => `${error}`);
+  const report = await reportOf(name, bytes, copies).catch((error: unknown) => `${error}`);
   if (turn !== latest) return;
   byId('busy').textContent = '';
   if (typeof report === 'string') {
@@ -95,20 +137,36 @@ async function audit(): Promise<void> {
     return;
   }
   byId('report').replaceChildren(...report.sections);
+  const question = byId('report').querySelector('.question');
+  question?.append(buttons);
+  buttons.hidden = question === null;
   // If only the trust is missing, it is what to look at next.
   if (report.needsTrust) report.sections[0]!.after(byId('trust'));
   report.sections[0]!.focus();
 }
 
-async function reportOf(name: string, bytes: Uint8Array): Promise<Report> {
+async function reportOf(name: string, bytes: Uint8Array, given: Copies): Promise<Report> {
   if (!computesRight()) throw new Error('this browser computes a wrong SHA-256; try another one');
   const believed = trust?.trust ?? null;
   const clock = { nowMs: Date.now() };
   if (proofKindOf(bytes) === 'state-proof')
     return stateReport(auditStateProof(bytes, believed, clock));
-  const found = auditReceipt(bytes, believed, clock);
+  const open = () => chunksOf(given.input!);
+  const input = given.input && (await readInputCopy(bytes, { path: given.input.name, open }));
+  const program = given.program && new Uint8Array(await given.program.arrayBuffer());
+  const found = auditReceipt(bytes, believed, { ...clock, input, program });
   const fold = await foldAndRender(found.work, { workerSource });
-  return receiptReport(found, concludeAudit(found, { fold }), name);
+  return receiptReport(found, concludeAudit(found, { fold }), name, {
+    input: given.input?.name ?? null,
+    program: given.program?.name ?? null,
+    howToGive: { input: 'drop yours on this page', program: 'drop yours on this page to compare' },
+  });
+}
+
+async function* chunksOf(file: File): AsyncIterable<Uint8Array> {
+  const chunkBytes = 1024 * 1024;
+  for (let at = 0; at < file.size; at += chunkBytes)
+    yield new Uint8Array(await file.slice(at, at + chunkBytes).arrayBuffer());
 }
 
 function showTrust(): void {
@@ -123,23 +181,29 @@ function trustWords({ name, trust: believed }: NonNullable<typeof trust>): strin
   const { network, seats, policy, renewed } = believed;
   const since = renewed === undefined ? '' : ` at its start, known up to epoch ${renewed.epoch}`;
   return (
-    `${visible(name)}: network ${hex(network).slice(0, 12)} of ${count(seats.length, 'validator')}${since}. ` +
+    `${visible(name)}: network ${hex(network).slice(0, 12)} of ${count(seats.length, 'seat')}${since}. ` +
     `A job must allow for at most ${policy.loss} as the probability of a wrong result.`
   );
 }
 
-function chooseWith(id: string): void {
+function chooseWith(id: string, use: (files: readonly File[]) => Promise<void>): void {
   const input = byId(id) as HTMLInputElement;
   input.addEventListener('change', () => {
     const files = [...(input.files ?? [])];
     // The same file may have changed when it is chosen again.
     input.value = '';
-    if (files.length > 0) void take(files);
+    if (files.length > 0) void use(files);
   });
 }
 
-chooseWith('file');
-chooseWith('trust-file');
+chooseWith('file', take);
+chooseWith('trust-file', takeAsTrust);
+chooseWith('input-file', (files) => take(files, 'input'));
+chooseWith('program-file', (files) => take(files, 'program'));
+byId('no-copies').addEventListener('click', () => {
+  copies = {};
+  void audit();
+});
 byId('trust-dev').addEventListener('click', () => {
   trust = trust?.trust.kind === 'dev' ? null : { name: 'dev', trust: devTrust };
   showTrust();

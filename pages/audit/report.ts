@@ -1,19 +1,22 @@
-/** The report of an audit: the verdict and its meaning, the result, the lanes, the findings. */
+/** The report of an audit: the verdict, what was asked, the result, how sure it is, the findings. */
+import {
+  type CopyWords,
+  certaintySentences,
+  dateText,
+  type QuestionRow,
+  questionRows,
+} from '../../node/cli/question-text.ts';
 import { entryWords } from '../../node/cli/state-text.ts';
 import { hex } from '../../protocol/brand.ts';
-import { tryDecode } from '../../protocol/codec/codec.ts';
-import { programManifest } from '../../protocol/execution/manifest.ts';
 import { formatStateKey } from '../../protocol/ledger/entry.ts';
-import { genesisCodec } from '../../protocol/ledger/genesis.ts';
-import { formatRatio } from '../../protocol/ratio.ts';
-import type { Assurance } from '../../protocol/receipt/assurance.ts';
 import { type Audit, type Conclusion, failureSentence } from '../../protocol/receipt/audit.ts';
 import type { AuditVerdict, Finding } from '../../protocol/receipt/finding.ts';
+import { sourceOf } from '../../protocol/receipt/question.ts';
+import { developmentSentence, signerSentences } from '../../protocol/receipt/signers.ts';
 import type { StateAudit, StateFinding } from '../../protocol/receipt/state-audit.ts';
-import { isDevGenesis } from '../../protocol/receipt/trust.ts';
-import { count, element, visible } from '../elements.ts';
-import { lanesPicture } from './lanes.ts';
-import { resultView } from './result.ts';
+import { element, visible } from '../elements.ts';
+import { resultView, textView } from './result.ts';
+import { seatsView } from './seats.ts';
 
 /** Meaning and remedy of the codes that an audit can give, put here by the bundler. */
 declare const codes: Readonly<Record<string, readonly [meaning: string, remedy: string]>>;
@@ -47,18 +50,24 @@ const trustCodes = [
   'AUDIT_TRUST_STALE',
 ];
 
-export function receiptReport(audit: Audit, conclusion: Conclusion, file: string): Report {
-  const { verdict, code, result, findings } = conclusion;
-  const isDev = isDevelopment(audit.receipt);
+/** @param copies - The names of what the reader has given to compare, and how he can. */
+export function receiptReport(
+  audit: Audit,
+  conclusion: Conclusion,
+  file: string,
+  copies: CopyWords,
+): Report {
+  const { verdict, code, result, failure, findings } = conclusion;
+  const isVerified = verdict === 'verified';
+  const isDev = audit.signers?.isDevelopment ?? false;
+  const words = code === null ? verifiedWords(conclusion) : codeWords(verdict, code, isDev);
+  const sentences = isVerified ? certaintySentences(audit) : [];
   const sections = [
-    verdictPanel(
-      verdict,
-      code === null ? verifiedWords(audit, conclusion) : codeWords(verdict, code, isDev),
-      { isDev, hasFailed: conclusion.failure !== null },
-    ),
+    verdictPanel(verdict, words, { isDev, hasFailed: failure !== null }),
+    verdict === 'refuted' || audit.question === null ? null : questionView(audit, copies),
     result === null ? null : resultView(result, file),
-    verdict === 'verified' ? jobView(audit) : null,
-    audit.lanes === null ? null : lanesPicture(audit.lanes, audit.assurance!.seats),
+    isVerified ? section('How sure it is', ...sentences.map((one) => element('p', {}, one))) : null,
+    audit.lanes === null ? null : seatsView(audit.lanes, audit.assurance!.seats),
     findingsView(findings),
   ];
   return {
@@ -67,8 +76,8 @@ export function receiptReport(audit: Audit, conclusion: Conclusion, file: string
   };
 }
 
-export function stateReport({ verdict, code, findings, proof, proved }: StateAudit): Report {
-  const isDev = isDevelopment(proof);
+export function stateReport({ verdict, code, findings, signers, proved }: StateAudit): Report {
+  const isDev = signers?.isDevelopment ?? false;
   const words =
     proved === null
       ? codeWords(verdict, code!, isDev)
@@ -77,11 +86,12 @@ export function stateReport({ verdict, code, findings, proof, proved }: StateAud
   if (proved !== null) {
     const { key, value, height, timeMs } = proved;
     const entry = facts([
-      ['Entry', formatStateKey(key)],
-      ['Held', entryWords(key, value, height)],
-      ['At', `height ${height}, ${new Date(timeMs).toISOString()}`],
+      { name: 'Entry', text: formatStateKey(key) },
+      { name: 'Held', text: entryWords(key, value, height) },
+      { name: 'At', text: `height ${height}, ${dateText(timeMs)}` },
     ]);
-    sections.splice(1, 0, section('The entry', entry));
+    const doubts = signerSentences(signers!).map((one) => element('p', { className: 'hint' }, one));
+    sections.splice(1, 0, section('The entry', entry, ...doubts));
   }
   return { sections, needsTrust: trustCodes.includes(code ?? '') };
 }
@@ -95,24 +105,22 @@ function verdictPanel(
   words: string,
   { isDev, hasFailed = false }: { readonly isDev: boolean; readonly hasFailed?: boolean },
 ): HTMLElement {
-  const note =
-    verdict === 'verified' && isDev
-      ? 'It is from a development network, whose keys are public: anyone could have made this file, with any content.'
-      : null;
-  const [meaning, reason] = verdict === 'refuted' ? [refutedWords, words] : [words, note];
+  const isPublic = verdict === 'verified' && isDev;
+  const [first, second] =
+    verdict === 'refuted'
+      ? [refutedWords, words]
+      : isPublic
+        ? [developmentSentence, words]
+        : [words];
+  const title = hasFailed ? 'VERIFIED: failed' : verdictWords[verdict];
   return element(
     'section',
-    { className: `verdict ${verdict}`, tabIndex: -1 },
-    element('h2', {}, hasFailed ? 'VERIFIED: failed' : verdictWords[verdict]),
-    element('p', {}, meaning),
-    reason && element('p', { className: 'hint' }, reason),
+    { className: `verdict ${isPublic ? 'development' : verdict}`, tabIndex: -1 },
+    isPublic ? element('p', {}, element('strong', {}, first)) : null,
+    element('h2', {}, title),
+    isPublic ? null : element('p', {}, first),
+    second === undefined ? null : element('p', { className: 'hint' }, second),
   );
-}
-
-/** Whether a file says that it is from a development network; anyone can make such a file. */
-function isDevelopment(carried: { readonly genesis: Uint8Array } | null): boolean {
-  const genesis = carried && tryDecode(genesisCodec, carried.genesis);
-  return genesis !== null && isDevGenesis(genesis);
 }
 
 function codeWords(verdict: AuditVerdict, code: string, isDev: boolean): string {
@@ -123,51 +131,54 @@ function codeWords(verdict: AuditVerdict, code: string, isDev: boolean): string 
   return verdict === 'refuted' ? meaning : `${meaning} ${remedies[code] ?? remedy}`;
 }
 
-function verifiedWords({ assurance }: Audit, { failure, result, findings }: Conclusion): string {
-  if (result !== null) return assuranceWords('The result below', assurance!);
-  const worth = assuranceWords('This', assurance!);
-  if (failure !== null) {
-    const [first = '', ...rest] = failureSentence(failure);
-    return `${first.toUpperCase()}${rest.join('')}. ${worth}`;
-  }
+function verifiedWords({ failure, result, findings }: Conclusion): string {
+  if (result !== null) return 'The network ran the program below, and this is its result.';
+  if (failure !== null) return `${capitalized(failureSentence(failure))}.`;
   const fold = findings.find(({ check }) => check === 'fold')!;
-  return `The program cannot show the result of this job (${fold.because}). ${worth}`;
+  return `The program cannot show the result of this job (${fold.because}).`;
 }
 
-function assuranceWords(what: string, { tier, bound, seats, adversarial }: Assurance): string {
-  if (tier === 'none')
-    return `Nothing was checked. ${what} is wrong if a single validator that ran the job lied or erred.`;
-  const colluding = `${adversarial} of the network’s ${seats} validators collude`;
-  return bound === null
-    ? `${what} is right unless more than ${colluding}.`
-    : `${what} is wrong with a probability of at most ${formatRatio(bound)}, even if ${colluding}.`;
-}
+const capitalized = (text: string): string => text.replace(/^./, (first) => first.toUpperCase());
 
-/** What was asked: the program, its parameters and its input. */
-function jobView({ job, jobId, receipt, record }: Audit): HTMLElement {
-  const { name, version } = programManifest(receipt!.program);
-  const parameters = new TextDecoder().decode(job!.parameters);
-  const { input } = job!;
-  const generated = input.kind === 'generated';
-  return section(
-    'The job',
-    facts([
-      ['Program', name === '' ? 'without a name' : `${name} ${version}`],
-      ['Parameters', parameters === '' ? 'none' : parameters],
-      [
-        'Input',
-        generated ? 'none' : `${count(input.items, 'item')} with the root ${hex(input.root)}`,
-      ],
-      ['Ended', `at height ${record!.ended}`],
-      ['Id', hex(jobId!)],
-    ]),
+function questionView({ question, receipt, jobId }: Audit, copies: CopyWords): HTMLElement {
+  const rows = questionRows(question!, copies).map((row) => ({
+    ...row,
+    name: capitalized(row.name),
+  }));
+  const asked = section('What was asked', facts([...rows, { name: 'Job', text: hex(jobId!) }]));
+  asked.className = 'question';
+  const source = question!.program.bundled === null ? sourceOf(receipt!.program) : null;
+  if (source === null) return asked;
+  const caveat =
+    question!.program.comparison === 'same'
+      ? null
+      : 'Its author could have put any text there. Only a build of your own proves what ran.';
+  const title = `The ${source.isWhole ? 'source' : 'functions'} inside the program`;
+  const hint = caveat && element('p', { className: 'hint' }, caveat);
+  asked.append(
+    element(
+      'details',
+      {},
+      element('summary', {}, title),
+      hint,
+      textView(source.text, '`anwansi verify --source` has the rest.'),
+    ),
   );
+  return asked;
 }
 
-function facts(rows: readonly (readonly [string, string])[]): HTMLElement {
-  const cells = rows.flatMap(([name, text]) => [
+type Fact = { readonly name: string } & Pick<QuestionRow, 'text'> &
+  Partial<Pick<QuestionRow, 'details' | 'doubtful'>>;
+
+function facts(rows: readonly Fact[]): HTMLElement {
+  const cells = rows.flatMap(({ name, text, details = [], doubtful = false }) => [
     element('dt', {}, name),
-    element('dd', {}, visible(text)),
+    element(
+      'dd',
+      {},
+      element('span', { className: doubtful ? 'doubtful' : '' }, visible(text)),
+      ...details.map((one) => element('div', { className: 'hint' }, one)),
+    ),
   ]);
   return element('dl', {}, ...cells);
 }

@@ -60,9 +60,9 @@ function textOf(bytes: Uint8Array): string | null {
   }
 }
 
-function textView(text: string): HTMLElement {
+export function textView(text: string, rest = 'The saved file has the rest.'): HTMLElement {
   const shown = visible(text.slice(0, shownLengthMax));
-  const more = text.length > shownLengthMax ? '\n… The saved file has the rest.' : '';
+  const more = text.length > shownLengthMax ? `\n… ${rest}` : '';
   return element('pre', { tabIndex: 0, dir: 'auto' }, shown, more);
 }
 

@@ -43,7 +43,7 @@ export function openReceipt(
     save.href = URL.createObjectURL(new Blob([receipt as BlobPart], { type: bytesType }));
     save.hidden = false;
     report.replaceChildren(
-      ...receiptReport(found, conclusion, save.download).sections,
+      ...receiptReport(found, conclusion, save.download, noCopies).sections,
       trustNote(),
     );
     reported();
@@ -80,6 +80,12 @@ export function openReceipt(
     expect,
   };
 }
+
+const onAuditPage = 'the audit page compares it with yours';
+const noCopies = {
+  ...{ input: null, program: null },
+  howToGive: { input: onAuditPage, program: onAuditPage },
+};
 
 /** Never a type that a browser would open as a page. */
 const bytesType = 'application/octet-stream';

@@ -2,11 +2,11 @@
 import type { LaneRules } from '../aggregation/lane.ts';
 import { isReopened } from '../aggregation/walk.ts';
 import { mark } from '../assert.ts';
-import { hex } from '../brand.ts';
 import { faultyMax } from '../consensus/seats.ts';
 import type { Job } from '../job/job.ts';
 import { hiddenRules, hidesClaims, laneRules } from '../ledger/record.ts';
 import { compare, formatRatio, larger, one, type Ratio, ratio, zero } from '../ratio.ts';
+import { jointBound, laneBound } from '../sampling/accept.ts';
 import { acceptedRisk, drawBudget } from '../sampling/plan.ts';
 import type { HeaderAt, Network, ProvedRecord } from './case.ts';
 import { holds, type Ruling, untold } from './finding.ts';
@@ -34,19 +34,24 @@ export type Assurance = {
   readonly condition: string | null;
   /**
    * Blocks after which an author who colludes with K seats, and may wait for a draw that suits them,
-   * can expect one wrong result; null if `condition` applies instead.
+   * can expect one wrong result; null if `condition` applies instead, or with `isRedrawn`.
    */
   readonly patientBlocks: bigint | null;
   /** The same for f adversarial seats; null if even then a wrong value needs more. */
   readonly boundAtFaulty: Ratio | null;
-  /** Per lane, distinct keys behind the votes for the accepted claim, and waves drawn. */
+  /** Per lane, the seats that voted for the accepted claim, and waves drawn. */
   readonly validators: readonly number[];
   readonly waves: readonly number[];
+  /**
+   * A lane has no more than K votes, some from a wave whose time liars could choose. Its bound is
+   * that of its first draw alone, and can be above the loss.
+   */
+  readonly isRedrawn: boolean;
 };
 
 /** @see spec/protocol/receipt.md V37, V38 */
 export function assuranceOf(
-  { genesis, seats: holders }: Network,
+  { genesis }: Network,
   { id, record, plan }: ProvedRecord,
   job: Job,
   headerAt: HeaderAt,
@@ -54,8 +59,11 @@ export function assuranceOf(
 ): Assurance {
   const { seats, adversarial, perLane, lanesMax } = plan;
   const faulty = faultyMax(seats);
+  const isTimed = ({ waves }: AuditedLane): boolean => hidesClaims(record) && waves.length > 1;
+  const isRedrawn = lanes.some((lane) => isTimed(lane) && voters(lane).length <= adversarial);
   const worst = (bad: number): Ratio =>
     lanes.reduce((most, state, lane) => {
+      if (isTimed(state)) return larger(most, firstWaveBound(state, plan, bad));
       const rules = hidesClaims(record)
         ? hiddenRules(id, record, genesis.parameters, lane)
         : laneRules(record, plan, genesis.parameters, lane);
@@ -76,15 +84,37 @@ export function assuranceOf(
     anchorViews: headerAt(record.includedHeight).view - record.anchorView,
     loss: ratio(1n, 10n ** BigInt(job.lossExponent)),
     bound: certain ? null : bound,
-    patientBlocks: certain ? null : patientBlocks(plan, bound, lanes),
+    patientBlocks: certain || isRedrawn ? null : patientBlocks(plan, bound, lanes),
     condition: certain ? conditionOf(job.tier, adversarial, seats) : null,
     boundAtFaulty: boundAtFaulty.numerator === 0n ? null : boundAtFaulty,
-    validators: lanes.map((lane) => {
-      const votes = lane.seats.filter(({ verdict }) => verdict === 'agreed');
-      return new Set(votes.map(({ seat }) => hex(holders[seat]!.publicKey))).size;
-    }),
+    validators: lanes.map((lane) => voters(lane).length),
     waves: lanes.map(({ waves }) => waves.length),
+    isRedrawn,
   };
+}
+
+/** The seats that voted for the accepted claim, each once. */
+function voters({ seats }: Pick<AuditedLane, 'seats'>): readonly number[] {
+  return [...new Set(seats.flatMap(({ seat, verdict }) => (verdict === 'agreed' ? [seat] : [])))];
+}
+
+/**
+ * The bound of a hidden lane with later waves. Liars who hold back their commits choose the beacons
+ * of those among as many as they have time for; only the first draw is beyond their reach.
+ * @see spec/protocol/receipt.md V81
+ */
+function firstWaveBound(
+  lane: AuditedLane,
+  { seats, lanesMax, skippedViews }: ProvedRecord['plan'],
+  bad: number,
+): Ratio {
+  mark('V81');
+  if (voters(lane).length > bad) return zero;
+  const first = lane.seats.filter(({ wave }) => wave === 0);
+  const votes = voters({ seats: first }).length;
+  if (votes === 0) return one;
+  const chance = laneBound({ seats, adversarial: bad, votes, others: first.length - votes });
+  return jointBound(chance, lanesMax, drawBudget([skippedViews]));
 }
 
 /**
@@ -120,7 +150,29 @@ function patienceText({ patientBlocks: blocks }: Assurance): string {
   return blocks === null ? '' : `an author among them who may wait needs about ${blocks} blocks; `;
 }
 
-/** The assurance as a sentence. */
+/** How sure a result is, in one sentence for people who know no term of the protocol. */
+export function plainAssurance(assurance: Assurance): string {
+  const { tier, seats, adversarial, bound, validators, isRedrawn, loss } = assurance;
+  if (tier === 'none')
+    return 'Nothing was checked: it is wrong if one seat that computed it lied or erred.';
+  const least = Math.min(...validators);
+  const some = `${validators.every((count) => count === least) ? '' : 'At least '}${least}`;
+  const agreed = `${some} of ${seats} seats computed ${validators.length === 1 ? 'this' : 'each part'} and agree`;
+  if (bound === null)
+    return `${agreed}; it is wrong only if ${adversarial + 1} or more seats lie together.`;
+  if (compare(bound, one) === 0)
+    return `${agreed}, but liars could time the draws: if ${adversarial} seats lie together, it may well be wrong.`;
+  const above =
+    isRedrawn && compare(bound, loss) > 0
+      ? `, not the ${formatRatio(loss)} that the job asked for, since seats were drawn again`
+      : '';
+  return (
+    `${agreed}; if up to ${adversarial} seats lie together, it is wrong with a probability of ` +
+    `at most ${formatRatio(bound)}${above}.`
+  );
+}
+
+/** The assurance with all its figures. */
 export function assuranceSentence(assurance: Assurance): string {
   const { seats, adversarial, perLane, skippedViews, bound, condition, boundAtFaulty } = assurance;
   const worth =
@@ -134,12 +186,12 @@ export function assuranceSentence(assurance: Assurance): string {
   return (
     `${worth}; n ${seats}, K ${adversarial}, l ${perLane}, s ${skippedViews}${atFaulty}; ` +
     `loss ${formatRatio(assurance.loss)} was signed; ${patienceText(assurance)}` +
-    `validators a lane: ${assurance.validators.join(' ')}`
+    `seats a lane: ${assurance.validators.join(' ')}`
   );
 }
 
 /**
- * Compares the signed values of the job with the reader's policy, not the printed bound.
+ * Compares the job with the reader's policy: its signed values, and its bound where that is larger.
  * @see spec/protocol/receipt.md V39, V40
  */
 export function checkPolicy(assurance: Assurance, policy: Policy): Ruling<true> {
@@ -147,11 +199,12 @@ export function checkPolicy(assurance: Assurance, policy: Policy): Ruling<true> 
   const least = policyAdversarial(policy, assurance.seats);
   // Whoever accepts jobs without checks asks for no assurance.
   const isUnchecked = assurance.tier === 'none';
+  const loss = larger(assurance.loss, assurance.bound ?? zero);
   const weaker = [
     policy.tiers.includes(assurance.tier) ? [] : [`tier ${assurance.tier}`],
-    isUnchecked || compare(assurance.loss, policyLoss(policy)) <= 0
+    isUnchecked || compare(loss, policyLoss(policy)) <= 0
       ? []
-      : [`loss ${formatRatio(assurance.loss)} where ${policy.loss} is asked`],
+      : [`loss ${formatRatio(loss)} where ${policy.loss} is asked`],
     isUnchecked || assurance.adversarial >= least
       ? []
       : [`${assurance.adversarial} adversarial seats assumed where ${least} are asked`],

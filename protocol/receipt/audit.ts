@@ -8,7 +8,9 @@
  *    (`case.ts`), signed by the seats of the genesis or by later ones (`handover.ts`).
  * 2. job, draw: the job is valid, and the seats were drawn by the beacon (`drawing.ts`).
  * 3. lanes: their statements lead to the accepted results (`lane.ts`, `replay.ts`).
- * 4. assurance: the error bound satisfies the reader's policy (`assurance.ts`, `trust.ts`).
+ * 4. question: the program is the job's, and is compared with the reader's, as is the input
+ *    (`question.ts`).
+ * 5. assurance: the error bound satisfies the reader's policy (`assurance.ts`, `trust.ts`).
  *
  * The last step runs the program: `auditReceipt` returns the work (values to fold and render), the
  * host does it in its sandbox, and `concludeAudit` gives the verdict. A reader can also have
@@ -57,6 +59,7 @@ import {
   verdictOf,
 } from './finding.ts';
 import { type AuditedLane, checkLane, type LaneReport, laneReport, permutations } from './lane.ts';
+import { type InputCopy, type Question, questionOf } from './question.ts';
 import { parseReceipt, type Receipt } from './receipt.ts';
 import {
   checkReexecution,
@@ -65,15 +68,19 @@ import {
   type ReexecutionWish,
   reexecutionPlan,
 } from './reexecution.ts';
+import type { Signers } from './signers.ts';
 import type { Trust } from './trust.ts';
 
 export type AuditOptions = {
   /** Signature checks; {@link portableSuite} where nothing faster is at hand. */
   readonly suite?: CryptoSuite;
-  /** The reader's clock, `Date.now()`. Only a policy with `recent` needs it. */
+  /** The reader's clock, `Date.now()`. Without it, a header from the future goes unnoticed. */
   readonly nowMs?: number;
   /** Subtasks that the reader wants to execute again. */
   readonly reexecute?: ReexecutionWish;
+  /** The reader's copies of the input and the program. The job must have been run on these. */
+  readonly input?: InputCopy | undefined;
+  readonly program?: Uint8Array | undefined;
 };
 
 /** The remaining work for a sandbox: fold the values from left to right, then render. */
@@ -102,6 +109,10 @@ export type Audit = {
   readonly jobId: Digest | null;
   readonly job: Job | null;
   readonly record: JobRecord | null;
+  /** Null unless a quorum signed its final header. */
+  readonly signers: Signers | null;
+  /** What was asked; null unless the file proves its job and has that job's program. */
+  readonly question: Question | null;
   /** The following five are only set if every lane is valid. */
   readonly assurance: Assurance | null;
   /** For each lane, the status of every drawn seat when it closed. */
@@ -164,7 +175,7 @@ export function auditReceipt(
     return ruling.value;
   };
   const evidence = gatherEvidence(bytes, trust, options, tell);
-  const { receipt, proved, job } = evidence;
+  const { receipt, proved, job, signers, question } = evidence;
   const sound =
     evidence.lanes === null || trust === null
       ? null
@@ -175,6 +186,8 @@ export function auditReceipt(
     jobId: proved?.id ?? null,
     job,
     record: proved?.record ?? null,
+    signers,
+    question,
     ...(sound ?? { assurance: null, lanes: null, work: null, failure: null, reexecution: null }),
   };
   const audit: Audit = { findings, verdict: 'cannot-tell', ...known };
@@ -198,6 +211,8 @@ type Evidence = {
   readonly receipt: Receipt | null;
   readonly proved: ProvedRecord | null;
   readonly job: Job | null;
+  readonly signers: Signers | null;
+  readonly question: Question | null;
   readonly lanes: SoundReceipt | null;
 };
 
@@ -205,14 +220,15 @@ type Evidence = {
 function gatherEvidence(
   bytes: Uint8Array,
   trust: Trust | null,
-  { suite = portableSuite, nowMs }: AuditOptions,
+  { suite = portableSuite, nowMs, ...copies }: AuditOptions,
   tell: Tell,
 ): Evidence {
   const receipt = tell('receipt', readReceipt(bytes));
-  const nothing: Evidence = { receipt, proved: null, job: null, lanes: null };
-  if (receipt === null) return nothing;
+  const unread = { receipt, proved: null, job: null, question: null, lanes: null };
+  if (receipt === null) return { ...unread, signers: null };
   const start = tell('network', checkNetwork(receipt, trust, suite));
   const finality = start && tell('finality', checkFinality(receipt, start, trust, nowMs));
+  const nothing: Evidence = { ...unread, signers: finality?.signers ?? null };
   const proved = finality && tell('record', checkRecord(receipt, finality.final));
   if (start === null || proved === null) return nothing;
   const { sets } = finality!;
@@ -225,10 +241,13 @@ function gatherEvidence(
   const lanes = checkLanes({ receipt, network, proved, headerAt, job: job!, plan }, tell);
   const program = tell('program', checkProgram(receipt, job!));
   const sound = lanes !== null && program !== null;
+  const { timeMs } = headerAt(proved.ended);
+  const question = program && questionOf(job!, receipt.program, timeMs, copies, tell);
   return {
-    receipt,
+    ...nothing,
     proved,
     job,
+    question,
     lanes: sound ? { receipt, network, proved, headerAt, job: job!, plan, lanes } : null,
   };
 }
@@ -315,7 +334,7 @@ function failureOf({ subtasks }: Job, lanes: readonly AuditedLane[]): JobFailure
 /** Adds a finding for each check that was not reached. */
 function fillSkipped(findings: Finding[]): void {
   const told = new Set(findings.map(({ check }) => check));
-  const cause = findings.findLast(({ status }) => status !== 'ok');
+  const cause = findings.findLast(({ check, status }) => status !== 'ok' && !/^same-/.test(check));
   for (const check of checks)
     if (!told.has(check) && check !== 'fold' && check !== 'reexecution')
       findings.push(

@@ -19,12 +19,14 @@ import { hasEpochs } from '../ledger/succession.ts';
 import { verifyInclusion } from '../merkle/list.ts';
 import { verifyMapProof } from '../merkle/proof.ts';
 import { isKnownVersion } from '../params.ts';
+import { isFuture, whyImpossible } from './chain-time.ts';
 import { fails, holds, type Ruling, untold } from './finding.ts';
 import { followHandovers, type SeatSet } from './handover.ts';
 import { neededHeights } from './heights.ts';
 import { genesisHeader } from './network.ts';
 import type { Receipt } from './receipt.ts';
 import { otherSuccession, staleSeats } from './renewal.ts';
+import { type Signers, signersOf } from './signers.ts';
 import { isDevGenesis, sameSeats, type Trust } from './trust.ts';
 import { finalVotesFault } from './votes.ts';
 
@@ -97,7 +99,11 @@ export function short(digest: Uint8Array): string {
 }
 
 /** A final header, and the sets of seats from the genesis up to it. */
-export type Finality = { readonly final: Header; readonly sets: readonly SeatSet[] };
+export type Finality = {
+  readonly final: Header;
+  readonly sets: readonly SeatSet[];
+  readonly signers: Signers;
+};
 
 /** @see spec/protocol/receipt.md V16, V17 */
 export function checkFinality(
@@ -120,11 +126,28 @@ export function checkFinality(
     mark('V16');
     return fails('AUDIT_CERTIFICATE', `the Final votes for height ${final.height}: ${wrong}`);
   }
+  const { genesis } = network;
+  const signed = [...handovers.map(({ header }) => header), final];
+  for (const header of signed) {
+    const never = whyImpossible(header, genesis);
+    if (never !== null)
+      return fails('AUDIT_IMPOSSIBLE_HEADER', `the header of height ${header.height} ${never}`);
+  }
+  const signers = signersOf(genesis, sets, network.known ? trust : null, nowMs);
+  const finality = { final, sets, signers };
+  const early = signed.find(({ timeMs }) => isFuture(timeMs, genesis, nowMs));
+  if (early !== undefined) {
+    const minutes = Math.floor((early.timeMs - nowMs!) / 60_000);
+    const because = `the header of height ${early.height} is dated ${minutes} minutes after now`;
+    return untold('AUDIT_FUTURE', because, finality);
+  }
   if (trust?.kind === 'checkpoint' && network.known) {
+    if (isFuture(trust.renewed?.timeMs ?? 0, genesis, nowMs))
+      return untold('AUDIT_FUTURE', 'the trust file was renewed to a time after now', finality);
     const other = otherSuccession(trust, { final, handovers });
     if (other !== null) return fails('AUDIT_OTHER_SUCCESSION', other);
-    const stale = staleSeats(trust, { final, handovers }, network.genesis, nowMs);
-    if (stale !== null) return untold(stale.code, stale.because, { final, sets });
+    const stale = staleSeats(trust, { final, handovers }, genesis, nowMs);
+    if (stale !== null) return untold(stale.code, stale.because, finality);
   }
   mark('V17');
   const { epoch, height } = final;
@@ -132,7 +155,7 @@ export function checkFinality(
   return holds(
     `${votes.length} of ${last.seats.length} seats signed height ${height}, ` +
       `${short(headerHash(final))}, as final${epoch === 0 ? '' : crossed}`,
-    { final, sets },
+    finality,
   );
 }
 

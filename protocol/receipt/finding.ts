@@ -16,7 +16,8 @@ export const checks = [
   'fold',
   'reexecution',
 ] as const;
-export type Check = (typeof checks)[number];
+/** Beside them, comparisons with the reader's own copies of the input and the program. */
+export type Check = (typeof checks)[number] | 'same-input' | 'same-program';
 
 /** `skipped`: not checked. `unknown`: cannot be decided from the available data. */
 export type FindingStatus = 'ok' | 'failed' | 'skipped' | 'unknown';

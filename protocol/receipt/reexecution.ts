@@ -6,8 +6,8 @@ import { stream } from '../crypto/stream.ts';
 import type { Job } from '../job/job.ts';
 import { laneSubtasks, subtaskItems } from '../job/split.ts';
 import type { LaneClaim } from '../job/statement.ts';
-import { listRoot } from '../merkle/list.ts';
 import { fails, holds, type Ruling, skips } from './finding.ts';
+import { isInputOf } from './question.ts';
 
 /** What a reader wants to execute again. */
 export type ReexecutionWish = {
@@ -53,7 +53,7 @@ export function reexecutionPlan(
       mark('V42');
       return skips('AUDIT_NO_INPUT', 'the items come from a blob, and no input was given');
     }
-    if (cids.length !== input.items || !sameBytes(listRoot(cids), input.root)) {
+    if (!isInputOf(job, cids)) {
       mark('V43');
       return skips('AUDIT_OTHER_INPUT', "the input that was given is not the job's");
     }

@@ -9,7 +9,8 @@
 import { assert, mark } from '../assert.ts';
 import { sameBytes } from '../brand.ts';
 import { epochCodec, heldEpochCount } from '../ledger/epoch.ts';
-import type { Genesis } from '../ledger/genesis.ts';
+import { type Genesis, genesisCodec } from '../ledger/genesis.ts';
+import { isFuture, whyImpossible } from './chain-time.ts';
 import type { Receipt } from './receipt.ts';
 import type { Checkpoint, Renewal } from './trust.ts';
 
@@ -25,13 +26,23 @@ function renewalOf({ final: { epoch, timeMs }, handovers = [] }: SignedHistory):
 }
 
 /**
- * Moves a checkpoint forward to the epoch of a file. Returns the same object if that is no later one.
+ * Moves a checkpoint forward to the epoch of a file. Returns the same object if that is no later one,
+ * or cannot have begun.
  * @param verified - A receipt or state proof that was verified with this checkpoint.
+ * @param nowMs - The reader's clock, `Date.now()`, if the audit had none.
  * @see spec/protocol/receipt.md V75
  */
-export function renewTrust(trust: Checkpoint, verified: SignedHistory): Checkpoint {
+export function renewTrust(
+  trust: Checkpoint,
+  verified: SignedHistory & Partial<Pick<Receipt, 'genesis'>>,
+  nowMs?: number,
+): Checkpoint {
   assert(sameBytes(verified.final.network, trust.network), 'a verified file is of this network');
   if (verified.final.epoch <= (trust.renewed?.epoch ?? 0)) return trust;
+  const { final, genesis: carried } = verified;
+  const genesis = carried === undefined ? null : genesisCodec.decode(carried);
+  if (genesis !== null && (whyImpossible(final, genesis) || isFuture(final.timeMs, genesis, nowMs)))
+    return trust;
   mark('V75');
   return { ...trust, renewed: renewalOf(verified) };
 }

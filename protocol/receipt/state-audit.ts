@@ -22,6 +22,7 @@ import {
   verdictOf,
 } from './finding.ts';
 import { genesisHeader } from './network.ts';
+import type { Signers } from './signers.ts';
 import { parseStateProof, type StateProof } from './state-proof.ts';
 import type { Trust } from './trust.ts';
 
@@ -56,12 +57,14 @@ export type StateAudit = {
   readonly proof: StateProof | null;
   /** What is proved; null unless verified. */
   readonly proved: ProvedEntry | null;
+  /** Null unless a quorum signed its header. */
+  readonly signers: Signers | null;
 };
 
 export type StateAuditOptions = {
   /** Signature checks; {@link portableSuite} where nothing faster is at hand. */
   readonly suite?: CryptoSuite;
-  /** The reader's clock, `Date.now()`. Only a policy with `recent` needs it. */
+  /** The reader's clock, `Date.now()`. Without it, a header from the future goes unnoticed. */
   readonly nowMs?: number;
 };
 
@@ -90,7 +93,7 @@ export function auditStateProof(
   fillSkipped(findings);
   const { verdict, code } = verdictOf(findings);
   const proved = verdict === 'verified' ? provedEntry(proof!, network!) : null;
-  return { findings, verdict, code, proof, proved };
+  return { findings, verdict, code, proof, proved, signers: finality?.signers ?? null };
 }
 
 function readProof(bytes: Uint8Array): Ruling<StateProof> {

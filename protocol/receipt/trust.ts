@@ -230,7 +230,7 @@ function parsePolicy(value: unknown): Policy {
 function parseJson(text: string): unknown {
   if (text.length > trustTextLengthMax) refuse('file', `at most ${trustTextLengthMax} characters`);
   try {
-    return JSON.parse(text);
+    return JSON.parse(text.replace(/^\ufeff/, ''));
   } catch {
     return refuse('file', 'JSON');
   }
@@ -260,8 +260,8 @@ function count(value: unknown, at: string, expected: string): number {
 }
 
 function bytes(value: unknown, at: string, length: number): Uint8Array {
-  const read = typeof value === 'string' ? unhex(value) : null;
-  return read?.length === length ? read : refuse(at, `${length} bytes in lower-case hexadecimal`);
+  const read = typeof value === 'string' ? unhex(value.toLowerCase().replace(/^0x/, '')) : null;
+  return read?.length === length ? read : refuse(at, `${length} bytes in hexadecimal`);
 }
 
 function refuse(at: string, expected: string): never {

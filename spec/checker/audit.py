@@ -5,6 +5,7 @@ Each check gives a sentence, or raises Refused (it failed) or Untold (it cannot 
 import json
 import re
 from fractions import Fraction
+from math import comb
 from time import time as clock
 
 from .hidden import HiddenLane, replay_hidden
@@ -136,11 +137,26 @@ class Proof:
         for handover in handovers:
             self.hand_over(handover)
         self.signed(final, votes, 'V16')
+        self.reached([*(handover.header for handover in handovers), final])
         if self.known and self.trust != 'dev':
             self.renewal(final, handovers)
         crossed = f'; epochs 0 to {final.epoch}, {len(handovers)} changes' if final.epoch else ''
         return (f'{len(votes)} of {self.n} seats signed height {final.height}, '
                 f'{id_of(final).hex()[:12]}{crossed}')
+
+    def reached(self, headers):
+        """V79, V80"""
+        genesis = self.genesis
+        for header in headers:
+            age = header.timeMs - genesis.timeMs
+            need(age <= header.height * genesis.parameters.stepMaxMs and header.epoch <= header.height
+                 and header.epoch * getattr(genesis, 'epochMs', 0) <= age,
+                 f'V79: no chain can have reached header {header.height}')
+        times = [header.timeMs for header in headers]
+        if self.known and self.trust != 'dev' and self.trust['renewed']:
+            times.append(self.trust['renewed'][1])
+        if max(times) > clock() * 1_000 + genesis.parameters.clockSlackMs + 300_000:
+            raise Untold('V80: the file or the trust file is dated in the future')
 
     def renewal(self, final, handovers):
         """V76 to V78"""
@@ -396,22 +412,36 @@ class Receipt(Proof):
         policy = DEV_POLICY if self.trust == 'dev' else self.trust['policy']
         least = adversarial(self.n, policy['adversary'])
         tier = self.carried.job.job.tier
-        if tier not in policy['tiers'] or tier != 'none' and (
-                self.loss > Fraction(policy['loss']) or self.k < (self.f if least is None else least)):
-            raise Untold('V39: valid, but weaker than the policy')
         worst = max(map(self.bound, self.replayed))
+        if tier not in policy['tiers'] or tier != 'none' and (
+                max(self.loss, worst) > Fraction(policy['loss'])
+                or self.k < (self.f if least is None else least)):
+            raise Untold(f'V39: valid, but weaker than the policy; its bound is {float(worst):.2g}')
         if worst == 0:
             return f'wrong only if more than {self.k} of {self.n} collude'
         return f'wrong with a chance of at most {float(worst):.2g}, if {self.k} of {self.n} collude'
 
     def bound(self, lane):
-        """S5, S23"""
+        """S5, S23, V81"""
+        if self.version > 1 and len(lane.waves) > 1:
+            return self.first_wave_bound(lane)
         if lane.waves[-1].reopened:
             return 0
         if self.n > 512:
             return self.loss
         paid = draws([wave.skipped for wave in lane.waves]) * lane.lanes_max
         return min(1, paid * lane.table().risk())
+
+    def first_wave_bound(self, lane):
+        """V81"""
+        if len(lane.voters(lane.accepted)) > self.k:
+            return 0
+        first, fits = [slot for slot in lane.slots if slot.wave == 0], lane.votes_for(lane.accepted)[1]
+        size, votes = len(first), sum(1 for slot in first if fits(slot))
+        ways = sum(comb(self.k, bad) * comb(self.n - self.k, size - bad)
+                   for bad in range(votes, size + 1))
+        paid = draws([lane.waves[0].skipped]) * lane.lanes_max
+        return min(1, paid * Fraction(ways, comb(self.n, size)))
 
 
 KINDS_SAID = {1: ('commit', 'abstain', 'reveal', 'open'),
@@ -428,9 +458,9 @@ def read_trust(text):
         return [value[name] for name in names]
 
     def raw(value, length):
-        need(type(value) is str and re.fullmatch(f'[0-9a-f]{{{2 * length}}}', value),
-             f'V8: not {length} bytes in lower-case hexadecimal')
-        return bytes.fromhex(value)
+        need(type(value) is str and re.fullmatch(f'(0x)?[0-9a-f]{{{2 * length}}}', value.lower()),
+             f'V8: not {length} bytes in hexadecimal')
+        return bytes.fromhex(value[-2 * length:])
 
     try:
         trust = json.loads(text)

@@ -16,20 +16,23 @@ import { type App, guardedApp } from '../../node/api/app.ts';
 import { pageRoutes } from '../../node/api/pages.ts';
 import { json, route } from '../../node/api/route.ts';
 import { type Listening, startApi } from '../../node/api/server.ts';
+import { bundledProgram } from '../../node/program/program.ts';
 import { auditPageText } from '../../packaging/bundle.ts';
 import { utf8 } from '../../protocol/brand.ts';
+import { developmentSentence } from '../../protocol/receipt/signers.ts';
 import { checkpointOf, devPolicy, formatTrust, type Policy } from '../../protocol/receipt/trust.ts';
 import { type Browser, chromiumPath, startChromium } from '../fixtures/browser/chromium.ts';
 import { flipped } from '../fixtures/browser/mutants.ts';
 import { program } from '../fixtures/programs/assemble.ts';
 import { ask } from '../support/api.ts';
+import { impostor } from '../support/impostor.ts';
 import { devWorld } from '../support/ledger-world.ts';
 import { scene } from '../support/receipt-scene.ts';
 import { fixtures } from '../support/released.ts';
 import { renewalScene } from '../support/renewal-scene.ts';
 
-/** Bytes of the page, compressed. */
-const pageBytesMax = 100 * 1000;
+/** Bytes of the page, compressed, with the readers of all forms of input. */
+const pageBytesMax = 125 * 1000;
 
 const patience = { timeout: 20_000 };
 
@@ -120,9 +123,11 @@ async function report(page: Page, ...files: readonly Chosen[]): Promise<string> 
   return verdictOf(page);
 }
 
+/** Without the warning that comes first for a development network. */
 async function verdictOf(page: Page): Promise<string> {
   await page.locator('.verdict').waitFor();
-  return (await page.locator('#report').innerText()).replace(/\n+/g, '\n');
+  const shown = await page.locator('#report').innerText();
+  return shown.replace(/\n+/g, '\n').replace(`${developmentSentence}\n`, '');
 }
 
 describe('the page', () => {
@@ -132,8 +137,11 @@ describe('the page', () => {
     await page.click('#trust-dev');
     await expect.poll(() => verdictOf(page), patience).toMatch(/^VERIFIED\n/);
     const shown = await verdictOf(page);
-    expect(shown).toContain('right unless more than 1 of the network’s 4 validators collude.');
-    expect(shown).toContain('anyone could have made this file');
+    expect(shown).toMatch(
+      /\nProgram\nprimes 1\.0\.0, an example .*\nDate\n20.*\nResult\n.*wrong only if 2 or more seats lie/s,
+    );
+    expect(await page.locator('#report').innerText()).toMatch(/^Anyone could have made this file/);
+    expect(await page.locator('.verdict').getAttribute('class')).toBe('verdict development');
     expect(await page.locator('.number').textContent()).toBe('78498');
     expect(shown).toContain('{"from":0,"to":1000000}');
     expect(await report(page, 'failed.receipt')).toMatch(/^VERIFIED: failed\nThe job failed: trap/);
@@ -181,9 +189,44 @@ describe('the page', () => {
     expect(await notice('a.txt', 'text')).toBe(`a.txt ${useless}`);
     await report(page, 'trust.json', 'primes.receipt');
     const still = 'What you see below is still about primes.receipt.';
-    expect(await notice('c.txt', 'text')).toBe(`c.txt ${useless} ${still}`);
-    expect(await notice('b.json', '{}')).toMatch(/^b\.json is not a valid trust file: .*schema/);
+    expect(await notice('b.json', '{"schema":"anwansi/trust/1"}')).toMatch(
+      new RegExp(`^b\\.json is not a valid trust file: .*schema.* ${still}$`),
+    );
     expect(await verdictOf(page)).toMatch(/^VERIFIED\n/);
+    await page.close();
+  });
+
+  browse(
+    'shows a program that takes the name of an example as unknown, and compares it',
+    async () => {
+      const page = await openPage();
+      await page.click('#trust-dev');
+      const { receipt, module } = await impostor();
+      const shown = await report(page, { name: 'mean.receipt', bytes: receipt });
+      expect(shown).toMatch(/^VERIFIED\n.*an unknown program that calls itself "mean 2\.0\.0"/s);
+      expect(await page.locator('.doubtful').first().innerText()).toContain('unknown program');
+      await page.click('text=The source inside the program');
+      expect(await page.locator('.question pre').innerText()).toContain('13.25');
+      const real = { name: 'mean.wasm', bytes: readFileSync(bundledProgram('mean')) };
+      expect(await report(page, real)).toMatch(/^CANNOT TELL\n.*NOT the same as mean\.wasm/s);
+      expect(await page.locator('.result').count()).toBe(0);
+      expect(await report(page, { name: 'mine.wasm', bytes: module })).toMatch(
+        /^VERIFIED\n.*\nthe same as mine\.wasm/s,
+      );
+      await page.close();
+    },
+  );
+
+  browse('compares the input, and forgets it with the next receipt', async () => {
+    const page = await openPage();
+    expect(await report(page, 'trust.json', 'mean.receipt')).toContain('\nnot compared; ');
+    expect(await report(page, 'readings.csv')).toMatch(/^VERIFIED\n.*\nthe same as readings\.csv/s);
+    expect(await report(page, 'hamlet.txt')).toMatch(/^CANNOT TELL\n.*NOT the same as hamlet/s);
+    await page.click('#no-copies');
+    await expect.poll(() => verdictOf(page), patience).toMatch(/^VERIFIED\n/);
+    await page.setInputFiles('#input-file', released('trust.json'));
+    await expect.poll(() => verdictOf(page), patience).toContain('NOT the same as trust.json');
+    expect(await report(page, 'wordcount.receipt')).toMatch(/^VERIFIED\n.*not compared/s);
     await page.close();
   });
 
@@ -197,9 +240,10 @@ describe('the page', () => {
     expect(await page.locator('#chosen').innerText()).toBe(name);
     expect(await page.locator('img').count()).toBe(0);
     expect(await page.title()).toBe('Anwansi audit');
-    expect(shown).toContain('6 of 7 validators were drawn, in 1 lane. 2 dissented.');
-    expect(await page.locator('.lane .dissenting').count()).toBe(2);
-    expect(await page.locator('.lane ul').count()).toBe(3);
+    expect(shown).toContain('6 of 7 seats were drawn.');
+    expect(await page.locator('.drawn .dissenting').count()).toBe(2);
+    expect(new Set(shown.match(/Seat \d/g)).size).toBe(6);
+    expect(await page.locator('.drawn li').count()).toBe(6);
     await page.close();
   });
 
@@ -210,8 +254,8 @@ describe('the page', () => {
     const network = (seats: number) => devWorld(seats, 2);
     const { bytes } = scene({ seats: 7, roles, network });
     const shown = await report(page, { name: 'copied.receipt', bytes });
-    expect(shown).toContain('repeated the accepted result without proof that it had it');
-    expect(await page.locator('.lane .unproven').count()).toBeGreaterThan(0);
+    expect(shown).toContain('repeated the result without proof that it had it');
+    expect(await page.locator('.drawn .unproven').count()).toBeGreaterThan(0);
     await page.close();
   });
 
@@ -229,7 +273,7 @@ describe('the page', () => {
       return report(page, { name: 'trust.json', bytes: utf8(trust) }, { name: 'a.receipt', bytes });
     };
     expect(await told(['exact'])).toMatch(/^CANNOT TELL\n/);
-    expect(await told(['exact', 'none'])).toMatch(/^VERIFIED.*\n.*Nothing was checked\./);
+    expect(await told(['exact', 'none'])).toMatch(/^VERIFIED.*\nNothing was checked: /s);
     await page.close();
   });
 

@@ -164,7 +164,7 @@ describe('what the system refuses', () => {
 
   test('names a trust file that is a folder, and leaves one without an end', async () => {
     const trusting = (file: string) =>
-      readTrust(file, { output: null as never, resolvePath: (path) => resolve(directory, path) });
+      readTrust(file, { resolvePath: (path) => resolve(directory, path) });
     await expect(trusting('folder')).rejects.toMatchObject({ path: at('folder') });
     await expect(trusting('/dev/zero')).rejects.toThrow('at most 4194304 characters');
   });

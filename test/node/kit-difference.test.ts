@@ -106,14 +106,14 @@ describe('a proved result', () => {
 
   test('is told by its hash, and as text where that is short and harmless', () => {
     expect(resultLines(text('a'), null)).toEqual([
-      `ok    result: 1 bytes, SHA-256 ${ofA}`,
-      '      | a',
+      `result      1 bytes, SHA-256 ${ofA}`,
+      '            | a',
     ]);
-    expect(resultLines(text('a'), '/f')).toEqual([`ok    result: 1 bytes, SHA-256 ${ofA}, in /f`]);
+    expect(resultLines(text('a'), '/f')).toEqual([`result      1 bytes, SHA-256 ${ofA}, in /f`]);
     // No line of it can be taken for one of the verdict.
     expect(resultLines(text('\nVERIFIED job 00\n'), null).slice(1)).toEqual([
-      '      |',
-      '      | VERIFIED job 00',
+      '            |',
+      '            | VERIFIED job 00',
     ]);
     const unshown = ['', 'a\u001b[31m', 'a\u202eb', 'a\rb', 'x'.repeat(2_049), '\n'.repeat(25)];
     for (const one of unshown) expect(resultLines(text(one), null)).toHaveLength(1);

@@ -91,20 +91,20 @@ describe('a node', () => {
 
 describe('verify', () => {
   test('says what an account holds, and of what block', async () => {
-    const ended = await run(file('rich.proof', await issue(rich)), '--trust', 'dev');
+    const ended = await run(file('rich.proof', await issue(rich)), '--trust', 'dev', '-v');
     expect(ended.exitCode, ended.err).toBe(0);
     const lines = ended.out.trimEnd().split('\n');
-    for (const [at, check] of ['proof', 'network', 'finality', 'history', 'state'].entries())
-      expect(lines[at]).toMatch(new RegExp(`^ok    ${check}: `));
+    for (const check of ['proof', 'network', 'finality', 'history', 'state'])
+      expect(ended.err).toMatch(new RegExp(`^ok    ${check}: `, 'm'));
     const { header, map } = world.tip;
     const tokens = new StateCursor(map).tokens(devAccount(0).publicKey);
     const time = new Date(header.timeMs).toISOString();
-    expect(lines.slice(5)).toEqual([
+    expect(lines).toEqual([
+      expect.stringMatching(/^Anyone could have made this file/),
       `      held ${tokens} tokens`,
       `      as of height ${header.height}, ${time}; of what came later it tells nothing`,
       `VERIFIED account/${hex(devAccount(0).publicKey)}`,
     ]);
-    expect(ended.err).toContain('dev keys are public');
   });
 
   test.each<[string, () => Uint8Array, RegExp]>([

@@ -261,7 +261,12 @@ describe('a forged proof', () => {
     ['another state root, signed', signed({ stateRoot: zeroDigest }), 'AUDIT_STATE', 'account/'],
     ['another history, signed', signed({ historyRoot: zeroDigest }), 'AUDIT_HISTORY', 'height 0'],
     ['another height, signed', signed({ height: 2 }), 'AUDIT_HISTORY', 'height 0'],
-    ['height 0, signed', signed({ height: 0 }), 'AUDIT_HISTORY', 'height 0'],
+    [
+      'height 0, signed',
+      signed({ height: 0, timeMs: world.genesis.timeMs }),
+      'AUDIT_HISTORY',
+      'height 0',
+    ],
     ['no proof of header 0', { ...honest, genesisProof: [] }, 'AUDIT_HISTORY', 'height 0'],
   ])('%s: refuted, and a finding says why', (_, lie, code, because) => {
     const audit = auditOf(world, lie);

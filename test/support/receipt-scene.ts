@@ -1,7 +1,8 @@
 /** Set a scene: a ledger on which one job has ended, with its receipt and an auditor at hand. */
 import { utf8 } from '../../protocol/brand.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
-import type { Job } from '../../protocol/job/job.ts';
+import { type Job, jobId } from '../../protocol/job/job.ts';
+import { StateCursor } from '../../protocol/ledger/state.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { listRoot } from '../../protocol/merkle/list.ts';
 import { type Audit, type AuditOptions, auditReceipt } from '../../protocol/receipt/audit.ts';
@@ -10,6 +11,7 @@ import { receiptCodec } from '../../protocol/receipt/receipt.ts';
 import { checkpointOf, devPolicy, type Trust } from '../../protocol/receipt/trust.ts';
 import {
   fakeWorld,
+  hiddenWorld,
   type LedgerWorld,
   type SeatRole,
   smallProgram,
@@ -60,6 +62,32 @@ export function scene({
   return { world, id: id!, bytes, trust, audit };
 }
 
+/** A job of one lane under rules 2, of whose first draw so many seats are silent. */
+export function redrawnScene({
+  silent,
+  world = hiddenWorld(64),
+  ...job
+}: { readonly silent: number | 'all'; readonly world?: LedgerWorld } & Partial<Job>): {
+  readonly bytes: Uint8Array;
+  readonly audit: (policyLoss: string) => Audit;
+} {
+  const signed = world.job(smallProgram, { subtasks: 1, adversary: '1/5', ...job });
+  const id = jobId(signed.job);
+  world.block([{ kind: 'job', signed }]);
+  world.block();
+  const { slots } = new StateCursor(world.tip.map).hidden(id, 0)!;
+  for (const { seat } of silent === 'all' ? slots : slots.slice(0, silent))
+    world.roles.set(seat, 'silent');
+  for (let height = 0; height < 400 && world.record(id)!.ended === null; height++)
+    world.block(world.due().map((one) => ({ kind: 'statement', signed: one })));
+  const bytes = receiptCodec.encode(issueReceipt(world.pieces(id)));
+  const trustAt = (loss: string) => checkpointOf(world.genesis, { ...devPolicy, loss });
+  return {
+    bytes,
+    audit: (loss) => auditReceipt(bytes, trustAt(loss), { suite: world.keys.suite }),
+  };
+}
+
 /** The checks of an audit with their statuses, in one line. */
 export const statuses = ({ findings }: Audit): string =>
   findings.map(({ check, status }) => `${check} ${status}`).join(', ');
@@ -88,7 +116,16 @@ export function listInput(count: number): {
 /** Lines of the receipt page that one of the test files reaches and the others need not. */
 export const receiptLines: Readonly<
   Record<
-    'audit' | 'reading' | 'forgery' | 'state' | 'hidden' | 'epochs' | 'renewal',
+    | 'audit'
+    | 'reading'
+    | 'forgery'
+    | 'state'
+    | 'hidden'
+    | 'epochs'
+    | 'renewal'
+    | 'signers'
+    | 'redrawn'
+    | 'question',
     readonly string[]
   >
 > = {
@@ -121,6 +158,9 @@ export const receiptLines: Readonly<
   hidden: lines(70, 71, 72),
   epochs: lines(73, 74),
   renewal: lines(75, 76, 77, 78),
+  signers: lines(79, 80),
+  redrawn: lines(81),
+  question: lines(82, 83),
   state: lines(59, 60, 61, 62, 63, 64, 65, 66, 67, 68),
 };
 

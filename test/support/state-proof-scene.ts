@@ -2,6 +2,7 @@
 import { type VoteKind, voteMessage } from '../../protocol/consensus/message.ts';
 import { quorum } from '../../protocol/consensus/seats.ts';
 import { type Header, headerHash } from '../../protocol/ledger/header.ts';
+import { stateKeys } from '../../protocol/ledger/state.ts';
 import { mapRoot, type StateMap } from '../../protocol/merkle/map.ts';
 import type { History } from '../../protocol/receipt/inclusion.ts';
 import { auditStateProof, type StateAudit } from '../../protocol/receipt/state-audit.ts';
@@ -83,4 +84,11 @@ export function emptyWorld(seats: number, heights: number, seed = 1): LedgerWorl
 export function othersThan(...own: readonly string[]): Readonly<Record<string, string>> {
   const others = specLines('receipt').filter((line) => !own.includes(line));
   return Object.fromEntries(others.map((line) => [line, 'other tests of the receipt page']));
+}
+
+/** A proof of the entry `epoch`, whose header a quorum signs after it was changed. */
+export function resigned(world: LedgerWorld, change: Partial<Header>): StateProof {
+  const proof = proofOf(world, stateKeys.epoch());
+  const final = { ...proof.final, ...change };
+  return { ...proof, final, votes: votesFor(world, final) };
 }

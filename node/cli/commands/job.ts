@@ -1,6 +1,5 @@
 /** The commands under `job`: list, show, watch, result, receipt, cancel. */
 import { jobStates } from '../../../protocol/ledger/record.ts';
-import { assuranceSentence } from '../../../protocol/receipt/assurance.ts';
 import type { Client, JobEvent, JobView } from '../../client/http.ts';
 import { plainText } from '../../text.ts';
 import { type Context, defineCommand } from '../command.ts';
@@ -296,13 +295,14 @@ export const jobReceipt = defineCommand({
         throw usageError('no file for the receipt was given', 'Add --out FILE.');
       await checkTarget(out);
       const { auditRemote, checkVerified, trustWord } = await import('../remote-job.ts');
+      const { tellCertainty } = await import('../audit-text.ts');
       const id = await findJob(client, values.job, signal);
       const audited = await auditRemote(client, id, values.trust, context);
       const { receipt, audit, trust } = audited;
       // A receipt that does not verify is saved too, because it is evidence.
       await writeTarget(out, receipt);
       checkVerified(audited, out);
-      if (audit.assurance !== null) output.note(assuranceSentence(audit.assurance));
+      tellCertainty(audit, output);
       const again = `anwansi verify ${out} --trust ${trustWord(trust, values.trust)}`;
       output.note(`check it offline: ${again}`);
       const document = {

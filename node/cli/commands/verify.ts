@@ -1,6 +1,7 @@
 /** The command `verify`: audits a receipt or a state proof offline. */
 import { randomBytes } from 'node:crypto';
-import { isAnswerProof } from '../../../protocol/receipt/answer-proof.ts';
+import { tryDecode } from '../../../protocol/codec/codec.ts';
+import { answerProofCodec, isAnswerProof } from '../../../protocol/receipt/answer-proof.ts';
 import {
   type Audit,
   type AuditOutcome,
@@ -8,15 +9,23 @@ import {
   concludeAudit,
 } from '../../../protocol/receipt/audit.ts';
 import { proofKindOf } from '../../../protocol/receipt/kind.ts';
+import { receiptCodec } from '../../../protocol/receipt/receipt.ts';
 import { renewTrust, type SignedHistory } from '../../../protocol/receipt/renewal.ts';
 import { auditStateProof } from '../../../protocol/receipt/state-audit.ts';
 import { type Checkpoint, formatTrust, type Trust } from '../../../protocol/receipt/trust.ts';
 import { reexecute } from '../../client/reexecute.ts';
 import { nativeSuite } from '../../crypto.ts';
 import { createExecutor } from '../../executor/pool.ts';
-import { folderFiles } from '../../program/files.ts';
+import { checkInput, folderFiles, openFile } from '../../program/files.ts';
+import { readInputCopy } from '../../program/input-copy.ts';
 import { foldWork } from '../../program/result.ts';
-import { readProof, readTrust } from '../audit-files.ts';
+import {
+  type ProgramCopy,
+  readProof,
+  readTrust,
+  refuseJobOptions,
+  writeProved,
+} from '../audit-files.ts';
 import { type Audited, tellReceipt, tellStateProof } from '../audit-text.ts';
 import { type Context, defineCommand } from '../command.ts';
 import { scratchFolder } from '../connect.ts';
@@ -29,6 +38,10 @@ export const verify = defineCommand({
   examples: [
     ['anwansi verify primes-1a2b3c4d.receipt --trust dev', 'A receipt of a development network.'],
     ['anwansi verify job.receipt --trust trust.json', 'With your own trust file.'],
+    [
+      'anwansi verify job.receipt --trust trust.json --input sales.csv --program ./totals',
+      'And that it was this program, on this input.',
+    ],
     [
       'anwansi verify words.receipt --trust dev --reexecute 3 --input book.txt',
       'Also execute three randomly chosen subtasks again.',
@@ -67,49 +80,73 @@ export const verify = defineCommand({
       min: 1,
       max: 65_536,
     },
-    input: { kind: 'source', placeholder: 'FILE', describe: 'The input, for --reexecute.' },
+    input: {
+      kind: 'source',
+      placeholder: 'FILE',
+      describe: 'Your copy of the input; the job must have run on it.',
+    },
+    program: {
+      kind: 'text',
+      placeholder: 'FOLDER|FILE',
+      describe: 'Your copy of the program, or the name of an example; the job must have run it.',
+    },
+    source: {
+      kind: 'target',
+      placeholder: 'FILE',
+      describe: 'Output file for the source inside a JavaScript program.',
+    },
     out: { kind: 'target', placeholder: 'FILE', describe: 'Output file for the verified result.' },
   },
-  run: async (
-    context,
-    { file, trust: trustName = null, renew, reexecute: count, input, out = null },
-  ) => {
+  run: async (context, values) => {
+    const { file, trust: trustName = null, renew, reexecute: count = 0 } = values;
+    const { input = null, out = null, source = null } = values;
     const { output } = context;
     if (renew && (trustName === null || trustName === 'dev'))
       throw usageError('--renew needs a trust file', 'Name one with --trust FILE.');
-    if (out !== null) await checkTarget(out);
+    for (const target of [out, source]) if (target !== null) await checkTarget(target);
     const bytes = await readProof(file);
+    const readProgram = async (ran: Uint8Array | undefined): Promise<ProgramCopy | null> => {
+      if (values.program === undefined) return null;
+      const { programCopy } = await import('../program-copy.ts');
+      return programCopy(values.program, ran ?? new Uint8Array(), context);
+    };
     if (isAnswerProof(bytes)) {
-      if (renew || (count ?? input ?? out) !== null)
-        throw usageError(`${file} proves the answer of a machine`, 'It takes only --trust.');
+      if (renew || count > 0 || (input ?? out ?? source) !== null)
+        throw usageError(
+          `${file} proves the answer of a machine`,
+          'It takes only --trust and --program.',
+        );
       const { verifyAnswer } = await import('../answer.ts');
-      return verifyAnswer(bytes, await readTrust(trustName, context), context);
+      const program = await readProgram(tryDecode(answerProofCodec, bytes)?.program);
+      return verifyAnswer(bytes, await readTrust(trustName, context), program, context);
     }
-    const again = { count: count ?? 0, inputPath: input ?? null };
     const remember = async (trust: Trust | null, verified: SignedHistory): Promise<void> => {
       if (renew && trust?.kind === 'checkpoint')
         await writeRenewed(context.resolvePath(trustName!), trust, verified, context);
     };
     if (proofKindOf(bytes) === 'state-proof') {
-      if (again.count > 0 || again.inputPath !== null)
+      if (count > 0 || input !== null)
         throw usageError(
           `${file} is a state proof: there is nothing to run again`,
           'Leave out --reexecute and --input; they are for receipts.',
         );
-      if (out !== null)
-        throw usageError(`${file} is a state proof: it has no result`, 'Leave out --out.');
+      refuseJobOptions(file, { out, source, program: values.program });
       const trust = await readTrust(trustName, context);
       const audit = auditStateProof(bytes, trust, { suite: nativeSuite, nowMs: Date.now() });
       if (audit.verdict === 'verified') await remember(trust, audit.proof!);
       return tellStateProof(audit, output);
     }
+    if (input !== null) await checkInput(input);
     const trust = await readTrust(trustName, context);
-    const audited = await verifyReceipt(bytes, trust, context, again);
-    const { result, verdict } = audited.conclusion;
-    if (verdict === 'verified') await remember(trust, audited.audit.receipt!);
-    if (out !== null && result !== null) await writeTarget(out, result);
-    if (out !== null && result === null) output.warn(`${out} was not written: there is no result`);
-    return tellReceipt(audited, out, output);
+    const program = await readProgram(tryDecode(receiptCodec, bytes)?.program);
+    const audited = await verifyReceipt(bytes, trust, context, {
+      count,
+      inputPath: input,
+      program,
+    });
+    if (audited.conclusion.verdict === 'verified') await remember(trust, audited.audit.receipt!);
+    await writeProved(audited, { out, source }, writeTarget, output);
+    return tellReceipt(audited, { out, input, program: program?.name ?? null }, output);
   },
 });
 
@@ -127,8 +164,12 @@ async function writeRenewed(
   output.note(`${file} now knows the seats up to epoch ${epoch}`);
 }
 
-/** What a reader wants run again: how many subtasks, and where their input is. */
-export type Again = { readonly count: number; readonly inputPath: string | null };
+/** What a reader wants beside the audit: subtasks run again, and copies of his own compared. */
+type Extras = {
+  readonly count: number;
+  readonly inputPath: string | null;
+  readonly program: ProgramCopy | null;
+};
 
 /** Audits a receipt file, runs what is left to run, and concludes. */
 export async function verifyFile(
@@ -136,7 +177,7 @@ export async function verifyFile(
   trustName: string | null,
   context: Context,
 ): Promise<Audited> {
-  const nothing = { count: 0, inputPath: null };
+  const nothing = { count: 0, inputPath: null, program: null };
   return verifyReceipt(
     await readProof(file),
     await readTrust(trustName, context),
@@ -149,30 +190,34 @@ async function verifyReceipt(
   bytes: Uint8Array,
   trust: Trust | null,
   context: Context,
-  again: Again,
+  { count, inputPath: path, program }: Extras,
 ): Promise<Audited> {
-  const seed = randomBytes(32);
+  const { signal } = context;
   const scratch = scratchFolder(context);
-  const { cids, sources, refusal } = await reexecute.input(again, bytes, scratch);
-  if (refusal !== undefined) context.output.warn(`the input was not read: ${refusal}`);
+  const files = folderFiles(scratch);
+  const sources: string[] = [];
+  const keep = async (item: Uint8Array): Promise<void> => {
+    if (count > 0) sources.push(await files.write(item));
+  };
+  const input =
+    path === null ? undefined : await readInputCopy(bytes, { path, open: openFile, signal }, keep);
+  const cids = input === undefined ? null : 'cids' in input ? input.cids : [];
   const audit = auditReceipt(bytes, trust, {
-    suite: nativeSuite,
-    nowMs: Date.now(),
-    ...(again.count > 0 ? { reexecute: { count: again.count, seed, cids } } : {}),
+    ...{ suite: nativeSuite, nowMs: Date.now(), input, program: program?.bytes },
+    ...(count > 0 ? { reexecute: { count, seed: randomBytes(32), cids } } : {}),
   });
   if (audit.work === null && audit.reexecution === null)
     return { audit, conclusion: concludeAudit(audit, noWork) };
-  tellCount(audit, again, context);
+  tellCount(audit, count, context);
   const executor = await createExecutor({ readable: [scratch], children: 1 });
   context.onExit(() => executor.close());
-  const { signal } = context;
-  const fold = await foldWork(audit, { executor, files: folderFiles(scratch), signal });
-  const reexecution = await reexecute.run(audit, sources, { executor, scratch, signal });
+  const fold = await foldWork(audit, { executor, files, signal });
+  const reexecution = await reexecute(audit, sources, { executor, scratch, signal });
   return { audit, conclusion: concludeAudit(audit, { fold, reexecution }) };
 }
 
 /** That a job has fewer subtasks than were asked for. */
-function tellCount({ job, reexecution }: Audit, { count }: Again, { output }: Context): void {
+function tellCount({ job, reexecution }: Audit, count: number, { output }: Context): void {
   const subtasks = job?.subtasks ?? count;
   if (count <= subtasks || (reexecution?.value ?? null) === null) return;
   const all = subtasks === 1 ? 'one subtask: it' : `${subtasks} subtasks: each of them`;

@@ -13,9 +13,10 @@
  * 4. `glue.ts` adds the functions of the ABI, which pass texts to the prelude, and that calls the
  *    author's functions.
  *
- * The same sources and versions give the same bytes.
+ * The module also carries the script as text, for the readers of its receipts. The same sources and versions give the same bytes.
  */
 import { writeFile } from 'node:fs/promises';
+import { packSource } from '../../../protocol/execution/source.ts';
 import type { Compiler } from '../languages/compiler.ts';
 import { bundle } from './bundle.ts';
 import { openEngine } from './engine.ts';
@@ -34,7 +35,7 @@ export const javaScript: Compiler = {
       own: glue(engine.functions, addresses),
       data: pieces(memory),
     });
-    await writeFile(target, module);
+    await writeFile(target, packSource(module, bundled.code));
   },
 };
 

@@ -1,0 +1,37 @@
+/** Reads a reader's own copy of an input as the program of a receipt does, for the audit to compare. */
+import { tryDecode } from '../../protocol/codec/codec.ts';
+import { InputError, ProgramError } from '../../protocol/execution/rejection.ts';
+import { blobCid } from '../../protocol/merkle/blob.ts';
+import type { InputCopy } from '../../protocol/receipt/question.ts';
+import { receiptCodec } from '../../protocol/receipt/receipt.ts';
+import { ClientError } from './error.ts';
+import { type InputOf, readInput } from './input.ts';
+
+/** @param keep - Gets each item, for a reader who wants to execute some again. */
+export async function readInputCopy(
+  receiptBytes: Uint8Array,
+  file: Pick<InputOf, 'path' | 'open' | 'signal'>,
+  keep?: (item: Uint8Array) => Promise<void>,
+): Promise<InputCopy> {
+  const cids: Uint8Array[] = [];
+  const receipt = tryDecode(receiptCodec, receiptBytes);
+  // The audit says what is wrong with either.
+  if (receipt === null || receipt.job.job.input.kind === 'generated') return { cids };
+  const { parameters, input } = receipt.job.job;
+  try {
+    const read = await readInput(
+      { ...file, program: receipt.program, parameters },
+      async ({ bytes }) => {
+        await keep?.(bytes);
+        // One item too many is enough, also of an input without an end.
+        return cids.push(blobCid(bytes)) <= input.items;
+      },
+    );
+    return { cids, notes: [...(read.reading === null ? [] : [read.reading]), ...read.notes] };
+  } catch (error) {
+    const isEmpty = error instanceof ClientError && error.code === 'INPUT_EMPTY';
+    if (error instanceof InputError || error instanceof ProgramError || isEmpty)
+      return { refusal: error.message };
+    throw error;
+  }
+}

@@ -1,0 +1,44 @@
+/** Lists the seats that were drawn for a job, each once, with what it did. */
+import type { LaneReport } from '../../protocol/receipt/lane.ts';
+import { count, element } from '../elements.ts';
+
+type SeatVerdict = LaneReport['seats'][number]['verdict'];
+
+/** A sign for each, so that no one needs the colours; the gravest first. */
+const signs: Readonly<Record<SeatVerdict, readonly [sign: string, meaning: string]>> = {
+  equivocating: ['‼', 'contradicted itself'],
+  dissenting: ['✗', 'had another result'],
+  unproven: ['≠', 'repeated the result without proof that it had it'],
+  unopened: ['?', 'did not open its work'],
+  silent: ['…', 'did not answer in time'],
+  abstaining: ['–', 'abstained'],
+  agreed: ['✓', 'agreed'],
+};
+
+export function seatsView(lanes: readonly LaneReport[], seatCount: number): HTMLElement {
+  const slots = lanes.flatMap(({ lane, seats }) => seats.map((slot) => ({ ...slot, lane })));
+  const drawn = [...new Set(slots.map(({ seat }) => seat))].sort((a, b) => a - b);
+  const rows = drawn.map((seat) => {
+    const deeds = (Object.keys(signs) as SeatVerdict[]).flatMap((verdict) => {
+      const own = slots.filter((slot) => slot.seat === seat && slot.verdict === verdict);
+      const parts = new Set(own.map(({ lane }) => lane)).size;
+      const where = lanes.length === 1 ? '' : ` in ${count(parts, 'part')}`;
+      return parts === 0 ? [] : [{ verdict, words: signs[verdict][1] + where }];
+    });
+    const { verdict } = deeds[0]!;
+    return element(
+      'li',
+      {},
+      element('span', { className: `seat ${verdict}`, ariaHidden: 'true' }, signs[verdict][0]),
+      ` Seat ${seat} ${deeds.map(({ words }) => words).join(', ')}`,
+    );
+  });
+  const parts = lanes.length === 1 ? '' : `, for the ${lanes.length} parts of the job`;
+  return element(
+    'section',
+    { className: 'drawn' },
+    element('h2', {}, 'Who computed it'),
+    element('p', {}, `${drawn.length} of ${count(seatCount, 'seat')} were drawn${parts}.`),
+    element('ul', {}, ...rows),
+  );
+}

@@ -1,0 +1,79 @@
+/** What a reader should know of the seats whose word a receipt or state proof rests on. */
+import { hex } from '../brand.ts';
+import { faultyMax } from '../consensus/seats.ts';
+import { heldEpochCount } from '../ledger/epoch.ts';
+import type { Genesis } from '../ledger/genesis.ts';
+import type { SeatSet } from './handover.ts';
+import { isDevGenesis, type Trust } from './trust.ts';
+
+/** The seats of the final header, beside those that the trust file knows. */
+export type Signers = {
+  /** Their keys are public: anyone can make the file. */
+  readonly isDevelopment: boolean;
+  readonly seats: number;
+  /** Of these, the ones with keys that the trust file does not know. */
+  readonly joined: number;
+  /** Keys that the file rests on, and that it shows to have left since the trust file. */
+  readonly left: number;
+  /** The last epoch of these seats, if the trust file knows that they have changed since. */
+  readonly lastEpoch: number | null;
+  /** Seats may have left since the trust file, with their bonds, and the file need not tell. */
+  readonly mayHaveLeft: boolean;
+  /** The fewest seats that consensus does not tolerate, and the least that their bonds cost. */
+  readonly takeover: { readonly seats: number; readonly tokens: bigint } | null;
+};
+
+/** @param sets - From those of the genesis to those of the final header. */
+export function signersOf(
+  genesis: Genesis,
+  sets: readonly SeatSet[],
+  trust: Trust | null,
+  nowMs: number | undefined,
+): Signers {
+  const { epochMs = 0, leastBond = 0n } = genesis;
+  const renewed = trust?.kind === 'checkpoint' ? trust.renewed : undefined;
+  const changes = renewed?.changes ?? [];
+  const keysOf = ({ seats }: SeatSet): string[] => seats.map(({ publicKey }) => hex(publicKey));
+  const unpinned = sets.slice(Math.min(changes.length, sets.length - 1));
+  const [known, last] = [new Set(keysOf(unpinned[0]!)), new Set(keysOf(sets.at(-1)!))];
+  const freeMs = (renewed?.timeMs ?? genesis.timeMs) + heldEpochCount * epochMs;
+  const seats = faultyMax(last.size) + 1;
+  return {
+    isDevelopment: isDevGenesis(genesis),
+    seats: last.size,
+    joined: [...last].filter((key) => !known.has(key)).length,
+    left: new Set(unpinned.flatMap(keysOf).filter((key) => !last.has(key))).size,
+    lastEpoch: changes[sets.length - 1]?.after ?? null,
+    mayHaveLeft: epochMs > 0 && (nowMs === undefined || nowMs > freeMs),
+    takeover: epochMs === 0 ? null : { seats, tokens: BigInt(seats) * leastBond },
+  };
+}
+
+/** The first thing to say of a file from a development network. */
+export const developmentSentence =
+  'Anyone could have made this file, with any content: it is from a development network, whose keys are public.';
+
+/** What weakens the word of the signers, as sentences; none if nothing does. */
+export function signerSentences(signers: Signers): readonly string[] {
+  const { seats, joined, left, lastEpoch, mayHaveLeft, takeover } = signers;
+  const sentences: string[] = [];
+  if (joined > 0)
+    sentences.push(
+      `${joined} of the ${seats} seats joined since your trust file. One owner can hold many: ` +
+        `${takeover!.seats} are enough to take over the network, for bonds of ${takeover!.tokens} tokens or more.`,
+    );
+  if (lastEpoch !== null)
+    sentences.push(
+      `It rests on keys that may have nothing at stake: the seats that signed it changed after epoch ${lastEpoch}. A node can issue it again, signed by today's seats.`,
+    );
+  else if (left > 0)
+    sentences.push(
+      `It rests on ${left === 1 ? 'a key that has' : `${left} keys that have`} left since your trust file, and may have nothing at stake. A newer trust file does not need ${left === 1 ? 'it' : 'them'}.`,
+    );
+  // Public keys can do no more harm for having left.
+  else if (mayHaveLeft && !signers.isDevelopment)
+    sentences.push(
+      'It may rest on keys that have left: your trust file is more than two epochs old, and cannot tell. A newer one can.',
+    );
+  return sentences;
+}
