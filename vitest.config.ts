@@ -24,7 +24,9 @@ const filesWith = (mark: RegExp): string[] =>
 const apart = filesWith(/\bvi\.(mock|useFakeTimers)\b|\bonce a process\b/);
 // Whole networks, processes, browsers and compilers: more than fits into the minutes of `npm test`.
 const whole = filesWith(/^\/\/ Runs with `npm run test:whole`\.$/m);
-const limits = { testTimeout: 60_000, hookTimeout: 60_000 };
+const setupFiles = 'test/support/setup.ts';
+const limits = { testTimeout: 60_000, hookTimeout: 60_000, setupFiles };
+const long = { testTimeout: 3_600_000, setupFiles };
 
 const shared = {
   ...limits,
@@ -32,7 +34,6 @@ const shared = {
   maxWorkers: 4,
   // Files share processes, and so the modules that each would have to load anew.
   isolate: false,
-  setupFiles: 'test/support/setup.ts',
 };
 
 // `quick` and `apart` are what `npm test` runs; files named *.long.test.ts belong to the campaigns.
@@ -54,12 +55,11 @@ export default defineConfig({
           name: 'long',
           include: [campaigns],
           exclude: [fleets],
-          testTimeout: 3_600_000,
+          ...long,
           maxWorkers: 2,
-          setupFiles: shared.setupFiles,
         },
       },
-      { test: { name: 'fleets', include: [fleets], testTimeout: 3_600_000, maxWorkers: 1 } },
+      { test: { name: 'fleets', include: [fleets], ...long, maxWorkers: 1 } },
     ],
   },
 });
