@@ -11,6 +11,7 @@ import {
   type Trust,
   trustTextLengthMax,
 } from '../../protocol/receipt/trust.ts';
+import { savedText } from '../saved-text.ts';
 import { isMissing } from '../system-error.ts';
 import type { Audited } from './audit-text.ts';
 import type { Context } from './command.ts';
@@ -70,11 +71,14 @@ export async function readTrust(
   return parseTrust(text);
 }
 
-/** Reads at most one byte more than a trust file may have, because a device may be endless. */
+/** Reads little more than a trust file may have, because a device may be endless. */
 async function readTrustText(file: string): Promise<string> {
   const pieces: Uint8Array[] = [];
-  for await (const piece of createReadStream(file, { end: trustTextLengthMax })) pieces.push(piece);
-  return Buffer.concat(pieces).toString();
+  // In UTF-16, and with its mark.
+  const end = 2 * trustTextLengthMax + 3;
+  for await (const piece of createReadStream(file, { end })) pieces.push(piece);
+  const bytes = Buffer.concat(pieces);
+  return savedText(bytes) ?? bytes.toString();
 }
 
 /** The reader's copy of a program, and what he knows it as. */

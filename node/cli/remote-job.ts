@@ -1,5 +1,5 @@
 /** Runs a job through a node: with which key and trust, and audited on this machine. */
-import { hex, unhex } from '../../protocol/brand.ts';
+import { hex } from '../../protocol/brand.ts';
 import { tryDecode } from '../../protocol/codec/codec.ts';
 import type { SeatKeys } from '../../protocol/crypto/suite.ts';
 import { type Genesis, genesisCodec } from '../../protocol/ledger/genesis.ts';
@@ -10,8 +10,7 @@ import { remoteGateway } from '../client/gateway.ts';
 import type { Client } from '../client/http.ts';
 import { nativeKeys, nativeSuite } from '../crypto.ts';
 import { createExecutor } from '../executor/pool.ts';
-import { OperatorError } from '../operator/error.ts';
-import { checkPrivate, readBounded } from '../operator/files.ts';
+import { readAccountKey } from '../operator/files.ts';
 import { folderFiles } from '../program/files.ts';
 import { type SettledReceipt, settleReceipt } from '../program/result.ts';
 import { readTrust } from './audit-files.ts';
@@ -64,39 +63,23 @@ export async function remoteGround(
   };
 }
 
-/** Bytes that a key file may have: more is none of ours. */
-const keyFileBytesMax = 1_024;
-const seedBytes = 32;
-
 /** Keys of the account that pays: of a file, or on a development network the public dev0. */
 export async function submitterKeys(
   genesis: Genesis,
   file: string | undefined,
   { output }: Pick<Context, 'output'>,
 ): Promise<SeatKeys> {
-  if (file !== undefined) return nativeKeys(await readSeed(file));
+  if (file !== undefined) return nativeKeys(await readAccountKey(file));
   if (isDevGenesis(genesis)) {
     output.detail('a development network: the public account dev0 pays');
     return nativeKeys(devAccountSeed(0));
   }
   throw new CliError({
     code: 'ACCOUNT_KEY_NEEDED',
-    message: 'this is not a development network: a job needs an account that pays for it',
-    hint: 'Name the key of a funded account: --key-file FILE (mode 0600), or try --api embedded.',
+    message: 'this is not a development network: name the key of an account',
+    hint: 'Add --key-file FILE; `anwansi account new` makes one. A job can also be tried with --api embedded.',
     exitCode: exitCodes.keys,
   });
-}
-
-async function readSeed(file: string): Promise<Uint8Array> {
-  const bytes = await readBounded(file, keyFileBytesMax);
-  if (bytes === null) throw new OperatorError({ code: 'KEY_MISSING', file });
-  await checkPrivate(file);
-  const text = bytes === 'too-long' ? '' : new TextDecoder('latin1').decode(bytes);
-  const seed = unhex(text.replace(/\r?\n$/, ''));
-  if (seed?.length === seedBytes) return seed;
-  // Never what stands in it: it may be most of a secret.
-  const reason = `it is not ${2 * seedBytes} lower-case hexadecimal digits and a line end`;
-  throw new OperatorError({ code: 'KEY_MALFORMED', file, reason });
 }
 
 /** What the person trusts, or what the node says of itself; `tell` is told which of them. */

@@ -6,6 +6,7 @@ import { otherSuccession, renewTrust } from '../../protocol/receipt/renewal.ts';
 import { parseStateProof } from '../../protocol/receipt/state-proof.ts';
 import { formatTrust, parseTrust } from '../../protocol/receipt/trust.ts';
 import type { AnwansiNode } from '../runtime/types.ts';
+import { savedText } from '../saved-text.ts';
 import { isMissing } from '../system-error.ts';
 import { writeWhole } from './files.ts';
 import type { Log } from './log.ts';
@@ -31,7 +32,7 @@ export function keepTrustRenewed(node: AnwansiNode, file: string, log: Log): () 
 
 async function renew(node: AnwansiNode, file: string): Promise<void> {
   const proof = parseStateProof(await node.stateProof(stateKeys.epoch()));
-  const trust = parseTrust(await readFile(file, 'utf8'));
+  const trust = parseTrust(savedText(await readFile(file)) ?? '');
   if (!sameBytes(trust.network, node.rules.network)) throw new Error('it is of another network');
   const other = otherSuccession(trust, proof);
   if (other !== null) throw new Error(`this node follows another chain: ${other}`);

@@ -10,6 +10,7 @@
  */
 import { foldAndRender } from '../../node/browser/executor.ts';
 import { readInputCopy } from '../../node/program/input-copy.ts';
+import { savedText } from '../../node/saved-text.ts';
 import { hex, sameBytes, utf8 } from '../../protocol/brand.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { moduleMagic } from '../../protocol/execution/module.ts';
@@ -88,7 +89,7 @@ async function takeFile(file: File, given: Copies, as?: keyof Copies): Promise<s
   }
   if (as === undefined && isAnswerProof(start))
     return 'proves the answer of a machine: check it with anwansi verify';
-  const text = new TextDecoder().decode(start);
+  const text = savedText(start) ?? '';
   if (as === 'input' || !/^\s*\{.*"(anwansi\/trust\/\d+|headerHash)"/s.test(text)) {
     given.input = file;
     return null;
@@ -109,7 +110,7 @@ function takeTrust(name: string, text: string): string | null {
 /** A file that the reader has chosen as a trust file, which is never taken for anything else. */
 async function takeAsTrust([file]: readonly File[]): Promise<void> {
   const start = new Uint8Array(await file!.slice(0, trustTextLengthMax + 1).arrayBuffer());
-  const fault = takeTrust(file!.name, new TextDecoder().decode(start));
+  const fault = takeTrust(file!.name, savedText(start) ?? '');
   byId('notice').textContent = fault === null ? '' : `${visible(file!.name)} ${fault}.`;
   if (fault !== null) return;
   showTrust();

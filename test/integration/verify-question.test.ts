@@ -85,6 +85,14 @@ describe.each([
     ]);
   });
 
+  test('reads a trust file in UTF-16, with capitals and 0x', () => {
+    const trust = readFileSync(join(fixtures, 'trust.json'), 'utf8')
+      .replace(/"([0-9a-f]{64,})"/g, (_, digits) => `"0x${digits.toUpperCase()}"`)
+      .replaceAll('\n', '\r\n');
+    write('saved.json', Buffer.from(`\ufeff${trust}`, 'utf16le'));
+    expect(runWith(start, `${join(fixtures, 'job.proof')} --trust saved.json`).code).toBe(0);
+  });
+
   test('knows the examples of an earlier release', () => {
     const { out } = runWith(start, `${join(fixtures, 'mean.receipt')} --trust dev`);
     expect(out).toMatch(/^program +mean 1\.0\.1, an example program of Anwansi$/m);
