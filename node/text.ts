@@ -3,8 +3,13 @@
  * A text without line breaks, escape sequences and bidirectional marks, truncated to `lengthMax`.
  */
 export function plainText(text: string, lengthMax: number): string {
-  const line = text.replace(/[\p{Cc}\p{Cf}\u2028\u2029]+/gu, ' ').trim();
-  return line.length <= lengthMax ? line : `${line.slice(0, lengthMax - 1)}…`;
+  return cutText(text.replace(/[\p{Cc}\p{Cf}\u2028\u2029]+/gu, ' ').trim(), lengthMax);
+}
+
+/** A text of at most `lengthMax` units, with a mark where it was cut; never within a character. */
+export function cutText(text: string, lengthMax: number): string {
+  if (text.length <= lengthMax) return text;
+  return `${text.slice(0, lengthMax - 1).replace(/[\ud800-\udbff]$/, '')}…`;
 }
 
 /** A duration in its nearest unit: `90 s`, `5 min`, `3 h`. */

@@ -16,8 +16,9 @@ export type Output = {
   /**
    * The result, once: `shown` on standard output (text gets a line end; bytes go out as they are,
    * with a line end on a terminal only), or with `--json` the `data` of the one document.
+   * @param isVerbatim - The text has users' values, in which no command is to be rewritten.
    */
-  readonly result: (data: unknown, shown: string | Uint8Array) => void;
+  readonly result: (data: unknown, shown: string | Uint8Array, isVerbatim?: boolean) => void;
   /**
    * Prints one of several results of a running command immediately: a line, or with `--json` one
    * JSON value per line. The final document is then one line too. A terminal gets `onTerminal`.
@@ -102,11 +103,12 @@ export function openOutput(options: OutputOptions): OutputFrame {
     rename: (path, name) => void names.set(path, name),
     typed: (command) => asCalled(command, calledAs),
     answered: () => answered,
-    result: (value, shown) => {
+    result: (value, shown, isVerbatim = false) => {
       answered = true;
       display?.clear();
       if (json) data = value;
-      else if (typeof shown === 'string') stdout.write(`${asCalled(named(shown), calledAs)}\n`);
+      else if (typeof shown === 'string')
+        stdout.write(`${isVerbatim ? shown : asCalled(named(shown), calledAs)}\n`);
       else {
         stdout.write(shown);
         if (stdout.isTTY === true) stdout.write('\n');

@@ -15,12 +15,12 @@ import {
 import { wait } from '../async.ts';
 import {
   type Adapter,
-  type Delivery,
   dataOf,
   MachineError,
   type ReadEntry,
   serialOf,
 } from '../program/machine.ts';
+import { sentJson } from '../program/machine-json.ts';
 import type { Client } from './http.ts';
 import { outlast, type Patience } from './patience.ts';
 
@@ -82,9 +82,11 @@ export async function listenTo(
     }
     if (value.capabilities.length > 0) trouble?.(key, 'the capabilities in its value are not kept');
     const { method, reply, tokens } = envelope!;
-    const delivery = { id: serialOf(key), method, value: dataOf(value) };
-    const answer = await answerOf(adapter, delivery, parts.patience.signal, (reason) =>
-      trouble?.(key, reason),
+    const { signal } = parts.patience;
+    const answer = await answerOf(
+      () => adapter({ id: serialOf(key), method, value: dataOf(value) }, signal),
+      signal,
+      (reason) => trouble?.(key, reason),
     );
     const sends =
       reply === null
@@ -115,13 +117,12 @@ function failure(code: string, detail: string): Pick<Message, 'method' | 'value'
 }
 
 async function answerOf(
-  adapter: Adapter,
-  delivery: Delivery,
+  handle: () => unknown,
   signal: AbortSignal,
   tell: (reason: string) => void,
 ): Promise<Pick<Message, 'method' | 'value'>> {
   try {
-    const value = jsonValue((await adapter(delivery, signal)) ?? null);
+    const value = { text: sentJson(await handle()), capabilities: [] };
     if (utf8(value.text).length <= textBytesMax) return { method: 'answer', value };
     throw new MachineError('ADAPTER_FAILED', `the answer has more than ${textBytesMax} bytes`);
   } catch (error) {

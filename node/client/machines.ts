@@ -77,7 +77,10 @@ export type MachineAccount = {
   readonly entry: ReadEntry;
   /** The address of the machine that a name stands for. */
   readonly locate: (name: string) => Promise<Uint8Array>;
-  /** Creates a machine, and keeps NAME and NAME.admin. Returns its address in hexadecimal. */
+  /**
+   * Creates a machine, and keeps NAME and NAME.admin. Returns its address in hexadecimal. If the same
+   * call made a machine before and did not learn of it, this one takes that machine.
+   */
   readonly create: (
     name: string,
     program: Uint8Array,
@@ -181,14 +184,26 @@ export async function openAccount(
     }
     throw new MachineError('MACHINE_NO_ANSWER', 'the message was sent, and has no answer yet');
   };
-  const send: MachineAccount['send'] = async (
-    name,
-    method,
-    data,
-    { tokens = 0n, budget = usualPrices * price, keep = [], capabilities = [] } = {},
-  ) => {
+  /** What an answer says, once its capabilities are kept. */
+  const open = async (key: string, answer: OwnedEntry, keep: readonly string[]) => {
+    const names = heldIn(answer).length > 0 ? await accept(key, keep) : [];
+    if (names.length === 0) read.push(key);
+    return answer.envelope?.method === 'failed'
+      ? { notice: noticeOf(answer.value) }
+      : { data: dataOf(answer.value, names) };
+  };
+  /** @param label - Begins the context of the reply, by which the answer can be found later. */
+  const call = async (
+    label: string,
+    ...[
+      name,
+      method,
+      data,
+      { tokens = 0n, budget = usualPrices * price, keep = [], capabilities = [] } = {},
+    ]: Parameters<MachineAccount['send']>
+  ): Promise<unknown> => {
     const draft = draftUpdate(entry);
-    const reply = replyTo(address, `${freshNonce()}`);
+    const reply = replyTo(address, `${label}${freshNonce()}`);
     const message = plainMessage(
       await draft.take(name),
       method,
@@ -200,13 +215,33 @@ export async function openAccount(
       sending.writes.map(({ key }) => key),
     );
     await update(sending);
-    const [key, answer] = await receive({ context: reply.context });
-    const names = heldIn(answer).length > 0 ? await accept(key, keep) : [];
-    if (names.length === 0) read.push(key);
-    if (answer.envelope?.method !== 'failed') return dataOf(answer.value, names);
-    const { code, detail, returned } = noticeOf(answer.value);
+    const { notice, data: answer } = await open(
+      ...(await receive({ context: reply.context })),
+      keep,
+    );
+    if (notice === undefined) return answer;
+    const { code, detail, returned } = notice;
     const back = returned === null ? '' : `; its capabilities are back in ${returned}`;
     throw new MachineError(code, `${method} to ${name} failed${detail && `: ${detail}`}${back}`);
+  };
+  const send: MachineAccount['send'] = (...message) => call('', ...message);
+  const create: MachineAccount['create'] = async (
+    name,
+    program,
+    { lossExponent, tokens = usualPrices * price } = {},
+  ) => {
+    const wish = { program: await upload(program), lossExponent };
+    const label = `create ${hex(hash('link', name, wish.program, `${lossExponent}`)).slice(0, 16)} `;
+    const keep = [name, `${name}.admin`];
+    // The answer of a built-in machine comes in the name of its caller.
+    const from = hex(address);
+    const earlier = (await node.inbox(address, { from, limit: 1_000, signal })).data.find(
+      ({ envelope }) => envelope?.method === 'answer' && envelope.context.startsWith(label),
+    );
+    const made = earlier
+      ? (await open(earlier.key, ownedEntryCodec.decode(unhex(earlier.bytes)!), keep)).data
+      : await call(label, 'create', 'create', wish, { tokens, keep });
+    return (made as { readonly address: string }).address;
   };
   /** The entry that has the tag of what was given to an account. */
   const givenKey = (name: string, to: Uint8Array): string => `given/${hex(hash('link', to, name))}`;
@@ -237,7 +272,7 @@ export async function openAccount(
     formatCid(await node.putBlob(program, { signal }));
 
   return {
-    ...{ address, entry, send, accept, update, endpoint },
+    ...{ address, entry, send, create, accept, update, endpoint },
     listen: async (name, adapter, options) => {
       await endpoint(name);
       await listenTo(
@@ -271,11 +306,6 @@ export async function openAccount(
       );
     },
     locate: async (name) => machineOf(await draftUpdate(entry).take(name)),
-    create: async (name, program, { lossExponent, tokens = usualPrices * price } = {}) => {
-      const wish = { program: await upload(program), lossExponent };
-      const made = await send('create', 'create', wish, { tokens, keep: [name, `${name}.admin`] });
-      return (made as { readonly address: string }).address;
-    },
     upgrade: async (name, program) => {
       await send(`${name.replace(/\.admin$/, '')}.admin`, 'upgrade', {
         program: await upload(program),

@@ -2,10 +2,12 @@
 import { createReadStream } from 'node:fs';
 import { appendFile, lstat, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { concatBytes } from '../../protocol/brand.ts';
-import { textBytesMax, textOf } from '../../protocol/machine/value.ts';
-import { makeFolder } from '../folders.ts';
+import { MIMEType } from 'node:util';
+import { concatBytes, hex, utf8 } from '../../protocol/brand.ts';
+import { textBytesMax } from '../../protocol/machine/value.ts';
+import { flushFolder, makeFolder } from '../folders.ts';
 import { type Adapter, MachineError } from '../program/machine.ts';
+import { sentJson } from '../program/machine-json.ts';
 import { isMissing } from '../system-error.ts';
 import { writeWhole } from './files.ts';
 
@@ -18,14 +20,42 @@ function expected(what: string): never {
   throw new MachineError('MESSAGE_INVALID', `expected ${what}`);
 }
 
-async function shortText(chunks: AsyncIterable<Uint8Array> | []): Promise<string> {
+/** A text in UTF-16 may have twice the bytes that it has in an answer. */
+const readBytesMax = 2 * textBytesMax + 2;
+
+/** The text of some bytes in a charset; a mark of UTF-16 goes before that. Nothing is replaced. */
+async function shortText(
+  chunks: AsyncIterable<Uint8Array> | [],
+  charset = 'utf-8',
+): Promise<string> {
+  const tooLong = (): never => {
+    throw new MachineError('ADAPTER_FAILED', `the answer has more than ${textBytesMax} bytes`);
+  };
   let bytes: Uint8Array = new Uint8Array(0);
   for await (const chunk of chunks) {
     bytes = concatBytes(bytes, chunk);
-    if (bytes.length > textBytesMax)
-      throw new MachineError('ADAPTER_FAILED', `the answer has more than ${textBytesMax} bytes`);
+    if (bytes.length > readBytesMax) tooLong();
   }
-  return textOf(bytes);
+  const marked = { fffe: 'utf-16le', feff: 'utf-16be' }[hex(bytes.subarray(0, 2)) as string];
+  let text: string;
+  try {
+    // In UTF-8 a leading U+FEFF is a part of the text, so that `read` gives what `write` got.
+    text = new TextDecoder(marked ?? charset, { fatal: true, ignoreBOM: !marked }).decode(bytes);
+  } catch {
+    throw new MachineError(
+      'ADAPTER_FAILED',
+      `the answer cannot be read as text in ${marked ?? charset}`,
+    );
+  }
+  return utf8(text).length > textBytesMax ? tooLong() : text;
+}
+
+function charsetOf({ headers }: Response): string | undefined {
+  try {
+    return new MIMEType(headers.get('content-type') ?? '').params.get('charset') ?? undefined;
+  } catch {
+    return undefined;
+  }
 }
 
 /** `get {path}` and `post {path, body}` below one URL. Redirects are answered, not followed. */
@@ -35,7 +65,8 @@ export function httpAdapter({ origin, pathname }: URL): Adapter {
     const { path, body = null } = Object(value);
     if ((method !== 'get' && method !== 'post') || typeof path !== 'string')
       expected('get {path} or post {path, body}');
-    const url = URL.parse(path, base);
+    if (method === 'get' && body !== null) expected('no body with get');
+    const url = path.isWellFormed() ? URL.parse(path, base) : null;
     // Some servers read these as separators or dots, and would then leave the base.
     if (
       !url?.href.startsWith(base) ||
@@ -44,7 +75,7 @@ export function httpAdapter({ origin, pathname }: URL): Adapter {
       expected('a path below the URL of the adapter');
     const posted = {
       method: 'POST',
-      body: JSON.stringify(body),
+      body: sentJson(body),
       headers: { 'content-type': 'application/json', 'idempotency-key': `"${id}"` },
     };
     const late = AbortSignal.timeout(requestMsMax);
@@ -54,7 +85,10 @@ export function httpAdapter({ origin, pathname }: URL): Adapter {
         redirect: 'manual',
         signal: AbortSignal.any([signal, late]),
       });
-      return { status: response.status, body: await shortText(response.body ?? []) };
+      return {
+        status: response.status,
+        body: await shortText(response.body ?? [], charsetOf(response)),
+      };
     } catch (error) {
       if (error instanceof MachineError) throw error;
       throw new MachineError(
@@ -78,9 +112,10 @@ export async function fileAdapter(folder: string): Promise<Adapter> {
     );
     if (found?.isFile() === false) expected('the name of a plain file');
     if (method === 'read') return found && shortText(createReadStream(path));
-    if (method === 'delete') return rm(path, { force: true });
+    if (method === 'delete') return rm(path, { force: true }).then(() => flushFolder(folder));
     if (method !== 'write' || typeof text !== 'string')
       expected('read {name}, write {name, text} or delete {name}');
+    if (!text.isWellFormed()) expected('a text without half a character, which no file can hold');
     if (found === null && (await readdir(folder)).length >= fileCountMax)
       throw new MachineError('ADAPTER_FAILED', `the folder has ${fileCountMax} files`);
     return writeWhole(path, text);
@@ -90,5 +125,5 @@ export async function fileAdapter(folder: string): Promise<Adapter> {
 /** Appends each message as a line of JSON, which is on disk before the message is taken. */
 export async function logAdapter(file: string): Promise<Adapter> {
   await appendFile(file, '');
-  return (delivery) => appendFile(file, `${JSON.stringify(delivery)}\n`, { flush: true });
+  return (delivery) => appendFile(file, `${sentJson(delivery)}\n`, { flush: true });
 }

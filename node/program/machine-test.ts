@@ -1,9 +1,8 @@
 /** Tests the program of a machine in a world in memory: the real ledger, without blocks or seats. */
 import { readFile } from 'node:fs/promises';
 import { fees } from '../../contracts-sim/fees.ts';
-import { concatBytes, utf8 } from '../../protocol/brand.ts';
+import { utf8 } from '../../protocol/brand.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
-import { TextReader } from '../../protocol/execution/text.ts';
 import { genesisChain, ledgerRules } from '../../protocol/ledger/chain.ts';
 import { applyUpdate } from '../../protocol/ledger/machines/delivery.ts';
 import {
@@ -21,7 +20,6 @@ import {
   heldIn,
   jsonValue,
   plainMessage,
-  textOf,
   type Update,
   updateShape,
 } from '../../protocol/machine/value.ts';
@@ -29,6 +27,7 @@ import { blobCid, formatCid } from '../../protocol/merkle/blob.ts';
 import { machineRules } from '../../protocol/params.ts';
 import { devGenesis } from '../../protocol/receipt/dev.ts';
 import { nativeSuite } from '../crypto.ts';
+import { savedText } from '../saved-text.ts';
 import {
   dataOf,
   draftUpdate,
@@ -39,6 +38,7 @@ import {
   replyTo,
   unpacking,
 } from './machine.ts';
+import { sentJson, typedValue } from './machine-json.ts';
 import type { Case } from './project.ts';
 import type { SandboxedProgram } from './sandboxed.ts';
 import { differenceText, type TestedCase } from './test-case.ts';
@@ -60,14 +60,19 @@ export async function testMachine(
   });
   if (inputPath === null || expected === null)
     return failed(`the test of a machine is tests/${name}.input and tests/${name}.expected`);
+  const [lines, wantedLines] = [linesOf(await readFile(inputPath)), linesOf(expected)];
+  if (lines === null || wantedLines === null)
+    return failed(
+      `tests/${name}.${lines === null ? 'input' : 'expected'} is not UTF-8 or UTF-16: save it as UTF-8`,
+    );
   const world = await openWorld(sandboxed);
   const answers: string[] = [];
-  for (const line of linesOf(await readFile(inputPath))) {
+  for (const line of lines) {
     const [, to = 'machine', brought = 0, method = '', json] =
       /^(?:@(\S+)\s+)?(?:\$(\d+)\s+)?(\S+)\s*(.*)$/s.exec(line)!;
     try {
       if (/^\+\d{1,6}$/.test(line)) world.pass(1_000 * Number(line));
-      else await world.send(to, method, JSON.parse(json || 'null'), BigInt(brought));
+      else await world.send(to, method, lineValue(json), BigInt(brought));
       answers.push(...(await world.settle()));
     } catch (error) {
       if (error instanceof SyntaxError || error instanceof Unexpected)
@@ -77,19 +82,25 @@ export async function testMachine(
       answers.push(`${error.code}: ${error.message}`);
     }
   }
-  const [wanted, found] = [linesOf(expected).join('\n'), answers.join('\n')];
+  const [wanted, found] = [wantedLines.join('\n'), answers.join('\n')];
   if (wanted === found) return { ...failed(''), state: 'passed', fault: null };
   const differing = { expected: utf8(wanted), found: utf8(found) };
   return { ...failed(differenceText(differing.expected, differing.found)), differing };
 }
 
-/** Lines that are not empty, of a text from any editor. */
-function linesOf(bytes: Uint8Array): readonly string[] {
-  const reader = new TextReader();
-  return textOf(concatBytes(reader.push(bytes), reader.finish()))
-    .split('\n')
-    .map((line) => line.trim())
-    .filter((line) => line !== '');
+/** A value that cannot be sent is a fault of the test, not an answer. @throws SyntaxError */
+function lineValue(json: string | undefined): unknown {
+  try {
+    return typedValue(json || 'null');
+  } catch (cause) {
+    throw new SyntaxError((cause as Error).message, { cause });
+  }
+}
+
+/** Lines that are not empty, of a text from any editor; null for other bytes. */
+function linesOf(bytes: Uint8Array): readonly string[] | null {
+  const lines = savedText(bytes)?.split('\n');
+  return lines?.map((line) => line.trim()).filter((line) => line !== '') ?? null;
 }
 
 /** A world at time 0 with one account, which holds `machine`, `machine.admin` and the endpoint `me`. */
@@ -144,7 +155,7 @@ async function openWorld(sandboxed: SandboxedProgram) {
       const parts = [
         paid > 0n && `$${paid}`,
         context !== '' && method,
-        JSON.stringify(dataOf(entry.value, names)),
+        sentJson(dataOf(entry.value, names)),
       ];
       lines.push(
         method === 'failed'

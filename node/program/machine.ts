@@ -1,6 +1,5 @@
 /** Runs the steps of a machine in a sandbox, and makes updates of what a person writes. */
 import { sameBytes, unhex, utf8 } from '../../protocol/brand.ts';
-import { ProtocolError } from '../../protocol/errors.ts';
 import {
   builtInAddress,
   builtInNames,
@@ -16,18 +15,15 @@ import {
   jsonValue,
   type Message,
   type OwnedEntry,
+  textBytesMax,
   type Update,
 } from '../../protocol/machine/value.ts';
 import type { CallOutcome } from '../ports.ts';
-import { plainText } from '../text.ts';
+import { MachineError } from './machine-error.ts';
+import { receivedValue, sentJson } from './machine-json.ts';
 import type { SandboxedProgram } from './sandboxed.ts';
 
-/** A message that failed, or could not be made. Its code is one of docs/reference/codes.md. */
-export class MachineError extends ProtocolError {
-  constructor(code: string, message: string) {
-    super({ code }, plainText(message, 1_000));
-  }
-}
+export { MachineError };
 
 export type MachineSandbox = Pick<SandboxedProgram, 'executor' | 'programPath' | 'signal'>;
 export type Unrun = Extract<CallOutcome, { kind: 'local' }>;
@@ -85,9 +81,16 @@ export function draftUpdate(read: ReadEntry): Draft {
     take,
     value: async (data, allowed = 'any') => {
       const names: string[] = [];
-      const text = JSON.stringify(data ?? null, (key, part) =>
-        key === '$capability' ? names.push(String(part)) - 1 : part,
-      );
+      const text = sentJson(data, (key, part, holder) => {
+        if (key !== '$capability') return part;
+        // A step would see the capability alone.
+        if (!['string', 'number'].includes(typeof part) || Object.keys(holder).length > 1)
+          throw new MachineError(
+            'MESSAGE_INVALID',
+            'expected {"$capability": NAME}, without other fields',
+          );
+        return names.push(String(part)) - 1;
+      });
       const unasked = names.find((name) => allowed !== 'any' && !allowed.includes(name));
       if (unasked !== undefined)
         throw new MachineError(
@@ -131,14 +134,17 @@ export function unpacking(key: string, entry: OwnedEntry, names: readonly string
   return { ...emptyUpdate, uses: [key], writes: [{ key, value: null }, ...kept] };
 }
 
-/** The JSON of a value, with names for its capabilities; its text if it is no JSON. */
+/** The JSON of a value, with names for its capabilities; its text if it is no JSON. @throws as {@link receivedValue} */
 export function dataOf(
   { text }: Pick<CarriedValue, 'text'>,
   names: readonly string[] = [],
 ): unknown {
   try {
-    return JSON.parse(text, (key, part) => (key === '$capability' ? (names[part] ?? part) : part));
-  } catch {
+    return receivedValue(text, (key, part) =>
+      key === '$capability' && typeof part === 'number' ? (names[part] ?? part) : part,
+    );
+  } catch (error) {
+    if (error instanceof MachineError) throw error;
     return text;
   }
 }
@@ -149,7 +155,12 @@ export function noticeOf(value: CarriedValue): {
   readonly detail: string;
   readonly returned: string | null;
 } {
-  const { code, detail, returned } = Object(dataOf(value));
+  const { code, detail: stored, returned } = Object(dataOf(value));
+  // The ledger stores this one detail for a result that is too large, too.
+  const detail =
+    code === 'COMPUTE_FAILED' && stored === 'JOB_ITEM_FAILED'
+      ? `the result is too large (more than ${textBytesMax} bytes), or the program failed; \`anwansi run\` shows which`
+      : stored;
   return {
     code: typeof code === 'string' && /^[A-Z_]{1,64}$/.test(code) ? code : 'STEP_REFUSED',
     detail: typeof detail === 'string' ? detail : value.text,

@@ -2,7 +2,7 @@
 
 import { capabilityText, short } from '../../node/client/capability-text.ts';
 import type { Client, EntryView, MachineView, Page } from '../../node/client/http.ts';
-import { plainText } from '../../node/text.ts';
+import { cutText } from '../../node/text.ts';
 import { unhex } from '../../protocol/brand.ts';
 import { arrange, byId, count, element, visible } from '../elements.ts';
 import { failureText } from './words.ts';
@@ -99,7 +99,7 @@ async function machineParts(node: Client, address: Uint8Array): Promise<readonly
     ),
     ...listed('State', entries, (entry) => [
       name(entry.key),
-      `= ${plainText(entry.text, textLengthMax)}${capabilitiesText(entry)}`,
+      `= ${cutText(entry.text, textLengthMax)}${capabilitiesText(entry)}`,
     ]),
     ...listed('Inbox', waiting, ({ from, methods, running }) => [
       name(methods.join(' ')),

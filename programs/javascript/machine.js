@@ -37,20 +37,53 @@ const sent = ({ text, capabilities }) => ({
 
 function pack(data) {
   const capabilities = [];
-  const text = JSON.stringify(data ?? null, (_, part) => {
-    if (part instanceof Capability) return { $capability: capabilities.push(part) - 1 };
-    // JSON would store these as null or as an empty object.
-    const isLost = part instanceof Map || part instanceof Set || part instanceof Promise;
-    if (isLost || (typeof part === 'number' && !Number.isFinite(part)))
-      throw new TypeError(`${part} is not plain data`);
+  const text = JSON.stringify(data ?? null, function (key) {
+    // Not what `toJSON` has made of it.
+    const part = this[key];
+    if (part instanceof Capability) return new Placeholder(capabilities.push(part) - 1);
+    if (key === '$capability' && !(this instanceof Placeholder))
+      throw new TypeError('$capability cannot be the name of a field');
+    if (!isKept(part) && (part !== undefined || Array.isArray(this)))
+      throw new TypeError(`${describe(part)} is not plain data`);
     return part;
   });
   return { text, capabilities };
 }
 
+class Placeholder {
+  constructor(at) {
+    this.$capability = at;
+  }
+}
+
+/** Whether JSON gives a part back as it is, and not as null, a text or an empty object. */
+function isKept(part) {
+  if (typeof part !== 'object')
+    return typeof part === 'string' || typeof part === 'boolean' || Number.isFinite(part);
+  return (
+    part === null || Array.isArray(part) || plainPrototypes.includes(Object.getPrototypeOf(part))
+  );
+}
+
+const plainPrototypes = [Object.prototype, null];
+
+function describe(part) {
+  if (typeof part === 'object') return `an instance of ${part.constructor?.name}`;
+  return typeof part === 'number' || part === undefined ? `${part}` : `a ${typeof part}`;
+}
+
+/** Fractions are read as the nearest number that JavaScript has; whole numbers must be the same. */
+function checkWholeNumbers(text) {
+  for (const [token] of text.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|[\d.eE+-]+/g))
+    if (/^-?\d{16,}$/.test(token) && `${Number(token)}` !== token)
+      throw new RangeError(`${token} would be rounded: send it as a text`);
+}
+
 function unpack({ text, capabilities }) {
   const unused = [...capabilities];
-  return JSON.parse(text, (_, part) => {
+  let isLarge = false;
+  const data = JSON.parse(text, (_, part) => {
+    if (typeof part === 'number' && Math.abs(part) > Number.MAX_SAFE_INTEGER) isLarge = true;
     const at = part?.$capability;
     if (at === undefined) return part;
     // Each counts once: else a sender could show one note as two.
@@ -60,6 +93,8 @@ function unpack({ text, capabilities }) {
     unused[at] = undefined;
     return capability;
   });
+  if (isLarge) checkWholeNumbers(text);
+  return data;
 }
 
 function stateOf({ machine, entries }) {
@@ -76,7 +111,10 @@ function stateOf({ machine, entries }) {
       const value = stored(key);
       return value === null ? undefined : unpack(value);
     },
-    set: (key, data) => void writes.set(key, pack(data)),
+    set: (key, data) => {
+      if (data === undefined) throw new TypeError('undefined is not plain data: delete the entry');
+      writes.set(key, pack(data));
+    },
     delete: (key) => void writes.set(key, null),
     capabilitiesIn: (key) => stored(key)?.capabilities ?? [],
     capability: (context, { use = 'many', tag, methods, expiresMs, priority } = {}) =>

@@ -23,6 +23,7 @@ import { type AnswerProof, answerProofCodec } from '../../protocol/receipt/answe
 import { devAccountSeed } from '../../protocol/receipt/dev.ts';
 import { devTrust } from '../../protocol/receipt/trust.ts';
 import { chromiumPath, startChromium } from '../fixtures/browser/chromium.ts';
+import { rendering } from '../fixtures/programs/hostile.ts';
 import { type Document, deviations, testApi } from '../support/api.ts';
 import { buildMachine } from '../support/machine-programs.ts';
 
@@ -274,3 +275,29 @@ test(
     expect(await page.evaluate('document.documentElement.scrollWidth - innerWidth')).toBe(0);
   },
 );
+
+test('a creation whose answer was missed leads to its machine, not to another', slow, async () => {
+  const program = await buildMachine('programs/template-machine/source');
+  const keys = nativeKeys(devAccountSeed(8));
+  const lost = new Error('the connection is lost');
+  const inbox: Client['inbox'] = (key, options) =>
+    options?.context === undefined ? node.inbox(key, options) : Promise.reject(lost);
+  const count = async () => (await node.machines({ limit: 100 })).data.length;
+  const before = await count();
+  const deaf = await openAccount({ node: { ...node, inbox }, keys });
+  await expect(deaf.create('missed', program)).rejects.toBe(lost);
+  const account = await accountOf(8);
+  const address = await account.create('missed', program);
+  expect([await count(), hex(await account.locate('missed.admin'))]).toEqual([before + 1, address]);
+  await expect(account.create('missed', program)).rejects.toMatchObject({ code: 'MACHINE_NAME' });
+});
+
+test('a result of compute that is too large is told so', slow, async () => {
+  const account = await accountOf(7);
+  const run = async (bytes: Uint8Array) => {
+    const program = formatCid(await node.putBlob(bytes));
+    return account.send('compute', 'run', { program, items: 1 }).catch(({ message }) => message);
+  };
+  expect(await run(rendering(16_384))).toHaveLength(16_384);
+  expect(await run(rendering(16_385))).toMatch(/failed: the result is too large \(more than 16384/);
+});

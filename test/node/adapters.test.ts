@@ -33,6 +33,10 @@ async function serve(seen: string[]) {
     seen.push(url);
     if (url.endsWith('away')) response.writeHead(302, { location: '/secret' }).end();
     else if (url.endsWith('endless')) response.write('x'.repeat(20_000));
+    else if (url.includes('charset'))
+      response
+        .setHeader('content-type', `text/plain; ${url.split('?')[1]}`)
+        .end(Buffer.from('Zürich', 'latin1'));
     else if (url.endsWith('broken')) response.destroy();
     else response.end(`${method} ${headers['idempotency-key']} ${await text(request)}`);
   });
@@ -68,6 +72,25 @@ test('requests stay below their URL', async () => {
   expect(seen).toEqual(['/api/a?b=%2f', '/api/away']);
   for (const path of ['endless', 'broken'])
     expect(await call('get', { path })).toBe('ADAPTER_FAILED');
+});
+
+test('an answer is read in its charset, or refused', async () => {
+  const call = calling(httpAdapter(new URL(`http:${await serve([])}`)));
+  for (const charset of ['iso-8859-1', 'Windows-1252'])
+    expect(await call('get', { path: `?charset=${charset}` })).toMatchObject({ body: 'Zürich' });
+  for (const charset of ['utf-8', 'unknown', ''])
+    expect(await call('get', { path: `?charset=${charset}` })).toBe('ADAPTER_FAILED');
+});
+
+test('a file is read as it was written, or refused', async () => {
+  const call = calling(await fileAdapter(join(folder, 'texts')));
+  await call('write', { name: 'a', text: '\ufeffä\r\n' });
+  expect(await call('read', { name: 'a' })).toBe('\ufeffä\r\n');
+  expect(await call('write', { name: 'a', text: '\ud800' })).toBe('MESSAGE_INVALID');
+  writeFileSync(join(folder, 'texts/a'), '\ufeffZürich', 'utf16le');
+  expect(await call('read', { name: 'a' })).toBe('Zürich');
+  writeFileSync(join(folder, 'texts/a'), 'Zürich', 'latin1');
+  expect(await call('read', { name: 'a' })).toBe('ADAPTER_FAILED');
 });
 
 test('files stay in their folder', async () => {

@@ -12,7 +12,11 @@ import { runWords } from '../support/command-line.ts';
 const source = `
 const deeper = (depth: number): number => deeper(depth + 1) + 1;
 
-export function step(state: State, { method }: Message): number {
+const lossy = [new Date(0), Uint8Array.of(1), [undefined], NaN, undefined, { $capability: 0 }];
+
+export function step(state: State, { method, value }: Message): unknown {
+  if (method === 'echo') return value;
+  if (method === 'keep') return state.set('kept', lossy[value as number]);
   const count = (state.get<number>('count') ?? 0) + 1;
   state.set('count', count);
   if (method === 'spin') for (;;);
@@ -33,6 +37,16 @@ const dialogue: readonly (readonly [message: string, answer: string])[] = [
   ['hoard', 'UPDATE_TOKENS'],
   ['@machine.admin edit {"key":"hoard1","text":null}', `"${'x'.repeat(16_000)}"`],
   ['hoard', `${hoardCount + 1}`],
+  ['echo ["\ufeffa",9007199254740992,1e+21]', '["\ufeffa",9007199254740992,1e+21]'],
+  ['keep 0', 'STEP_REFUSED: an instance of Date is not plain data'],
+  ['keep 1', 'STEP_REFUSED: an instance of Uint8Array is not plain data'],
+  ['keep 2', 'STEP_REFUSED: undefined is not plain data'],
+  ['keep 3', 'STEP_REFUSED: NaN is not plain data'],
+  ['keep 4', 'STEP_REFUSED: undefined is not plain data: delete the entry'],
+  ['keep 5', 'STEP_REFUSED: $capability cannot be the name of a field'],
+  ['@machine.admin edit {"key":"count","text":"9007199254740993"}', `${hoardCount + 1}`],
+  ['count', 'STEP_REFUSED: 9007199254740993 would be rounded: send it as a text'],
+  ['@machine.admin edit {"key":"count","text":null}', '9007199254740993'],
 ];
 
 test('each failure has its code, and counts for nothing', { timeout: 240_000 }, async () => {

@@ -1,20 +1,22 @@
 /** The commands under `machine`. */
 import { writeFile } from 'node:fs/promises';
 import { hex } from '../../../protocol/brand.ts';
+import { ProtocolError } from '../../../protocol/errors.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { machineKeys } from '../../../protocol/ledger/machines/store.ts';
 import { capabilityText } from '../../client/capability-text.ts';
 import type { Client, EntryView, Page } from '../../client/http.ts';
 import type { MachineAccount } from '../../client/machines.ts';
 import { type Adapter, dataOf } from '../../program/machine.ts';
+import { sentJson, typedValue } from '../../program/machine-json.ts';
 import { loadProgram } from '../../program/program.ts';
-import { plainText, withoutControls } from '../../text.ts';
+import { cutText, plainText, withoutControls } from '../../text.ts';
 import { type Context, defineCommand } from '../command.ts';
 import { askNode, everyPage, type NodeValues, nodeOptions, shortened } from '../connect.ts';
 import { usageError } from '../error.ts';
 import { toldAway } from '../job-text.ts';
 import { checkAbsent, checkTarget, durationMs, parseLoss, writeTarget } from '../options.ts';
-import { orderActions } from '../transaction.ts';
+import { catalogued, orderActions } from '../transaction.ts';
 import { accountKey, keyFile, keyForms, ownKeys, parseTokens } from './account.ts';
 import { proved } from './state.ts';
 
@@ -76,7 +78,7 @@ function acting(
     });
     try {
       const [data, ...lines] = (await work({ account, client, genesis })) ?? [];
-      if (data !== undefined) output.result(data, lines.map(withoutControls).join('\n'));
+      if (data !== undefined) output.result(data, lines.map(withoutControls).join('\n'), true);
     } finally {
       await account.sweep().catch(() => output.warn('the answer stays in your inbox'));
     }
@@ -102,8 +104,9 @@ async function keysOf(
 
 function parseValue(value = 'null'): unknown {
   try {
-    return JSON.parse(value);
-  } catch {
+    return typedValue(value);
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
     throw usageError(
       `${plainText(value, 80)} is not JSON`,
       `A text needs two kinds of quotes: '"text"'.`,
@@ -137,7 +140,7 @@ function entryText({ key, text: held, capabilities, envelope }: EntryView): stri
       : [
           `${envelope.method} from ${shortened(envelope.from)}${key.startsWith('returned/') ? ` (${envelope.context})` : ''}:`,
         ];
-  const shown = held === '{"$capability":0}' ? [] : [plainText(held, 120)];
+  const shown = held === '{"$capability":0}' ? [] : [cutText(held, 120)];
   return [
     key,
     '=',
@@ -146,6 +149,10 @@ function entryText({ key, text: held, capabilities, envelope }: EntryView): stri
     ...capabilities.map((one) => `[${capabilityText(one)}]`),
   ].join(' ');
 }
+
+/** Codes after which a message may have been ordered, or not. */
+const unknownFate =
+  /^(TRANSACTION_FATE_UNKNOWN|MACHINE_NO_ANSWER|CLIENT_(UNREACHABLE|TIMEOUT|BROKEN_OFF))$/;
 
 const create = defineCommand({
   name: 'machine create',
@@ -165,9 +172,17 @@ const create = defineCommand({
     acting(context, values, async ({ account }) => {
       const loaded = await loadProgram(values.program, context.resolvePath);
       const kept = values.as ?? loaded.name;
-      const address = await account.create(kept, loaded.bytes, {
+      const options = {
         lossExponent: parseLoss(values.loss),
         tokens: tokensOr(values.tokens, '--tokens'),
+      };
+      const address = await account.create(kept, loaded.bytes, options).catch((error: unknown) => {
+        if (!(error instanceof ProtocolError) || !unknownFate.test(error.code)) throw error;
+        throw catalogued(
+          error.code,
+          error.message,
+          `Once the network answers and half a minute has passed, run this command again: it takes the machine if one was made, and makes one if not.\nIf it says that the name is taken, you have the machine: anwansi machine show ${kept}`,
+        );
       });
       context.output.note(`you hold ${kept} and ${kept}.admin`);
       return [{ address, name: kept }, address];
@@ -213,7 +228,7 @@ const send = defineCommand({
         parseValue(values.value),
         options,
       );
-      return [{ answer }, JSON.stringify(answer)];
+      return [{ answer }, sentJson(answer)];
     }),
 });
 
@@ -242,7 +257,7 @@ const ask = defineCommand({
       );
       if (values.proof !== undefined) await writeTarget(values.proof, bytes);
       if (told.changes) context.output.warn('nothing was changed: use machine send for that');
-      return [told, JSON.stringify(told.answer)];
+      return [told, sentJson(told.answer)];
     }),
 });
 
@@ -295,7 +310,9 @@ const show = defineCommand({
         `public   ${machine.published.join(' ') || 'nothing'}`,
         `tokens   ${machine.tokens}`,
         `inbox    ${machine.waiting} waiting, at revision ${machine.revision}`,
-        ...(turn === null ? [] : [`turn     running: anwansi job show ${turn}`]),
+        ...(turn === null
+          ? []
+          : [`turn     running: ${context.output.typed(`anwansi job show ${turn}`)}`]),
         ...(failure === null ? [] : [`failed   last with ${failure.code} ${failure.detail}`]),
         ...entries.data.map((entry) => `entry    ${entryText(entry)}`),
         ...(entries.next === null ? [] : [`entry    and more, from ${entries.next} on`]),
@@ -508,10 +525,7 @@ const listen = defineCommand({
       await account.endpoint(values.name);
       output.note(`${values.count === 0 ? 'you hold' : 'listening to'} ${values.name}`);
       const printing: Adapter = (delivery, signal) => {
-        output.event(
-          delivery,
-          withoutControls(`${delivery.method} ${JSON.stringify(delivery.value)}`),
-        );
+        output.event(delivery, withoutControls(`${delivery.method} ${sentJson(delivery.value)}`));
         return adapter?.(delivery, signal);
       };
       await account.listen(values.name, printing, {

@@ -1,0 +1,106 @@
+/** Reads and writes the JSON of messages so that no value is rounded, emptied or replaced. */
+import { MachineError } from './machine-error.ts';
+
+/** Missing before Node 21, and in some browsers. */
+const { rawJSON } = JSON as { readonly rawJSON?: (text: string) => unknown };
+
+type Visit = (key: string, part: unknown, holder: object) => unknown;
+
+function refuse(message: string): never {
+  throw new MachineError('MESSAGE_INVALID', message);
+}
+
+/** The texts, numbers, braces and colons of valid JSON. */
+function tokensOf(json: string): readonly string[] {
+  return json.match(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*|[{}:]/g) ?? [];
+}
+
+/** The same for all spellings of a decimal number, but for its sign. */
+function decimalOf(number: string): string {
+  const [mantissa = '', exponent = 0] = number.replace(/^-/, '').split(/e/i);
+  const [whole = '', fraction = ''] = mantissa.split('.');
+  const digits = (whole + fraction).replace(/^0+/, '');
+  if (digits === '') return '0';
+  let end = digits.length;
+  while (digits[end - 1] === '0') end -= 1;
+  return `${digits.slice(0, end)}e${Number(exponent) - fraction.length + digits.length - end}`;
+}
+
+/** Whether a token is a number that JavaScript would print as another one. */
+function isRounded(token: string): boolean {
+  return /^[-\d]/.test(token) && decimalOf(token) !== decimalOf(String(Number(token)));
+}
+
+/**
+ * The value of JSON that a person has typed.
+ * @throws SyntaxError; MachineError MESSAGE_INVALID if a part of it would be lost
+ */
+export function typedValue(json: string): unknown {
+  const value = JSON.parse(json);
+  const tokens = tokensOf(json);
+  const fields: Set<string>[] = [];
+  for (const [at, token] of tokens.entries()) {
+    if (isRounded(token))
+      refuse(`${token} would be rounded to ${Number(token)}: write it as a text, "${token}"`);
+    if (token === '{') fields.push(new Set());
+    if (token === '}') fields.pop();
+    if (tokens[at + 1] !== ':') continue;
+    const [known, name] = [fields.at(-1)!, JSON.parse(token)];
+    if (known.has(name)) refuse(`the field ${token} is given twice`);
+    known.add(name);
+  }
+  return value;
+}
+
+/**
+ * The value of JSON from the network. A number that would be rounded is a `JSON.rawJSON`.
+ * @throws SyntaxError; MachineError MESSAGE_INVALID where JavaScript has no such thing
+ */
+export function receivedValue(json: string, visit: Visit): unknown {
+  const rounded = rawJSON === undefined ? tokensOf(json).find(isRounded) : undefined;
+  const value = JSON.parse(json, function (key, part, { source = '' }: { source?: string } = {}) {
+    return isRounded(source) ? rawJSON?.(source) : visit(key, part, this);
+  });
+  if (rounded !== undefined)
+    refuse(`this version of JavaScript would round ${rounded}, in the value ${json}`);
+  return value;
+}
+
+/**
+ * The JSON of plain data; undefined is null, and a field that is undefined is left out.
+ * @throws MachineError MESSAGE_INVALID for anything else
+ */
+export function sentJson(data: unknown, visit: Visit = (_key, part) => part): string {
+  try {
+    return JSON.stringify(data ?? null, function (key) {
+      // Not what `toJSON` has made of it.
+      const part = this[key];
+      const lost = part === undefined && !Array.isArray(this) ? null : lostKind(part);
+      if (lost !== null)
+        refuse(
+          `${key === '' ? 'the value' : `its part ${key}`} is ${lost}, which JSON does not keep`,
+        );
+      return Object.is(part, -0) ? (rawJSON?.('-0') ?? 0) : visit(key, part, this);
+    });
+  } catch (error) {
+    if (error instanceof MachineError) throw error;
+    return refuse(`the value is no JSON: ${(error as Error).message}`);
+  }
+}
+
+/** What a part is that would not be read back as it is; null for plain data. */
+function lostKind(part: unknown): string | null {
+  if (typeof part === 'number') return Number.isFinite(part) ? null : String(part);
+  if (part === null || typeof part === 'string' || typeof part === 'boolean') return null;
+  if (typeof part !== 'object') return part === undefined ? 'undefined' : `a ${typeof part}`;
+  if (Array.isArray(part))
+    return Object.keys(part).length > part.length ? 'a list with named fields' : null;
+  const prototype = Object.getPrototypeOf(part);
+  // Also the plain objects of another realm.
+  if (prototype !== null && Object.getPrototypeOf(prototype) !== null)
+    return `an instance of ${part.constructor?.name || 'a class'}`;
+  const isField = (key: symbol): boolean => Object.prototype.propertyIsEnumerable.call(part, key);
+  return Object.getOwnPropertySymbols(part).some(isField)
+    ? 'an object with a symbol as a key'
+    : null;
+}
