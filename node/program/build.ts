@@ -1,7 +1,7 @@
 /** Builds programs: compiles their sources, and appends their manifests. */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type InputForm, packForm } from '../../protocol/execution/form.ts';
+import { packForm } from '../../protocol/execution/form.ts';
 import { type Manifest, packProgram } from '../../protocol/execution/manifest.ts';
 import { judgeProgram } from '../executor/program.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../temporary.ts';
@@ -11,11 +11,7 @@ import { type Language, languages } from './languages/languages.ts';
 
 /** How to build a program, and the content of its manifest. */
 export type Recipe = Pick<Manifest, 'name' | 'version' | 'cut'> &
-  ProgramSources & {
-    readonly language: Language;
-    /** The form of the input; by default, items are the bytes of the file. */
-    readonly input?: InputForm | undefined;
-  };
+  ProgramSources & { readonly language: Language };
 
 /**
  * Compiles a program and appends its manifest. Builds are reproducible with the same tools.

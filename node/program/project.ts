@@ -126,6 +126,13 @@ async function whyUnread(folder: string): Promise<string> {
 
 const programsFolder = fileURLToPath(new URL('../../programs/', import.meta.url));
 
+/** What each kind of template reads. */
+const reads = {
+  lines: { input: { kind: 'lines' } },
+  table: { input: { kind: 'rows', columns: { site: 'text', amount: 'number' } } },
+  machine: { machine: true },
+} as const;
+
 /**
  * Creates a project with a working example program and tests in a new folder.
  * @throws KitError PROGRAM_EXISTS, PROGRAM_NAME; errors of the file system
@@ -133,7 +140,7 @@ const programsFolder = fileURLToPath(new URL('../../programs/', import.meta.url)
 export async function beginProject(
   folder: string,
   language: Language,
-  machine = false,
+  kind: keyof typeof reads = 'lines',
 ): Promise<Project> {
   const name = basename(folder);
   if (!namePattern.test(name) || name.length > programNameMax)
@@ -146,23 +153,15 @@ export async function beginProject(
   try {
     // Otherwise `cp` would make it, recursively.
     await makeFolder(draft);
-    await cp(join(programsFolder, `template-${machine ? 'machine' : language}`), draft, {
-      recursive: true,
-    });
+    const template = { lines: language, table: `table-${language}`, machine: 'machine' }[kind];
+    await cp(join(programsFolder, `template-${template}`), draft, { recursive: true });
     const shared = join(programsFolder, `shared-${language}`, 'source');
     // Files of the template take precedence. Some languages share none.
     for (const file of await readdir(shared).catch(() => []))
       await cp(join(shared, file), join(draft, 'source', file), { force: false });
     const { prepare } = await languages[language].compiler();
     await prepare?.(join(draft, 'source'));
-    const [cut, input] = [{ kind: 'lines' }, { kind: 'lines' }];
-    const manifest = {
-      name,
-      version: '0.1.0',
-      language,
-      cut,
-      ...(machine ? { machine } : { input }),
-    };
+    const manifest = { name, version: '0.1.0', language, cut: { kind: 'lines' }, ...reads[kind] };
     await writeFile(join(draft, projectFile), `${JSON.stringify(manifest, null, 2)}\n`);
     await rename(draft, folder);
   } finally {

@@ -23,6 +23,7 @@ export const programNew = defineCommand({
       (name) =>
         [`anwansi program new my-sum --lang ${name}`, `In ${languages[name].title}.`] as const,
     ),
+    ['anwansi program new sales --table', 'Over the rows of a CSV file, in TypeScript.'],
     ['anwansi program new counter --machine', 'A machine with state, in TypeScript.'],
   ],
   arguments: {
@@ -32,16 +33,26 @@ export const programNew = defineCommand({
     lang: {
       kind: 'text',
       placeholder: 'LANGUAGE',
-      describe: 'Language of its source. Default: as; for a machine, ts.',
+      describe: 'Language of its source. Default: as if AssemblyScript is installed, otherwise ts.',
       choices: languageNames,
     },
-    machine: { kind: 'flag', describe: 'The program of a machine, not of jobs.' },
+    table: { kind: 'flag', describe: 'A program over the rows of a table, in ts or js.' },
+    machine: { kind: 'flag', describe: 'The program of a machine, not of jobs, in ts.' },
   },
-  run: async ({ output, resolvePath }, { name: folder, machine, lang = machine ? 'ts' : 'as' }) => {
+  run: async ({ output, resolvePath }, { name: folder, machine, table, lang: given }) => {
+    if (machine && table) throw usageError('--machine and --table exclude each other', 'Use one.');
+    const { hasAssemblyScript } = await import('../../program/languages/assemblyscript.ts');
+    const lang = given ?? (!machine && !table && hasAssemblyScript(folder) ? 'as' : 'ts');
     if (machine && lang !== 'ts')
       throw usageError(`there is no template of a machine for --lang ${lang}`, 'Use --lang ts.');
+    if (table && lang !== 'ts' && lang !== 'js')
+      throw usageError(
+        `there is no template of a table for --lang ${lang}`,
+        'Use --lang ts or js.',
+      );
+    const kind = machine ? 'machine' : table ? 'table' : 'lines';
     const { beginProject } = await import('../../program/project.ts');
-    const { recipe } = await beginProject(folder, lang as Language, machine).catch(
+    const { recipe } = await beginProject(folder, lang as Language, kind).catch(
       (error: unknown) => {
         const { code } = error as NodeJS.ErrnoException;
         throw error instanceof ProtocolError || code === undefined
@@ -89,7 +100,7 @@ export const programBuild = defineCommand({
     // Hashes the sources before the compiler reads them, because later changes are not in the
     // module.
     const sources = await sourcesHash(project);
-    const options = { environment, signal, tell: output.detail };
+    const options = { environment, signal, tell: output.detail, warn: output.warn };
     const bytes = await buildProgram(recipe, options).catch(async (error: unknown) => {
       const isToolless = error instanceof KitError && error.code === 'PROGRAM_TOOL_MISSING';
       const aside = signal.aborted || isToolless ? null : await setAside(project).catch(() => '');

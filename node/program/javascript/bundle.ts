@@ -3,44 +3,106 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { isBuiltin } from 'node:module';
 import { join, relative, resolve } from 'node:path';
-import { type BuildOptions, build, type Message } from 'esbuild';
+import { type BuildOptions, build, type Message, type Plugin } from 'esbuild';
 import { buildFailed, sourceless } from '../languages/compiler.ts';
+
+type BundleStart = Pick<BuildOptions, 'entryPoints' | 'stdin'>;
 
 export type Bundle = {
   /** An ES module without imports. */
   readonly code: string;
-  /** The author's files. */
+  readonly exports: readonly string[];
+  /** The files that it is made of, relative to `folder`. */
   readonly files: readonly string[];
   /**
    * Where its parts are from: four numbers for each part, its line and column, and the index of its
-   * file and the line there. Each is the difference to that of the part before, except for the
-   * first column of a line.
+   * file and the line there, which is 0 in packages. Each is the difference to that of the part before,
+   * except for the first column of a line.
    */
   readonly pieces: readonly number[];
+  readonly sourceMap: string;
+  readonly folder: string;
+  readonly start: BundleStart;
 };
 
 /** @throws KitError PROGRAM_BUILD_FAILED with places in the author's files, PROGRAM_PROJECT */
 export async function bundle(source: string, entry: string): Promise<Bundle> {
   if (!existsSync(join(source, entry))) throw sourceless(source, entry);
   const folder = resolve(source);
-  const plain = await bundleFrom(folder, { entryPoints: [`./${entry}`] });
+  const plain = await rebundle({ folder, start: { entryPoints: [`./${entry}`] } });
   if (!plain.exports.includes('step') || plain.exports.includes('map')) return plain;
   const contents = `${await readFile(machineLibrary, 'utf8')}
     import * as program from './${entry}';
     export const render = renderOf(program);
     export function map() { throw new Error('this is a machine: use anwansi machine create'); }
     export { map as combine };`;
-  return bundleFrom(folder, { stdin: { contents, resolveDir: folder, sourcefile: 'anwansi' } });
+  return rebundle({ folder, start: startOf(contents, folder) });
 }
 
 const machineLibrary = new URL('../../../programs/javascript/machine.js', import.meta.url);
 
-async function bundleFrom(
-  folder: string,
-  start: Pick<BuildOptions, 'entryPoints' | 'stdin'>,
-): Promise<Bundle & { readonly exports: readonly string[] }> {
+function startOf(contents: string, folder: string): BundleStart {
+  return { stdin: { contents, resolveDir: folder, sourcefile: 'anwansi' } };
+}
+
+/**
+ * A script with `combine` and `render` alone, without the packages that they do not use. Null for a
+ * machine, and if a file is imported only for its effects, on which they might rely.
+ */
+export async function valueBundle(whole: Bundle, entry: string): Promise<Bundle | null> {
+  const { folder, exports } = whole;
+  if (whole.start.stdin !== undefined) return null;
+  const names = ['combine', 'combine as map', ...exports.filter((name) => name === 'render')];
+  const start = startOf(`export { ${names.join()} } from './${entry}';`, folder);
+  const made = await rebundle({ folder, start }, { plugins: [ownFiles({ sideEffects: false })] });
+  return made.hasBareImport ? null : made;
+}
+
+export function isOfPackage(path: string): boolean {
+  return /(^|[\\/])node_modules[\\/]/.test(path);
+}
+
+/**
+ * Keeps `sideEffects` and `type` of a package.json above the author's files from changing the program:
+ * esbuild applies them only to files that it has resolved itself. Packages keep their own.
+ * @param ofPackages - What to assume of the packages that the author's files import.
+ */
+function ownFiles(ofPackages?: { readonly sideEffects: boolean }): Plugin {
+  return {
+    name: 'own files',
+    setup: (bundler) =>
+      bundler.onResolve(
+        { filter: /./ },
+        async ({ path, importer, kind, resolveDir, pluginData }) => {
+          if (
+            pluginData === 'asked' ||
+            isOfPackage(relative(bundler.initialOptions.absWorkingDir!, importer))
+          )
+            return null;
+          const found = await bundler.resolve(path, {
+            importer,
+            kind,
+            resolveDir,
+            pluginData: 'asked',
+          });
+          if (found.errors.length > 0 || found.external || found.namespace !== 'file') return null;
+          if (!isOfPackage(relative(resolveDir, found.path))) return { path: found.path };
+          return ofPackages === undefined ? null : { path: found.path, ...ofPackages };
+        },
+      ),
+  };
+}
+
+/** Bundles the same files with further options. @throws KitError PROGRAM_BUILD_FAILED */
+export async function rebundle(
+  { folder, start }: Pick<Bundle, 'folder' | 'start'>,
+  more: Pick<
+    BuildOptions,
+    'charset' | 'define' | 'lineLimit' | 'mangleCache' | 'mangleProps' | 'mangleQuoted' | 'plugins'
+  > = {},
+): Promise<Bundle & { readonly hasBareImport: boolean }> {
   try {
-    const { outputFiles, metafile } = await build({
+    const { outputFiles, metafile, warnings } = await build({
       absWorkingDir: folder,
       ...start,
       metafile: true,
@@ -48,10 +110,10 @@ async function bundleFrom(
       bundle: true,
       write: false,
       format: 'esm',
-      // No built-in modules, and of a package the files for everywhere.
-      platform: 'neutral',
-      mainFields: ['module', 'main'],
-      conditions: ['module'],
+      // No built-in modules, and of a package the files for a web worker, which has no page either.
+      platform: 'browser',
+      mainFields: ['browser', 'module', 'main'],
+      conditions: ['worker', 'module'],
       target: 'es2023',
       // A program cannot wait.
       supported: { 'top-level-await': false },
@@ -64,15 +126,22 @@ async function bundleFrom(
       sourcesContent: false,
       // Settings of a folder above would change the program. An empty one keeps esbuild from looking.
       tsconfigRaw: {},
+      plugins: [ownFiles()],
       logLevel: 'silent',
+      ...more,
+      define: { 'process.env.NODE_ENV': '"production"', ...more.define },
     });
     const [map, code] = [outputFiles.find(({ path }) => path.endsWith('.map')), outputFiles.at(-1)];
-    const { sources, mappings } = JSON.parse(map!.text) as {
+    const { sources: files, mappings } = JSON.parse(map!.text) as {
       readonly sources: readonly string[];
       readonly mappings: string;
     };
-    const exports = Object.values(metafile.outputs).flatMap((output) => output.exports);
-    return { exports, code: code!.text, files: sources, pieces: piecesOf(mappings) };
+    return {
+      ...{ folder, start, files, code: code!.text, sourceMap: map!.text },
+      exports: Object.values(metafile.outputs).flatMap((output) => output.exports),
+      pieces: piecesOf(mappings, files.map(isOfPackage)),
+      hasBareImport: warnings.some(({ id }) => id === 'ignored-bare-import'),
+    };
   } catch (error) {
     const { errors } = error as { readonly errors?: readonly Message[] };
     if (errors === undefined) throw error;
@@ -117,12 +186,15 @@ function segmentNumbers(segment: string): number[] {
   return numbers;
 }
 
-/** The pieces of a source map, without the segments that continue a line of the source. */
-function piecesOf(mappings: string): number[] {
+/**
+ * The pieces of a source map, without the segments that continue a line of the source. The lines of
+ * packages are left out: they may be hundreds of thousands, and the program contains its pieces.
+ */
+function piecesOf(mappings: string, isPackage: readonly boolean[]): number[] {
   const pieces: number[] = [];
   // Lines of a source map count from 0.
   let [file, line] = [0, 1];
-  let told = { row: 0, column: 0, file: 0, line: 0 };
+  let told = { row: 0, column: 0, file: -1, line: 0 };
   for (const [row, segments] of mappings.split(';').entries()) {
     let column = 0;
     for (const segment of segments.split(',').filter((text) => text !== '')) {
@@ -131,10 +203,11 @@ function piecesOf(mappings: string): number[] {
       file += files;
       line += lines;
       const isNewRow = row !== told.row;
-      if (!isNewRow && file === told.file && line === told.line) continue;
+      const shown = isPackage[file] ? 0 : line;
+      if (file === told.file && shown === told.line && (!isNewRow || shown === 0)) continue;
       const before = isNewRow ? 0 : told.column;
-      pieces.push(row - told.row, column - before, file - told.file, line - told.line);
-      told = { row, column, file, line };
+      pieces.push(row - told.row, column - before, file - told.file, shown - told.line);
+      told = { row, column, file, line: shown };
     }
   }
   return pieces;

@@ -11,7 +11,26 @@ import { type OpenedEngine, stackBytes } from './engine.ts';
 import { type GlueAddresses, stackReserveBytes } from './glue.ts';
 import { link, pageBytes } from './link.ts';
 
-export type Evaluated = { readonly memory: Uint8Array; readonly addresses: GlueAddresses };
+/** The script that the build evaluates, and one that calls evaluate. With both, `now` combines and renders. */
+export type Scripts = { readonly now: Bundle | null; readonly later: Bundle | null };
+
+export type ScriptSetting = {
+  readonly entry: string;
+  /** Whether `map` gets rows with named cells. */
+  readonly takesRows: boolean;
+  readonly polyfills: string;
+  /** Globals that the script uses, and those of them whose absence no `catch` may hide. */
+  readonly used: readonly string[];
+  readonly needed: readonly string[];
+};
+
+export type Evaluated = {
+  readonly memory: Uint8Array;
+  readonly addresses: GlueAddresses;
+  /** The used globals that do not exist, each with its reason or an empty text. */
+  readonly missing: Readonly<Record<string, string>>;
+  readonly warnings: readonly string[];
+};
 
 /** Fuel for the statements outside of functions: a few seconds. */
 const evaluationFuel = 2n ** 34n;
@@ -38,6 +57,9 @@ const intrinsics = [
   'BigInt',
 ].reduce((flags, _, bit) => flags | (1 << bit), 0);
 
+/** What the engine calls the scripts in its stack traces. */
+const [nowTitle, laterTitle] = ['program.js', 'later.js'];
+
 const prelude = new URL('../../../programs/javascript/prelude.js', import.meta.url);
 
 type EngineFunction = (...values: number[]) => number;
@@ -45,8 +67,8 @@ type EngineFunction = (...values: number[]) => number;
 /** @throws KitError PROGRAM_BUILD_FAILED with what the author's code threw */
 export async function evaluate(
   { linkable, functions, heapAt }: OpenedEngine,
-  { code, files, pieces }: Bundle,
-  entry: string,
+  { now, later }: Scripts,
+  { entry, takesRows, polyfills, used, needed }: ScriptSetting,
 ): Promise<Evaluated> {
   const pages = Math.ceil(heapAt / pageBytes) + sparePages;
   const linked = instrument(link(linkable, { pages, exported: functions }));
@@ -61,17 +83,19 @@ export async function evaluate(
   };
   refuel();
 
+  const keepText = (text: string): { readonly at: number; readonly length: number } => {
+    const bytes = Buffer.from(`${text}\0`);
+    const at = c.malloc!(bytes.length);
+    new Uint8Array(memory.buffer).set(bytes, at);
+    return { at, length: bytes.length - 1 };
+  };
   const withText = <T>(text: string, use: (at: number, length: number) => T): T => {
-    const bytes = Buffer.from(text);
-    const at = c.malloc!(bytes.length + 1);
-    const target = new Uint8Array(memory.buffer);
-    target.set(bytes, at);
-    target[at + bytes.length] = 0;
-    const used = use(at, bytes.length);
+    const { at, length } = keepText(text);
+    const made = use(at, length);
     // Free memory is part of the program, and costs nothing if it is empty.
-    new Uint8Array(memory.buffer).fill(0, at, at + bytes.length);
+    new Uint8Array(memory.buffer).fill(0, at, at + length);
     c.free!(at);
-    return used;
+    return made;
   };
   const readText = (at: number): string => {
     const bytes = new Uint8Array(memory.buffer);
@@ -104,6 +128,8 @@ export async function evaluate(
     return [result, c.QTS_ResolveException!(context, result)];
   };
 
+  // Before the prelude takes away `Math.random`, by which polyfills name their own keys.
+  assert(run('polyfills.js', polyfills, false)[1] === 0, 'the polyfills are right');
   const [kit, broken] = run('prelude.js', await readFile(prelude, 'utf8'), false);
   assert(broken === 0, 'the prelude is right');
   const failed = (reason: string) => buildFailed(`the evaluation of ${entry}`, reason);
@@ -114,11 +140,18 @@ export async function evaluate(
     if (thrown === 0) return value;
     throw failed(textOf('explain', thrown));
   };
-  call(property(kit, 'locate'), newText(JSON.stringify({ files, pieces })));
-  let made: number;
+  const places = Object.entries({ [nowTitle]: now, [laterTitle]: later }).flatMap(([title, one]) =>
+    one === null ? [] : [[title, { files: one.files, pieces: one.pieces }]],
+  );
+  const setting = { entry, takesRows, needed, places: Object.fromEntries(places) };
+  call(property(kit, 'prepare'), newText(JSON.stringify(setting)));
+  let hidden = '';
   try {
-    const author = orFail(run('program.js', code, true));
-    made = orFail(call(property(kit, 'connect'), author, newText(entry)));
+    if (now !== null) {
+      const author = orFail(run(nowTitle, now.code, true));
+      hidden = textOf('hidden');
+      orFail(call(property(kit, 'connect'), author));
+    }
   } catch (error) {
     if (!(error instanceof host.RuntimeError)) throw error;
     const isEndless = BigInt(fuel!.value) < 0n;
@@ -130,18 +163,27 @@ export async function evaluate(
         : `${error.message} ${where}`,
     );
   }
-  const names = ['map', 'combine', 'render', 'count'].map((name) => [name, made] as const);
-  const entries = [...names, ['explain', kit] as const, ['where', kit] as const].map(
-    ([name, object]) => [name, property(object, name)] as const,
+  const missing = JSON.parse(textOf('missing', newText(JSON.stringify(used))));
+  const generates = later?.exports.includes('count') ?? textOf('generates') === 'true';
+  const names = ['map', 'combine', 'render', 'connect', 'explain', 'where'];
+  const entries = [...names, ...(generates ? ['count'] : [])].map(
+    (name) => [name, property(kit, name)] as const,
   );
-  const found = entries.filter(
-    ([, value]) => readText(c.QTS_Typeof!(context, value)) === 'function',
-  );
+  const script =
+    later === null
+      ? null
+      : {
+          ...keepText(later.code),
+          title: keepText(laterTitle).at,
+          callers: ['map', 'count', ...(now === null ? ['combine', 'render'] : [])],
+        };
   const image = new Uint8Array(memory.buffer);
   // What calls left on the stack says nothing.
   image.fill(0, heapAt - stackBytes, heapAt);
   return {
     memory: image,
-    addresses: { runtime, context, nothing, operands, functions: new Map(found) },
+    addresses: { runtime, context, nothing, operands, functions: new Map(entries), script },
+    missing,
+    warnings: hidden === '' ? [] : [`a catch outside of functions hid this: ${hidden}`],
   };
 }

@@ -14,6 +14,13 @@ export type GlueAddresses = {
   readonly operands: number;
   /** The functions of the prelude, by their names. */
   readonly functions: ReadonlyMap<string, number>;
+  /** The text of a script that some functions evaluate before they call the author's. */
+  readonly script: {
+    readonly at: number;
+    readonly length: number;
+    readonly title: number;
+    readonly callers: readonly string[];
+  } | null;
 };
 
 /**
@@ -61,7 +68,7 @@ const unless = (otherwise: Code): Code => [0x45, ...when(otherwise)];
  */
 export function glue(
   indexes: ReadonlyMap<string, number>,
-  { runtime, context, nothing, operands, functions }: GlueAddresses,
+  { runtime, context, nothing, operands, functions, script }: GlueAddresses,
 ): OwnFunction[] {
   const call = (name: string, ...values: readonly Code[]): Code => [
     ...values.flat(),
@@ -83,6 +90,15 @@ export function glue(
     ...tee(thrown),
     ...when([...store(thrownAt, get(thrown)), ...unreachable]),
   ];
+  const loadScript = (name: string, to: number, thrown: number): Code => {
+    if (script?.callers.includes(name) !== true) return [];
+    // Without detection of its kind, as a module.
+    const given = [context, script.at, script.length, script.title, 0, 1].map(constant);
+    return [
+      ...[...call('QTS_Eval', ...given), ...set(to), ...orTrap(to, thrown)],
+      ...[...callPrelude('connect', [get(to)], to), ...orTrap(to, thrown)],
+    ];
+  };
   const textAt = (pointer: number): Code => call('QTS_NewString', constant(context), get(pointer));
   /** Returns a text as `pointer << 32 | length`. It ends with a byte of 0. */
   const returnText = (value: number, end: number): Code => [
@@ -105,13 +121,17 @@ export function glue(
   const ofTwoTexts = (name: string, values: readonly Code[]): OwnFunction => ({
     name: `anw_${name}`,
     ...{ parameters: [i32, i32, i32, i32], results: [i64], locals: 2 },
-    code: [...callPrelude(name, values, 4), ...orTrap(4, 5), ...returnText(4, 5)],
+    code: [
+      ...loadScript(name, 4, 5),
+      ...[...callPrelude(name, values, 4), ...orTrap(4, 5), ...returnText(4, 5)],
+    ],
   });
   const generating: OwnFunction[] = [
     {
       name: 'anw_count',
       ...{ parameters: [i32, i32], results: [i64], locals: 2 },
       code: [
+        ...loadScript('count', 2, 3),
         ...[...callPrelude('count', [textAt(parameters)], 2), ...orTrap(2, 3)],
         // A whole number, as the prelude has checked.
         ...[...call('QTS_GetFloat64', constant(context), get(2)), 0xb0],

@@ -65,6 +65,11 @@ export function findAssemblyScript(source: string): {
   });
 }
 
+/** Whether a program in a folder could be built without a further install. */
+export function hasAssemblyScript(folder: string): boolean {
+  return editorSettings(folder) !== null;
+}
+
 /**
  * The AssemblyScript settings that a tsconfig.json should extend: by package name if the folder can
  * resolve it, else by full path; null if AssemblyScript is missing.

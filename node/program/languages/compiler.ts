@@ -3,6 +3,7 @@ import { execFile } from 'node:child_process';
 import { accessSync, constants, statSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { promisify } from 'node:util';
+import type { InputForm } from '../../../protocol/execution/form.ts';
 import { KitError } from '../error.ts';
 
 const run = promisify(execFile);
@@ -18,6 +19,8 @@ export type ProgramSources = {
    * that errors can name the function, and in C a stack overflow traps instead of overwriting data.
    */
   readonly isOwn?: true;
+  /** The form of the input; by default, items are the bytes of the file. */
+  readonly input?: InputForm | undefined;
 };
 
 export type BuildOptions = {
@@ -29,6 +32,8 @@ export type BuildOptions = {
   readonly environment?: Readonly<Record<string, string | undefined>>;
   /** Called with a line about each tool that is used. */
   readonly tell?: (line: string) => void;
+  /** Called with what the author should know about a program that is built all the same. */
+  readonly warn?: (line: string) => void;
 };
 
 /**

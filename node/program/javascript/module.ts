@@ -1,0 +1,79 @@
+/** Makes the WebAssembly module of a script: the engine, with the evaluated script in its memory. */
+import { programBytesMax } from '../../../protocol/params.ts';
+import type { BuildOptions, ProgramSources } from '../languages/compiler.ts';
+import { type Bundle, rebundle, valueBundle } from './bundle.ts';
+import { openEngine } from './engine.ts';
+import { type Evaluated, evaluate, type Scripts } from './evaluate.ts';
+import { glue } from './glue.ts';
+import { type DataPiece, link, pageBytes } from './link.ts';
+import { nameWarnings, neededNames, usedNames } from './names.ts';
+import { polyfillScript } from './polyfills.ts';
+
+/** Leaves room for the manifest and the form of the input. */
+const moduleBytesMax = programBytesMax - 1_024;
+
+/**
+ * A script with large tables, such as the vocabulary of a tokenizer, takes ten times its size once it
+ * is evaluated. If that exceeds the size of a program, the module keeps the text, and calls evaluate it.
+ * @throws KitError PROGRAM_BUILD_FAILED
+ */
+export async function scriptModule(
+  bundled: Bundle,
+  { entry, input }: Pick<ProgramSources, 'entry' | 'input'>,
+  { signal, warn = () => {} }: BuildOptions,
+): Promise<Uint8Array> {
+  const engine = await openEngine();
+  const used = await usedNames(bundled);
+  const setting = {
+    entry,
+    takesRows: input?.kind === 'rows',
+    polyfills: await polyfillScript(used.mentioned),
+    used: used.unguarded.map(({ name }) => name),
+    needed: neededNames(used, bundled),
+  };
+  const linked = ({ memory, addresses }: Evaluated): Uint8Array =>
+    link(engine.linkable, {
+      pages: memory.length / pageBytes,
+      own: glue(engine.functions, addresses),
+      data: pieces(memory),
+    });
+  const evaluated = (scripts: Scripts): Promise<Evaluated> => {
+    signal?.throwIfAborted();
+    return evaluate(engine, scripts, setting);
+  };
+  const whole = await evaluated({ now: bundled, later: null });
+  for (const line of [...nameWarnings(used, whole.missing), ...whole.warnings]) warn(line);
+  const module = linked(whole);
+  if (module.length <= moduleBytesMax) return module;
+
+  // Outside ASCII, columns are counted differently; short lines keep the places of errors right.
+  const later = await rebundle(bundled, { charset: 'utf8', lineLimit: 500 });
+  const values = await valueBundle(bundled, entry);
+  const mixed = values === null ? null : linked(await evaluated({ now: values, later }));
+  const isMixed = mixed !== null && mixed.length <= moduleBytesMax;
+  const deferred = isMixed ? mixed : linked(await evaluated({ now: null, later }));
+  if (deferred.length <= moduleBytesMax)
+    warn(
+      'the program is too large to be stored ready to run, so its statements outside of functions ' +
+        `run again for ${isMixed ? 'each item' : 'every call'}; \`program bench\` shows the fuel`,
+    );
+  return deferred;
+}
+
+/** Zeros that are worth a new piece: a piece takes about as many bytes. */
+const gapMin = 16;
+
+/** All that is not 0 in a memory. */
+function pieces(memory: Uint8Array): DataPiece[] {
+  const found: DataPiece[] = [];
+  for (let at = 0; at < memory.length; ) {
+    while (at < memory.length && memory[at] === 0) at++;
+    if (at === memory.length) break;
+    let end = at;
+    for (let next = at; next < memory.length && next - end < gapMin; next++)
+      if (memory[next] !== 0) end = next + 1;
+    found.push({ at, bytes: memory.slice(at, end) });
+    at = end;
+  }
+  return found;
+}
