@@ -189,14 +189,11 @@ export class InputReader {
       return this.#given;
     const { kind, column, digits, digitsMax } = this.#form;
     let text = withNumber(new TextDecoder().decode(this.#given), column, tally.column);
-    const add = (name: string, value: number): void => {
-      text = text.replace(/\s*\}\s*$/, `,"${name}":${value}}`);
-    };
     const most = Math.min(tally.digits.length - 1, digitsMax);
-    if (most >= 1 && this.#parameter(digits) === undefined) add(digits, most);
+    if (most >= 1 && this.#parameter(digits) === undefined) text = withMember(text, digits, most);
     // The name showed where the titles are, and its number does not.
     if (kind === 'series' && this.#layout!.isNamed)
-      add('headerLine', this.#layout!.lines[this.#layout!.header!]!);
+      text = withMember(text, 'headerLine', this.#layout!.lines[this.#layout!.header!]!);
     return utf8(text);
   }
 
@@ -307,6 +304,33 @@ export class InputReader {
 
 function several(count: number, one: string, many: string): string {
   return `${count} ${count === 1 ? one : many}`;
+}
+
+/**
+ * The parameters for a table that a program has written: every record is data, except for the titles in
+ * its first line, if it has some. Parameters that are given stay as they are.
+ */
+export function everyRowParameters(
+  form: InputForm,
+  parameters: string,
+  hasTitles: boolean,
+): string {
+  if (form.kind !== 'rows' && form.kind !== 'series') return parameters;
+  const isNamed = form.kind === 'series' && typeof givenValue(parameters, form.column) === 'string';
+  const wanted = { ...(isNamed && !hasTitles ? {} : { headerLine: +hasTitles }), keepTotals: 1 };
+  return Object.entries(wanted).reduce(
+    (text, [name, value]) =>
+      givenValue(text, name) === undefined ? withMember(text, name, value) : text,
+    parameters === '' ? '{}' : parameters,
+  );
+}
+
+/** The text of a JSON object with one more member at its end. */
+function withMember(parameters: string, name: string, value: number): string {
+  const text = parameters.trimEnd();
+  if (!text.endsWith('}')) return parameters;
+  const open = text.slice(0, -1).trimEnd();
+  return `${open}${open.endsWith('{') ? '' : ','}"${name}":${value}}`;
 }
 
 /** Bytes at the start of an item that are column titles: every part of it needs them, too. */

@@ -146,8 +146,9 @@ export class RecordFilter {
       return true;
     }
     const header = this.#header;
-    // In a table without numbers, or of one column, a row may well equal the first one.
+    // A row may well equal a first one that is data itself, or that has one cell.
     if (header === null || this.#layout.doubtful !== null || this.#width < 2) return false;
+    if (this.#rule.keepsTotals) return false;
     // Files that were joined keep their byte-order marks.
     const extra = record.length - header.length;
     const isMarked = extra === 3 && sameBytes(record.subarray(0, 3), byteOrderMark);

@@ -6,7 +6,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { utf8 } from '../../protocol/brand.ts';
 import { type InputForm, packForm, programForm } from '../../protocol/execution/form.ts';
-import { InputReader, linesOfFile } from '../../protocol/execution/input.ts';
+import { everyRowParameters, InputReader, linesOfFile } from '../../protocol/execution/input.ts';
 import { defaultManifest, packProgram } from '../../protocol/execution/manifest.ts';
 import { itemBytesTarget } from '../../protocol/params.ts';
 import { program } from '../fixtures/programs/assemble.ts';
@@ -228,6 +228,17 @@ describe('rows', () => {
       expect(() => programForm(packed)).toThrow('names no form');
     },
   );
+});
+
+test.each([
+  [true, 'x,y / 2022,2023 / 1,7 / x,y / total,2030', [2023, 7, 2030]],
+  [false, 'a,2022,2023 / b,1,7 / total,2023,2030', [2022, 1, 2023]],
+])('a table that a program wrote keeps every row (titles: %s)', (hasTitles, file, numbers) => {
+  const all = JSON.parse(everyRowParameters(series, '{"column":2}', hasTitles));
+  expect(column(file, 2, all).numbers).toEqual(numbers);
+  expect(column(file, 2).numbers).not.toEqual(numbers);
+  expect(everyRowParameters(rows, '', true)).toBe('{"headerLine":1,"keepTotals":1}');
+  expect(everyRowParameters({ kind: 'table' }, '', true)).toBe('');
 });
 
 test('a table comes out alike in whatever stretches it comes', () => {
