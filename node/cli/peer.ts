@@ -1,17 +1,28 @@
 /** The peer of a command: the collections of its data directory, and its connection to another one. */
-import { stat } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { realpath, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Definition } from '../../protocol/replication/entry.ts';
 import { CollectionError } from '../../protocol/replication/error.ts';
 import { withTimeout } from '../async.ts';
 import { type OperatorPaths, operatorPaths } from '../operator/files.ts';
 import type { Collection } from '../replicate/collection.ts';
-import { caughtUp, openDefined, openNodePeer, storeOfDataDirectory } from '../replicate/host.ts';
+import { ownFolder } from '../replicate/folder-files.ts';
+import {
+  caughtUp,
+  lastingDialer,
+  openDefined,
+  openNodePeer,
+  storeOfDataDirectory,
+} from '../replicate/host.ts';
 import type { LocalPeer } from '../replicate/peer.ts';
-import { type Dialer, duplexPair, webSocket } from '../replicate/transports.ts';
+import { duplexPair, webSocket } from '../replicate/transports.ts';
+import { isMissing, systemReason } from '../system-error.ts';
 import { nearestWord, plainText, withoutControls } from '../text.ts';
 import type { Context } from './command.ts';
 import { dataDirectory } from './connect.ts';
+import type { CliError } from './error.ts';
+import { catalogued } from './transaction.ts';
 
 const findMsMax = 10_000;
 
@@ -23,11 +34,19 @@ export const warnOf =
 export type CommandPeer = {
   readonly peer: LocalPeer;
   readonly paths: OperatorPaths;
-  /** Those of the store, or else of the connected peer. @throws CollectionError COLLECTION_UNKNOWN */
-  readonly open: (name: string) => Promise<Collection>;
-  /** Waits until the other peer holds the same. @throws CollectionError */
+  /**
+   * That of the store, or else `known`, or else that of the connected peer.
+   * @throws CollectionError COLLECTION_UNKNOWN
+   */
+  readonly open: (name: string, known?: Definition) => Promise<Collection>;
+  /** What the connected peer has under a name. @throws CollectionError COLLECTION_UNREACHABLE */
+  readonly theirs: (name: string) => Promise<Definition | undefined>;
+  /** Waits until the other peer holds the same. @throws CollectionError, CliError */
   readonly exchange: (collection: Collection) => Promise<void>;
 };
+
+const unreachable = (reason: string): CollectionError =>
+  new CollectionError('COLLECTION_UNREACHABLE', reason);
 
 /** @param isLasting - Whether to dial again when the connection ends, and to go on without one. */
 export async function commandPeer(
@@ -38,69 +57,109 @@ export async function commandPeer(
   const paths = await operatorPaths(dataDirectory(context, values.dataDir));
   const peer = peerOn(paths, context);
   const to = values.peer;
+  // The query may hold a token.
+  const shown = to?.split('?')[0];
   const ended = new AbortController();
   const signal = AbortSignal.any([context.signal, ended.signal]);
-  if (to !== undefined) {
-    const data = context.resolvePath(to);
-    if ((await stat(data).catch(() => null))?.isDirectory()) {
-      // It only passes entries on, so no key has to lie on a stick.
-      const other = peerOn({ data, keys: paths.keys }, context);
-      if (join(data) === join(paths.data))
-        throw new CollectionError('COLLECTION_UNREACHABLE', `${to} is this peer's own directory`);
-      for (const definition of [...(await other.definitions()), ...(await peer.definitions())])
-        openDefined(other, definition);
-      const [here, there] = duplexPair();
-      other.connect(there);
-      peer.connect(here);
-    } else if (isLasting) peer.connect(withWarning(webSocket(to), context));
-    else {
-      // The query may hold a token.
-      const message = `the connection to ${to.split('?')[0]} has ended`;
-      const { closed } = peer.connect(await webSocket(to)(context.signal));
-      void closed.then(() => ended.abort(new CollectionError('COLLECTION_UNREACHABLE', message)));
-    }
+  let directory: DirectoryPeer | undefined;
+  if (to !== undefined && !to.includes('://')) {
+    directory = await directoryPeer(to, paths, context);
+    const [here, there] = duplexPair();
+    directory.peer.connect(there);
+    peer.connect(here);
+  } else if (to !== undefined && isLasting) peer.connect(lastingDialer(to, context.output.warn));
+  else if (to !== undefined) {
+    const { closed } = peer.connect(await webSocket(to)(context.signal));
+    void closed.then(() => ended.abort(unreachable(`the connection to ${shown} has ended`)));
   }
-  const definitionOf = async (name: string): Promise<Definition> => {
+  const theirs: CommandPeer['theirs'] = (name) =>
+    withTimeout(peer.ask(name, signal), findMsMax, () => {
+      throw unreachable(`no peer has told what ${name} is`);
+    }).catch((error: CollectionError) =>
+      error.code === 'COLLECTION_UNKNOWN' ? undefined : Promise.reject(error),
+    );
+  const open: CommandPeer['open'] = async (name, known) => {
     const all = await peer.definitions();
-    const known = all.find((one) => one.name === name);
-    if (known !== undefined) return known;
-    if (to !== undefined)
-      return withTimeout(peer.find(name, signal), findMsMax, () => {
-        throw new CollectionError('COLLECTION_UNREACHABLE', `no peer has told what ${name} is`);
-      });
-    const meant = nearestWord(
-      name,
-      all.map((one) => one.name),
-    );
-    const guess = meant === null ? '' : `; did you mean ${meant}?`;
-    throw new CollectionError(
-      'COLLECTION_UNKNOWN',
-      `${paths.data} has no collection ${name}${guess}`,
-    );
+    const definition =
+      all.find((one) => one.name === name) ??
+      known ??
+      (to === undefined ? undefined : await theirs(name));
+    if (definition === undefined) {
+      const meant = nearestWord(
+        name,
+        [...all, ...(directory?.definitions ?? [])].map((one) => one.name),
+      );
+      const lack =
+        to === undefined ? `${paths.data} has no` : `neither this peer nor ${shown} has a`;
+      const guess = meant === null ? '' : `; did you mean ${meant}?`;
+      throw new CollectionError('COLLECTION_UNKNOWN', `${lack} collection ${name}${guess}`);
+    }
+    if (directory?.definitions.every((one) => one.name !== name)) {
+      // A mount point without its disk looks the same as a new stick.
+      context.output.note(`${to} had no collection ${name}, and gets a copy`);
+      // What keeps it from being written is told here, and not as a peer that does not answer.
+      await directory.peer.publicKey();
+      openDefined(directory.peer, definition);
+    }
+    return openDefined(peer, definition);
   };
-  return {
-    peer,
-    paths,
-    open: async (name) => openDefined(peer, await definitionOf(name)),
-    exchange: (collection) => caughtUp(collection, signal),
+  let isWarned = false;
+  const exchange: CommandPeer['exchange'] = async (collection) => {
+    await caughtUp(collection, signal).catch(async (error: CollectionError) => {
+      const { definition } = collection;
+      const other = error.code === 'COLLECTION_UNKNOWN' ? await theirs(definition.name) : undefined;
+      throw other === undefined ? error : (namesakes(definition, other, shown!) ?? error);
+    });
+    const { root, copies, peers } = await collection.status();
+    if (isWarned || copies > 0 || peers[0]?.root !== root) return;
+    context.output.warn(`${shown} serves this same data directory, so it is no second copy`);
+    isWarned = true;
   };
+  return { peer, paths, open, theirs, exchange };
 }
 
-/** Warns once for each time without a connection. A WebSocket does not tell why it was refused. */
-function withWarning(dial: Dialer, { output }: Context): Dialer {
-  let isTold = false;
-  return async (signal) => {
-    try {
-      const duplex = await dial(signal);
-      isTold = false;
-      return duplex;
-    } catch (error) {
-      if (!isTold && !signal.aborted)
-        output.warn(`${(error as Error).message}: it is down, or refuses the token; trying again`);
-      isTold = true;
-      throw error;
-    }
-  };
+/** The terms in which two definitions differ. */
+export function differingTerms(a: Definition, b: Definition): string[] {
+  return (['algebra', 'writers', 'order', 'salt'] as const).filter(
+    (term) => JSON.stringify(a[term]) !== JSON.stringify(b[term]),
+  );
+}
+
+function namesakes(own: Definition, other: Definition, where: string): CliError | undefined {
+  const terms = differingTerms(own, other);
+  if (terms.length === 0) return undefined;
+  return catalogued(
+    'COLLECTION_UNKNOWN',
+    `${own.name} here and ${own.name} at ${where} are two collections, each created on its own: they differ in ${terms.join(' and ')}`,
+    own.algebra === 'files' && terms.join() === 'salt'
+      ? `If both folders are to be one, run \`folder sync\` once with --name ${own.name} and --peer. It merges their files.`
+      : 'Create one with a new name on one peer, join it on the other with `collection sync`, and put the values there.',
+  );
+}
+
+type DirectoryPeer = { readonly peer: LocalPeer; readonly definitions: readonly Definition[] };
+
+/** A peer on another data directory, with its collections open. Nothing is written to one that has none. */
+async function directoryPeer(
+  to: string,
+  own: OperatorPaths,
+  context: Context,
+): Promise<DirectoryPeer> {
+  const data = await realpath(context.resolvePath(to)).catch((error: unknown) => {
+    const reason = isMissing(error) ? 'there is no such directory' : systemReason(error);
+    throw unreachable(`${to.split('?')[0]}: ${reason}, and it is no URL like ws://HOST:PORT`);
+  });
+  if (!(await stat(data)).isDirectory()) throw unreachable(`${to} is a file, not a data directory`);
+  if (data === (await realpath(own.data).catch(() => null)))
+    throw unreachable(`${to} is this peer's own directory`);
+  const hasStore = existsSync(join(data, 'collections', 'store'));
+  if (!hasStore && existsSync(join(data, ownFolder)))
+    throw unreachable(`${to} is a synchronized folder; name the data directory of its peer`);
+  // It only passes entries on, so no key has to lie on a stick.
+  const peer = peerOn({ data, keys: own.keys }, context);
+  const definitions = hasStore ? await peer.definitions() : [];
+  for (const definition of definitions) openDefined(peer, definition);
+  return { peer, definitions };
 }
 
 /** Notes each change in how a collection stands with the one other peer. */

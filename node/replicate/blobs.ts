@@ -18,12 +18,20 @@ export async function putBlob(
   { replicator }: Collection,
   source: Uint8Array | AsyncIterable<Uint8Array>,
 ): Promise<string> {
+  return blobId(source, (wish) => replicator.write(wish));
+}
+
+/** The id that some bytes have as a blob. @param write - Gets the pieces. */
+export async function blobId(
+  source: Uint8Array | AsyncIterable<Uint8Array>,
+  write: (wish: ReturnType<typeof keepWish>) => unknown = () => {},
+): Promise<string> {
   mark('P16');
   let chunks = source instanceof Uint8Array ? [source] : source;
   for (let level = 0; ; level++) {
     const digests: Uint8Array[] = [];
     const wishes: ReturnType<typeof keepWish>[] = [];
-    const flush = () => Promise.all(wishes.splice(0).map((wish) => replicator.write(wish)));
+    const flush = () => Promise.all(wishes.splice(0).map(write));
     for await (const piece of piecesOf(chunks, level)) {
       if (digests.length * pieceBytes >= collectionBlobBytesMax)
         throw tooLong(collectionBlobBytesMax);

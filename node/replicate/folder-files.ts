@@ -1,10 +1,23 @@
 /** The files of a synchronized folder. Nothing outside of it is written, and no link is followed. */
 import { randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
-import { chmod, lstat, mkdir, open, readdir, rename, rm, rmdir, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import {
+  access,
+  lstat,
+  open,
+  readdir,
+  readFile,
+  realpath,
+  rename,
+  rm,
+  rmdir,
+  stat,
+  writeFile,
+} from 'node:fs/promises';
+import { dirname, join, relative } from 'node:path';
 import { CollectionError } from '../../protocol/replication/error.ts';
-import { systemCode } from '../system-error.ts';
+import { flushFolder, makeFolder } from '../folders.ts';
+import { isMissing, systemCode, systemReason } from '../system-error.ts';
 
 /** In the folder: what was last synchronized, and drafts of files. */
 export const ownFolder = '.anwansi';
@@ -24,38 +37,97 @@ export function isSyncedPath(path: unknown): path is string {
 export const skipped = (reason: string): CollectionError =>
   new CollectionError('FOLDER_UNUSABLE', reason);
 
-/** The paths of all but folders, with slashes. */
+export const stateFileOf = (root: string, id: string): string =>
+  join(root, ownFolder, `${id}.json`);
+
+/** Also makes the folder. Other users cannot read the names and the drafts in its own one. */
+export async function makeOwnFolder(root: string): Promise<void> {
+  try {
+    await makeFolder(root);
+    await makeFolder(join(root, ownFolder), 0o700);
+  } catch (error) {
+    throw skipped(`${root}: ${systemReason(error)}`);
+  }
+}
+
+/** Files that have gone with their folder or its disk were not removed. */
+export function checkPresent(root: string): Promise<void> {
+  return access(join(root, ownFolder)).catch(() => {
+    throw skipped(`${root} was moved or removed while it was being synchronized`);
+  });
+}
+
+/** Paths have slashes; that of a folder ends with one. */
+export type FolderListing = {
+  /** All but folders. */
+  readonly files: ReadonlySet<string>;
+  /** The folders that are other file systems, outer ones first. */
+  readonly mounts: readonly string[];
+};
+
 export async function listFiles(
   root: string,
+  isLeftOut: (path: string) => boolean,
   failed: (path: string, error: unknown) => void,
-): Promise<string[]> {
-  const [folders, files]: [string[], string[]] = [[''], []];
-  for (const folder of folders)
+): Promise<FolderListing> {
+  const [files, mounts] = [new Set<string>(), new Set<string>()];
+  const folders: (readonly [path: string, deviceAbove: number | null])[] = [['', null]];
+  const mounted = await mountsBelow(root);
+  for (const [folder, deviceAbove] of folders)
     try {
-      for (const entry of await readdir(join(root, folder), { withFileTypes: true })) {
+      const entries = await readdir(join(root, folder), { withFileTypes: true });
+      const { dev } = await stat(join(root, folder));
+      if (dev !== (deviceAbove ?? dev) || mounted.has(folder)) mounts.add(folder);
+      for (const entry of entries) {
         const path = folder + entry.name;
         if (entry.name === ownFolder || entry.name === '.git') continue;
+        if (isLeftOut(entry.isDirectory() ? `${path}/` : path)) continue;
         if (isReserved(entry.name)) failed(path, skipped('its name is reserved on some systems'));
         else if (entry.name.includes('\ufffd')) failed(path, skipped('its name is not UTF-8'));
-        else if (entry.isDirectory()) folders.push(`${path}/`);
-        else files.push(path);
+        else if (entry.isDirectory()) folders.push([`${path}/`, dev]);
+        else files.add(path);
       }
     } catch (error) {
       failed(folder, error);
     }
-  return files;
+  return { files, mounts: [...mounts] };
+}
+
+/** As Linux lists them. A bind mount can have the device of the folder above it. */
+async function mountsBelow(root: string): Promise<Set<string>> {
+  const [table, top] = await Promise.all([
+    readFile('/proc/self/mountinfo', 'utf8'),
+    realpath(root),
+  ]).catch(() => ['', '']);
+  const points = table
+    .split('\n')
+    .map((line) =>
+      (line.split(' ')[4] ?? '').replace(/\\([0-7]{3})/g, (_all, octal) =>
+        String.fromCharCode(Number.parseInt(octal, 8)),
+      ),
+    );
+  return new Set(
+    points
+      .filter((point) => point.startsWith(`${top}/`))
+      .map((point) => `${point.slice(top.length + 1)}/`),
+  );
 }
 
 export type FileLook = {
   /** Changes when the file does, unless that happens within a tick of the clock. */
   readonly stamp: string;
   readonly changedMs: number;
+  readonly modifiedMs: number;
   readonly executable: boolean;
+  /** Permission bits, and those of the folders in its path. */
+  readonly mode: number;
+  readonly folderModes: readonly number[];
 };
 
 /** Null where there is no file. @throws if a link is at the path or above it */
 export async function lookAt(root: string, path: string): Promise<FileLook | null> {
   const names = path.split('/');
+  const modes: number[] = [];
   for (let depth = 1; ; depth++) {
     const found = await lstat(join(root, ...names.slice(0, depth)), { bigint: true }).catch(
       (error: unknown) =>
@@ -64,11 +136,19 @@ export async function lookAt(root: string, path: string): Promise<FileLook | nul
     if (found === null) return null;
     if (!found.isFile() && !found.isDirectory())
       throw skipped('links and special files are not synchronized');
+    modes.push(Number(found.mode & 0o777n));
     if (depth < names.length) continue;
     if (found.isDirectory()) return null;
-    const { ino, size, mtimeNs, ctimeNs, ctimeMs, mode } = found;
-    const stamp = `${ino} ${size} ${mtimeNs} ${ctimeNs}`;
-    return { stamp, changedMs: Number(ctimeMs), executable: (mode & 0o100n) !== 0n };
+    const { ino, size, mtimeNs, ctimeNs, ctimeMs, mtimeMs } = found;
+    const mode = modes.pop()!;
+    return {
+      stamp: `${ino} ${size} ${mtimeNs} ${ctimeNs}`,
+      changedMs: Number(ctimeMs),
+      modifiedMs: Number(mtimeMs),
+      executable: (mode & 0o100) !== 0,
+      mode,
+      folderModes: modes,
+    };
   }
 }
 
@@ -86,26 +166,80 @@ export async function checkUnchanged(
   if ((await lookAt(root, path))?.stamp !== seen?.stamp) throw skipped('it is being changed');
 }
 
-/** Replaces a file wholly or not at all. It keeps who may read and write it. */
+export type FileMetadata = {
+  /** Without it, a file gets the mode of new files. */
+  readonly mode?: number | undefined;
+  readonly executable: boolean;
+  readonly modifiedMs?: number | undefined;
+  /** For the folders that have to be made. */
+  readonly folderModes?: readonly number[] | undefined;
+};
+
+/** Replaces a file wholly or not at all, and durably. Returns the mode that it has got. */
 export async function replaceFile(
-  root: string,
+  { root, mounts }: { readonly root: string; readonly mounts: readonly string[] },
   path: string,
   seen: FileLook | null,
   content: AsyncIterable<Uint8Array>,
-  executable: boolean,
-): Promise<void> {
-  const [draft, target] = [join(root, ownFolder, `${randomUUID()}.draft`), join(root, path)];
-  const access = seen === null ? 0o666 : (await lstat(target)).mode & 0o666;
-  const mode = executable ? access | ((access & 0o444) >> 2) : access;
+  { mode, executable, modifiedMs, folderModes }: FileMetadata,
+): Promise<number> {
+  // A rename does not lead from one file system to another.
+  const disk = mounts.findLast((mount) => path.startsWith(mount)) ?? '';
+  const [draft, target] = [join(root, disk, ownFolder, `${randomUUID()}.draft`), join(root, path)];
+  const emptyFolders = seen === null ? await emptyFoldersAt(target) : [];
+  const file = await open(draft, 'wx', mode ?? (executable ? 0o777 : 0o666));
   try {
-    await writeFile(draft, content, { flag: 'wx', mode, flush: true });
-    // The umask applies to new files only. Some disks have no modes.
-    if (seen !== null) await chmod(draft, mode).catch(() => {});
+    await writeFile(file, content);
+    // Some disks have no modes, or take no times.
+    if (mode !== undefined) await file.chmod(mode).catch(() => {});
+    if (modifiedMs !== undefined)
+      await file.utimes(new Date(), new Date(modifiedMs)).catch(() => {});
+    await file.sync();
+    const written = await file.stat();
+    await file.close();
     await checkUnchanged(root, path, seen);
-    await mkdir(dirname(target), { recursive: true });
+    for (const [depth, { index }] of [...path.matchAll(/\//g)].entries())
+      if (seen === null)
+        await makeFolder(join(root, path.slice(0, index)), (folderModes?.[depth] ?? 0o777) | 0o700);
+    for (const folder of emptyFolders) await rmdir(folder);
     await rename(draft, target);
+    await flushFolder(dirname(target));
+    return written.mode & 0o777;
   } finally {
+    await file.close();
     await rm(draft, { force: true });
+  }
+}
+
+/** Inner ones first; none if there is no folder. @throws if it has anything but folders */
+async function emptyFoldersAt(path: string): Promise<string[]> {
+  const folders = (await lstat(path).catch(() => null))?.isDirectory() ? [path] : [];
+  for (const folder of folders)
+    for (const entry of await readdir(folder, { withFileTypes: true })) {
+      const inner = join(folder, entry.name);
+      if (entry.isDirectory()) folders.push(inner);
+      else
+        throw skipped(
+          `a folder of this name is in its way, with ${relative(path, inner)} in it; rename one of them`,
+        );
+    }
+  return folders.reverse();
+}
+
+/** Returns the mode that the file has got. */
+export async function changeMode(
+  root: string,
+  path: string,
+  seen: FileLook,
+  mode: number,
+): Promise<number> {
+  await checkUnchanged(root, path, seen);
+  const file = await open(join(root, path), constants.O_RDONLY | constants.O_NOFOLLOW);
+  try {
+    await file.chmod(mode).catch(() => {});
+    return (await file.stat()).mode & 0o777;
+  } finally {
+    await file.close();
   }
 }
 
@@ -123,6 +257,10 @@ export async function removeOldDrafts(root: string): Promise<void> {
 export async function removeFile(root: string, path: string, seen: FileLook): Promise<void> {
   await checkUnchanged(root, path, seen);
   await rm(join(root, path));
+  // Another removal may have taken the folder along.
+  await flushFolder(dirname(join(root, path))).catch((error: unknown) => {
+    if (!isMissing(error)) throw error;
+  });
   for (let folder = dirname(path); folder !== '.'; folder = dirname(folder))
     await rmdir(join(root, folder)).catch(() => {});
 }

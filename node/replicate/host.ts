@@ -15,7 +15,7 @@ import { folderStore } from './folder-store.ts';
 import { type LocalPeer, openPeer, type PeerOptions } from './peer.ts';
 import { type PeerServer, type PeerServerOptions, servePeer } from './server.ts';
 import type { PeerStore } from './store.ts';
-import { webSocket } from './transports.ts';
+import { type Dialer, webSocket } from './transports.ts';
 
 /** As `openPeer`, with the cryptography of the host, which is many times as fast. */
 export function openNodePeer(options: PeerOptions = {}): LocalPeer {
@@ -75,6 +75,24 @@ export async function caughtUp(collection: Collection, signal: AbortSignal): Pro
   await Promise.race([collection.stored(1, either), watch()]).finally(() => done.abort());
 }
 
+/** Warns once for each time without a connection. A WebSocket does not tell why it was refused. */
+export function lastingDialer(url: string, warn: (problem: string) => void): Dialer {
+  const dial = webSocket(url);
+  let isTold = false;
+  return async (signal) => {
+    try {
+      const duplex = await dial(signal);
+      isTold = false;
+      return duplex;
+    } catch (error) {
+      if (!isTold && !signal.aborted)
+        warn(`${(error as Error).message}: it is down, or refuses the token; trying again`);
+      isTold = true;
+      throw error;
+    }
+  };
+}
+
 /** Serves all collections of a store, also those that other processes add, and stays connected to some URLs. */
 export async function serveStore(
   store: PeerStore,
@@ -90,7 +108,7 @@ export async function serveStore(
       openAll().catch((error) => error.code === 'COLLECTION_CLOSED' || options.warn(error));
     });
     await openAll();
-    for (const url of options.peers) peer.connect(webSocket(url));
+    for (const url of options.peers) peer.connect(lastingDialer(url, options.warn));
     const server = await servePeer(peer, options);
     return { url: server.url, close: () => server.close().finally(peer.close) };
   } catch (error) {

@@ -9,7 +9,7 @@
  *   `folder-store.ts` are the others. `link.ts` puts messages on the streams of `transports.ts` and
  *   `server.ts`.
  * - On top of collections: `blobs.ts` (long values), `cuts.ts` (one agreed order), `react.ts`
- *   (rules), `prove.ts` (jobs over cuts), `folder.ts` (files, with `merge.ts`), `repred.ts`.
+ *   (rules), `prove.ts` (jobs over cuts), `merge.ts` (documents), `folder.ts` (files), `repred.ts`.
  *
  * `index.ts` is the entry for web pages and imports nothing of Node; `node.ts` adds what Node has.
  */
@@ -77,6 +77,10 @@ export type LocalPeer = {
   ) => Promise<Collection<I, V>>;
   /** The definition with a name in this store, or else the first that a peer tells. Waits for a connection. */
   readonly find: (name: string, signal?: AbortSignal) => Promise<Definition>;
+  /** The first definition with a name that a peer tells, whatever this store has. */
+  readonly ask: (name: string, signal?: AbortSignal) => Promise<Definition>;
+  /** Lets a name stand for this definition in the store. A collection that had it stays, unlisted. */
+  readonly adopt: (definition: Definition) => Promise<void>;
   /** Those in the store. */
   readonly definitions: () => Promise<Definition[]>;
   /** Whoever is connected can read all open collections. */
@@ -157,10 +161,13 @@ export function openPeer(options: PeerOptions = {}): LocalPeer {
     return collectionOn(replicators.get(id)!, algebra);
   };
 
-  const find: LocalPeer['find'] = async (name, signal = closing.signal) => {
+  const find: LocalPeer['find'] = async (name, signal) => {
     checkName(name);
-    const known = await named(name);
-    if (known !== null) return known;
+    return (await named(name)) ?? ask(name, signal);
+  };
+
+  const ask: LocalPeer['ask'] = async (name, signal = closing.signal) => {
+    checkName(name);
     const { promise, resolve, reject } = Promise.withResolvers<Definition>();
     const denied = new Set<PeerLink>();
     const told: NameSearch['told'] = (link, found) => {
@@ -243,6 +250,11 @@ export function openPeer(options: PeerOptions = {}): LocalPeer {
   return {
     collection,
     find,
+    ask,
+    adopt: (definition) =>
+      host.exclusive(zeroDigest, async ({ commit }) =>
+        commit(new Map([[recordKey('definition', definition.name), definition]])),
+      ),
     publicKey: () =>
       host.exclusive(zeroDigest, async (_records, scope) => hex(scope.signer.publicKey)),
     join: async (name, algebra, signal) => {

@@ -300,7 +300,10 @@ export async function* scanPlaces(
     const last = places.at(-1)?.[0]?.key;
     if (last === undefined) return;
     yield* places.filter(([first]) => !isPermanent(first!.key));
-    // Skips the pieces of blobs, which can be gigabytes.
-    after = recordKey('place', last.startsWith('$blob/') ? '$blob0' : last);
+    // Skips the pieces of blobs, which can be gigabytes, and the earlier versions of files.
+    after = recordKey(
+      'place',
+      last.replace(/^(\$blob|\$file)\/.*/s, (_key, kind) => `${kind}0`),
+    );
   }
 }

@@ -18,7 +18,7 @@ export type Version = {
 const ancestorCountMax = 64;
 
 const isBlobId = (id: unknown): id is string => typeof id === 'string' && /^[0-9a-f]{64}$/.test(id);
-const isAncestor = (one: unknown): one is Ancestor =>
+export const isAncestor = (one: unknown): one is Ancestor =>
   Array.isArray(one) &&
   one.length === 2 &&
   /^[0-9a-f]{24}$/.test(typeof one[0] === 'string' ? one[0] : '') &&
@@ -45,9 +45,16 @@ export function lineageOf(versions: readonly Pick<Version, 'lineage'>[]): Ancest
     .slice(0, ancestorCountMax);
 }
 
-/** The blob of the newest version in both. */
+/** The newest version in both. */
+export function commonAncestor(
+  a: readonly Ancestor[],
+  b: readonly Ancestor[],
+): Ancestor | undefined {
+  return a.find(([name]) => b.some(([other]) => other === name));
+}
+
 export function commonBlob(a: readonly Ancestor[], b: readonly Ancestor[]): string | undefined {
-  return a.find(([name]) => b.some(([other]) => other === name))?.[1];
+  return commonAncestor(a, b)?.[1];
 }
 
 /** Writes a version, or null for a removal, unless the key has other entries by now. Returns whether it did. */

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { collectionCommands } from '../../node/cli/commands/collection.ts';
 import { collectionCut, collectionProve } from '../../node/cli/commands/collection-prove.ts';
-import { folderSync } from '../../node/cli/commands/folder.ts';
+import { folderCommands } from '../../node/cli/commands/folder.ts';
 import { openAccount } from '../../node/client/index.ts';
 import { bundledProgram } from '../../node/program/program.ts';
 import { latest, putBlob, webSocket } from '../../node/replicate/index.ts';
@@ -34,7 +34,7 @@ const [mean, words] = ['mean', 'wordcount'].map(
 const parsed = (result: Uint8Array) => JSON.parse(new TextDecoder().decode(result));
 const command = (line: string, directory = 'a') =>
   runWords(
-    [...collectionCommands, collectionCut, collectionProve, folderSync],
+    [...collectionCommands, collectionCut, collectionProve, ...folderCommands],
     [...line.split(' '), '--data-dir', directory],
     {
       directory: place.directory,

@@ -5,7 +5,13 @@ import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { putBlob } from '../../node/replicate/index.ts';
-import { files, syncFolder } from '../../node/replicate/node.ts';
+import {
+  type FolderOptions,
+  files,
+  folderHistory,
+  restoreFiles,
+  syncFolder,
+} from '../../node/replicate/node.ts';
 import { utf8 } from '../../protocol/brand.ts';
 import { chance } from '../simulation/random.ts';
 import { meet, testFolder, testPeer } from '../support/peers.ts';
@@ -16,7 +22,10 @@ function device(name: string, root = join(testFolder(), 'folder')) {
   fs.mkdirSync(root, { recursive: true });
   return {
     ...{ peer, collection, root },
-    sync: () => syncFolder(collection, root, { device: name }),
+    sync: (options: FolderOptions = {}) =>
+      syncFolder(collection, root, { device: name, ...options }),
+    mode: (path: string): string => (fs.statSync(join(root, path)).mode & 0o7777).toString(8),
+    chmod: (path: string, mode: number): void => fs.chmodSync(join(root, path), mode),
     write: (path: string, text: string): void => {
       fs.mkdirSync(dirname(join(root, path)), { recursive: true });
       fs.writeFileSync(join(root, path), text, 'latin1');
@@ -170,7 +179,7 @@ test('a run can be stopped within a file, and the drafts of killed runs are remo
     return [];
   });
   await expect(syncFolder(a.collection, a.root, stop)).rejects.toThrow('stopped');
-  expect(fs.readdirSync(join(a.root, '.anwansi'))).toEqual(['new.draft']);
+  expect(fs.globSync('*.draft', { cwd: join(a.root, '.anwansi') })).toEqual(['new.draft']);
 });
 
 test('a replaced file keeps its mode, and a name that is left out is reported', async () => {
@@ -229,4 +238,177 @@ test('where a disk ignores case, removing one spelling leaves the file', async (
   expect(await syncFolder(a.collection, a.root, { signal })).toEqual([
     { kind: 'stored', path: 'X' },
   ]);
+});
+
+test('modes and times arrive, and so does a later change of a mode', async () => {
+  const [a, b] = [device('a'), device('b')];
+  const modes = {
+    secret: 0o600,
+    run: 0o750,
+    fixed: 0o444,
+    open: 0o4777,
+    'keys/id': 0o644,
+    keys: 0o700,
+  };
+  for (const [path, mode] of Object.entries(modes)) {
+    if (path !== 'keys') a.write(path, '1\n');
+    a.chmod(path, mode);
+  }
+  fs.utimesSync(join(a.root, 'run'), 1e9, 1e9);
+  await settle(a, b);
+  expect(Object.keys(modes).map(b.mode)).toEqual(['600', '750', '444', '775', '644', '700']);
+  expect(fs.statSync(join(b.root, 'run')).mtimeMs).toBe(1e12);
+  b.chmod('run', 0o640);
+  a.write('run', '2\n');
+  a.remove('secret');
+  await a.sync();
+  await exchange(a, b);
+  b.chmod('secret', 0o400);
+  expect(await settle(a, b)).toEqual({ run: '2\n', fixed: '1\n', open: '1\n', 'keys/id': '1\n' });
+  expect(a.mode('run')).toBe('640');
+});
+
+test('a peer that stores no modes and no history makes no file public, and loses no version', async () => {
+  const [a, b] = [device('a'), device('b')];
+  const put = async (text: string): Promise<void> =>
+    a.collection.put('/f', { path: 'f', blob: await putBlob(a.collection, utf8(text)) });
+  await put('1');
+  await a.sync();
+  a.chmod('f', 0o600);
+  await a.sync();
+  await put('2');
+  expect(await settle(a, b)).toEqual({ f: '2' });
+  expect([a.mode('f'), b.mode('f')]).toEqual(['600', '600']);
+  await a.collection.remove('/f');
+  await a.sync();
+  expect(await folderHistory(a.collection)).toMatchObject([{ path: 'f', versions: { length: 2 } }]);
+});
+
+test('a peer that may not write follows', async () => {
+  const [owner, reader] = [testPeer(), testPeer()];
+  const terms = { writers: [await owner.publicKey()] };
+  const [own, read] = [owner, reader].map((peer) => peer.collection('f', files, terms));
+  const [from, to] = [testFolder(), testFolder()];
+  for (const text of ['1', '2']) {
+    fs.writeFileSync(join(from, 'f'), text);
+    await syncFolder(own!, from);
+    await meet([owner, reader], own!, read!);
+    expect(await syncFolder(read!, to)).toEqual([{ kind: 'written', path: 'f' }]);
+  }
+});
+
+test('empty folders give way to a file; one with a file in it stays, and is named', async () => {
+  const [a, b] = [device('a'), device('b')];
+  for (const path of ['x/1', 'y/1']) a.write(path, '');
+  await settle(a, b);
+  fs.mkdirSync(join(b.root, 'x/empty/inner'), { recursive: true });
+  b.write('y/.DS_Store', '');
+  for (const path of ['x', 'y']) a.remove(path);
+  for (const path of ['x', 'y']) a.write(path, 'file');
+  expect(await a.sync()).toContainEqual({ kind: 'removed', path: 'x/1' });
+  await exchange(a, b);
+  expect(await b.sync()).toContainEqual({
+    kind: 'skipped',
+    path: 'y',
+    detail: expect.stringContaining('.DS_Store'),
+  });
+  expect(b.read()).toEqual({ x: 'file', 'y/.DS_Store': '' });
+});
+
+test('files of editors stay out, unless they are synchronized already or asked for', async () => {
+  const [a, b] = [device('a'), device('b')];
+  for (const path of ['a.txt', 'old~', '.a.txt.swp', 'd/.~lock.b.odt#', '~$c.docx', '#a.txt#'])
+    a.write(path, '1');
+  fs.symlinkSync('ada@laptop.1', join(a.root, '.#a.txt'));
+  await a.sync({ ignore: ['!old~'] });
+  a.write('old~', '2');
+  await a.sync();
+  await exchange(a, b);
+  await b.sync();
+  expect(b.read()).toEqual({ 'a.txt': '1', 'old~': '2' });
+});
+
+test.each(['utf8', 'utf16le'] as const)(
+  'ignoring removes nothing, with patterns in %s',
+  async (encoding) => {
+    const [a, b, late] = [device('a'), device('b'), device('late')];
+    for (const path of ['build/x', 'build/y', 'kept']) a.write(path, '1');
+    await settle(a, b);
+    fs.writeFileSync(
+      join(a.root, '.anwansiignore'),
+      '\ufeff./build/\r\n# logs\r\n*.log\r\n',
+      encoding,
+    );
+    a.remove('build/x');
+    a.write('build/y', '2');
+    late.write('own.log', '');
+    expect(await a.sync()).toEqual([{ kind: 'stored', path: '.anwansiignore' }]);
+    for (const other of [b, late]) await exchange(a, other).then(() => other.sync());
+    expect(b.read()).toEqual({ 'build/x': '1', 'build/y': '1', kept: '1' });
+    expect((await folderHistory(late.collection)).map(({ path }) => path)).not.toContain('own.log');
+    a.remove('.anwansiignore');
+    expect(await settle(a, b)).toEqual({ 'build/x': '1', 'build/y': '2', kept: '1' });
+    fs.mkdirSync(join(a.root, '.anwansiignore'));
+    await expect(a.sync()).rejects.toThrow('.anwansiignore');
+  },
+);
+
+const [composed, decomposed] = ['caf\u00e9', 'cafe\u0301'];
+
+test('a name in two spellings is one file, and one folder', async () => {
+  const [a, b] = [device('a'), device('b')];
+  for (const path of [`${decomposed}/${decomposed}`, `${decomposed}/a`]) a.write(path, '1');
+  for (const path of [`${composed}/${composed}`, `${composed}/b`]) b.write(path, '1');
+  const pass = async (from: Device, to: Device): Promise<unknown> => {
+    await from.sync();
+    await exchange(from, to);
+    return to.sync();
+  };
+  await pass(a, b);
+  b.write(`${composed}/${composed}`, '2');
+  await pass(b, a);
+  for (const [one, name] of [
+    [a, decomposed],
+    [b, composed],
+  ] as const)
+    expect(one.read()).toEqual({
+      [`${name}/${name}`]: '2',
+      [`${name}/a`]: '1',
+      [`${name}/b`]: '1',
+    });
+  a.remove(`${decomposed}/${decomposed}`);
+  expect(await pass(a, b)).toEqual([{ kind: 'removed', path: `${composed}/${composed}` }]);
+});
+
+test('two files that differ only in spelling are reported until one is renamed', async () => {
+  const [a, b] = [device('a'), device('b')];
+  a.write(composed, 'a');
+  b.write(decomposed, 'b');
+  await Promise.all([a.sync(), b.sync()]);
+  await exchange(a, b);
+  expect(await a.sync()).toMatchObject([{ kind: 'skipped', path: decomposed }]);
+  fs.renameSync(join(b.root, decomposed), join(b.root, 'other'));
+  expect(await settle(a, b)).toEqual({ [composed]: 'a', other: 'b' });
+});
+
+test('each version can be restored: beyond its ancestors, after a removal, and on another peer', async () => {
+  const [a, b] = [device('a'), device('b')];
+  for (let count = 0; count < 70; count++) {
+    a.write('d/f', `${count}`);
+    a.chmod('d/f', 0o600);
+    await a.sync();
+  }
+  a.remove('d');
+  await settle(a, b);
+  const history = async () => (await folderHistory(b.collection))[0]!.versions;
+  const restore = async (at: number): Promise<unknown> => {
+    const wanted = { path: 'd/f', versions: [(await history()).at(at)!] };
+    for await (const _ of restoreFiles(b.collection, b.root, [wanted]));
+    return b.read()['d/f'];
+  };
+  expect(await history()).toHaveLength(70);
+  expect([await restore(-1), b.mode('d/f')]).toEqual(['0', '600']);
+  b.write('d/f', 'never stored');
+  expect([await restore(0), await restore(0)]).toEqual(['69', 'never stored']);
+  expect(await settle(a, b)).toEqual({ 'd/f': 'never stored' });
 });

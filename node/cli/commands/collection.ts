@@ -52,8 +52,16 @@ export function printLines(
 export const entriesText = (count: number): string =>
   `${count} ${count === 1 ? 'entry' : 'entries'}`;
 
-const asJson = (value: unknown): unknown =>
-  value instanceof Uint8Array ? { bytes: hex(value) } : value;
+/** What Node's types lack. */
+const { rawJSON } = JSON as JSON & { rawJSON(text: string): unknown };
+
+function asJson(value: unknown): unknown {
+  if (value instanceof Uint8Array) return { bytes: hex(value) };
+  if (Object.is(value, -0)) return rawJSON('-0');
+  if (typeof value !== 'object' || value === null) return value;
+  if (Array.isArray(value)) return value.map(asJson);
+  return Object.fromEntries(Object.entries(value).map(([name, one]) => [name, asJson(one)]));
+}
 const shownValue = (value: unknown): string => JSON.stringify(asJson(value));
 
 const collectionNew = defineCommand({
@@ -170,11 +178,13 @@ const collectionShow = defineCommand({
 /** JSON, or else text. What begins like JSON and is none is more likely a mistake than a text. */
 function parseValue(text: string): unknown {
   const rounded: string[] = [];
+  // The whole value counts as a field.
+  let fieldCount = -1;
   let value: unknown;
   try {
-    value = JSON.parse(text, (_name, one, { source = '' }: { source?: string } = {}) => {
-      const isKept = /^-?\d+$/.test(source) ? Number.isSafeInteger : Number.isFinite;
-      if (typeof one === 'number' && !isKept(one)) rounded.push(source);
+    value = JSON.parse(text, function (_name, one, { source = '' }: { source?: string } = {}) {
+      if (!Array.isArray(this)) fieldCount++;
+      if (typeof one === 'number' && !isKept(source, one)) rounded.push(source);
       return one;
     });
   } catch (error) {
@@ -189,7 +199,16 @@ function parseValue(text: string): unknown {
       `${rounded[0]} would be rounded`,
       `Write it as a text: "${rounded[0]}" in JSON.`,
     );
+  if (text.replace(/"(?:[^"\\]|\\.)*"|[^:]/g, '').length > fieldCount)
+    throw usageError('an object in the value has one field twice', 'Leave one of them out.');
   return value;
+}
+
+/** Whether a number is printed again with the digits that were typed. */
+function isKept(source: string, number: number): boolean {
+  if (/^-?\d+$/.test(source)) return Number.isSafeInteger(number);
+  const digitsOf = (text: string): string => text.replace(/e.*|\D/gi, '').replace(/^0+|0+$/g, '');
+  return Number.isFinite(number) && digitsOf(source) === digitsOf(String(number));
 }
 
 const writing = (verb: 'put' | 'add', summary: string, example: readonly [string, string]) =>
@@ -235,7 +254,11 @@ const collectionRemove = defineCommand({
   arguments: { name, key },
   options: local,
   run: async (context, values) => {
-    await (await openNamed(context, values)).remove(values.key);
+    const { replicator, remove } = await openNamed(context, values);
+    const held = await replicator.read(values.key);
+    await remove(values.key);
+    if (held.every(({ value }) => value === null))
+      context.output.warn(`${values.key} has no value here, so nothing was removed`);
     return printLines(context, { key: values.key }, []);
   },
 });
@@ -247,10 +270,32 @@ const collectionGrant = defineCommand({
   arguments: { name, key: { kind: 'text', describe: 'Public key.' } },
   options: local,
   run: async (context, values) => {
-    await (await openNamed(context, values)).grant(values.key.toLowerCase());
+    const { definition, grant } = await openNamed(context, values);
+    await grant(values.key.toLowerCase());
+    if (definition.writers === null)
+      context.output.warn(`${values.name} has no writers: whoever is connected may write anyway`);
     return printLines(context, { key: values.key }, []);
   },
 });
+
+export async function writeBlob(
+  context: Context,
+  collection: Collection,
+  blob: string,
+  out: string,
+  mode = 0o666,
+): Promise<void> {
+  await checkTarget(out);
+  const [{ streamBlob }, { writeFile }] = await Promise.all([
+    import('../../replicate/blobs.ts'),
+    import('node:fs/promises'),
+  ]);
+  // A missing piece must show before the file is overwritten.
+  for await (const _ of streamBlob(collection, blob)) context.signal.throwIfAborted();
+  await writeFile(out, streamBlob(collection, blob), { mode }).catch((cause: Error) => {
+    throw 'syscall' in cause ? unwritable(out, systemReason(cause), cause) : cause;
+  });
+}
 
 const collectionGet = defineCommand({
   name: 'collection get',
@@ -287,7 +332,7 @@ const collectionGet = defineCommand({
       const all = [];
       for await (const [key, { value }] of collection.entries())
         all.push({ key, value: asJson(value) });
-      const lines = all.map((one) => `${one.key}  ${shownValue(one.value)}`);
+      const lines = all.map((one) => `${one.key}  ${JSON.stringify(one.value)}`);
       return printLines(context, { values: all, final: false }, lines);
     }
     const guess = await collection.get(key);
@@ -296,16 +341,7 @@ const collectionGet = defineCommand({
     if (out === undefined) return printLines(context, document, [shownValue(guess.value)]);
     const { blob } = Object(guess.value);
     if (typeof blob !== 'string') throw catalogued('COLLECTION_NO_VALUE', `${key} has no blob`);
-    await checkTarget(out);
-    const [{ streamBlob }, { writeFile }] = await Promise.all([
-      import('../../replicate/blobs.ts'),
-      import('node:fs/promises'),
-    ]);
-    // A missing piece must show before the file is overwritten.
-    for await (const _ of streamBlob(collection, blob)) context.signal.throwIfAborted();
-    await writeFile(out, streamBlob(collection, blob)).catch((cause: Error) => {
-      throw 'syscall' in cause ? unwritable(out, systemReason(cause), cause) : cause;
-    });
+    await writeBlob(context, collection, blob, out);
     return printLines(context, document, []);
   },
 });
@@ -387,12 +423,13 @@ const collectionServe = defineCommand({
     tokenFile: {
       kind: 'source',
       placeholder: 'FILE',
-      describe: 'File with the token that peers need; required on any but a loopback address.',
+      describe:
+        'File with the token that peers need; required on any but a loopback address, and behind a proxy.',
     },
     origin: {
       kind: 'texts',
       placeholder: 'URL',
-      describe: 'Sites whose pages may connect where there is no token, besides this machine.',
+      describe: 'Sites whose pages may connect without a token, from a browser on this machine.',
     },
   },
   stopMsMax: 10_000,
