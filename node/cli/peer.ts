@@ -95,11 +95,11 @@ export async function commandPeer(
       throw new CollectionError('COLLECTION_UNKNOWN', `${lack} collection ${name}${guess}`);
     }
     if (directory?.definitions.every((one) => one.name !== name)) {
-      // A mount point without its disk looks the same as a new stick.
-      context.output.note(`${to} had no collection ${name}, and gets a copy`);
       // What keeps it from being written is told here, and not as a peer that does not answer.
       await directory.peer.publicKey();
       openDefined(directory.peer, definition);
+      // A mount point without its disk looks the same as a new stick.
+      context.output.note(`${to} had no collection ${name}, and gets a copy`);
     }
     return openDefined(peer, definition);
   };

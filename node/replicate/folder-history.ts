@@ -103,8 +103,11 @@ export async function* restoreFiles(
           { ...look, blob, device: hostname(), lineage: [[name, blob]] },
         ]);
       }
-      // A file that was made private since then stays so.
-      const mode = look === null ? version.mode : withExecutable(look.mode, version.executable);
+      // What was private then, or is now, stays so.
+      const mode =
+        look === null
+          ? version.mode
+          : withExecutable(look.mode & (version.mode ?? 0o777), version.executable);
       const metadata = { ...version, mode, modifiedMs: undefined };
       await replaceFile(
         { root, ...listing },

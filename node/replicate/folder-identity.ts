@@ -5,9 +5,19 @@ import { hex } from '../../protocol/brand.ts';
 import { collectionId, type Definition, keyOfAuthor } from '../../protocol/replication/entry.ts';
 import { CollectionError } from '../../protocol/replication/error.ts';
 import { writeWhole } from '../operator/files.ts';
+import { blobId } from './blobs.ts';
 import type { Collection } from './collection.ts';
 import { files } from './folder.ts';
-import { makeOwnFolder, ownFolder, stateFileOf } from './folder-files.ts';
+import {
+  listFiles,
+  lookAt,
+  makeOwnFolder,
+  ownFolder,
+  readFileAt,
+  stateFileOf,
+} from './folder-files.ts';
+import { readIgnoreRules } from './folder-ignore.ts';
+import { fileVersions, storedFiles } from './folder-versions.ts';
 import { openDefined } from './host.ts';
 import type { LocalPeer } from './peer.ts';
 import { randomBytes } from './store.ts';
@@ -42,6 +52,7 @@ const plainDefinition = (name: string): Definition => ({
 /**
  * Without a name, a folder stays with its collection, also after it was moved. No other folder gets
  * that collection, not even a copy, and a new one differs from those of other peers by its salt.
+ * That of another peer is joined by a folder that is empty, or has one of its files.
  * @throws CollectionError FOLDER_NAME_TAKEN
  */
 export async function chooseCollection(
@@ -49,7 +60,9 @@ export async function chooseCollection(
   root: string,
   given: string | undefined,
 ): Promise<FolderChoice> {
-  const base = basename(root).replace(/[^\p{L}\p{M}\p{N}_.-]+/gu, '-');
+  const base = basename(root)
+    .slice(0, 64)
+    .replace(/[^\p{L}\p{M}\p{N}_.-]+/gu, '-');
   const [notes, stored] = [await readNotes(root), await here.peer.definitions()];
   const storedAs = (name: string): Definition | undefined =>
     stored.find((one) => one.name === name);
@@ -62,7 +75,7 @@ export async function chooseCollection(
   // A folder without a note is known by the file with its state.
   const unnoted = storedAs(base) ?? plainDefinition(base);
   const hasNote = notes.some(({ definition }) => definition.name === base);
-  if (!hasNote && base.length <= 64 && (await textOf(stateFileOf(root, idOf(unnoted)))) !== null)
+  if (!hasNote && (await textOf(stateFileOf(root, idOf(unnoted)))) !== null)
     return { name: base, noted: undefined, fresh: unnoted };
   const names = [...new Set(own.map(({ name }) => name))].sort();
   if (names.length > 1 && !names.includes(base))
@@ -87,18 +100,33 @@ async function otherFolder(
   hasNamesake: boolean,
 ): Promise<string | null> {
   const claim = await textOf(claimFile(data, idOf(definition)));
-  const isEmpty = (await readdir(root).catch(() => [])).every((name) => name === ownFolder);
+  const { isUnwanted } = await readIgnoreRules(root, []);
+  const { files: found } = await listFiles(root, isUnwanted, () => {});
   if (claim !== null) {
     const isSamePlace = [root, await realpath(root).catch(() => root)].includes(claim);
     if (!isSamePlace) return claim;
     // A folder that was deleted gets its files again.
-    return isEmpty ? null : 'a folder that was there earlier';
+    return found.size === 0 ? null : 'a folder that was there earlier';
   }
   if (hasNamesake) return 'another folder';
   const key = await peer.publicKey();
-  for await (const held of openDefined(peer, definition).replicator.places())
-    if (!isEmpty || held.some(({ author }) => keyOfAuthor(author) === key)) return 'another folder';
-  return null;
+  const blobs = new Map<string, string[]>();
+  for await (const [path, held] of storedFiles(openDefined(peer, definition))) {
+    if (held.some(({ author }) => keyOfAuthor(author) === key)) return 'another folder';
+    blobs.set(
+      path.normalize(),
+      fileVersions(held).flatMap(({ lineage }) => lineage.map(([, blob]) => blob)),
+    );
+  }
+  if (found.size === 0 || blobs.size === 0) return null;
+  const empty = await blobId(new Uint8Array());
+  for (const path of found) {
+    const stored = blobs.get(path.normalize());
+    if (stored === undefined || !(await lookAt(root, path).catch(() => null))) continue;
+    const blob = await blobId(readFileAt(root, path)).catch(() => empty);
+    if (blob !== empty && stored.includes(blob)) return null;
+  }
+  return 'a folder that has none of these files';
 }
 
 /** Whether the folder that a note was made in is another one, and still there. */

@@ -109,6 +109,18 @@ test('a folder keeps its collection when it moves, and shares it with no namesak
   }
 });
 
+test("a folder joins a peer's by its base name only if it is empty or has one of its files", async () => {
+  const { write, run } = shell();
+  for (const path of ['work/notes/todo', 'laptop/notes/todo']) write(path, 'order paper');
+  write('home/notes/todo', 'call the doctor');
+  await run('folder sync work/notes');
+  const join = (name: string) =>
+    run(`folder sync ${name}/notes --data-dir ${name}/data --peer data`);
+  for (const _ of [1, 2]) expect((await join('home')).err).toContain('has none of these files');
+  expect(await join('laptop')).toMatchObject({ exitCode: 0, out: '' });
+  expect((await join('new')).out).toBe('written todo\n');
+});
+
 test('a folder that only has a state file is known by it', async () => {
   const { at, write, run } = shell();
   write('work/notes/todo');

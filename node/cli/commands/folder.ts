@@ -118,13 +118,17 @@ const folderSync = defineCommand({
   run: async (context, values) => {
     const { output, signal } = context;
     const { folder, ignore } = values;
-    const [{ commandPeer, noteStatus }, { syncFolder }, { checkPresent }, { bindFolder }] =
-      await Promise.all([
-        import('../peer.ts'),
-        import('../../replicate/folder.ts'),
-        import('../../replicate/folder-files.ts'),
-        import('../../replicate/folder-identity.ts'),
-      ]);
+    const [
+      { commandPeer, noteStatus },
+      { syncFolder },
+      { checkPresent },
+      { bindFolder, chooseCollection },
+    ] = await Promise.all([
+      import('../peer.ts'),
+      import('../../replicate/folder.ts'),
+      import('../../replicate/folder-files.ts'),
+      import('../../replicate/folder-identity.ts'),
+    ]);
     if (values.peer !== undefined && (await contains(folder, context.resolvePath(values.peer))))
       throw usageError(
         `${folder} contains the data directory of --peer`,
@@ -143,7 +147,6 @@ const folderSync = defineCommand({
     const { collection, isKnown } = await collectionToSync(here, values, context);
     checkHoldsFolder(collection);
     if (hasPeer && values.watch) noteStatus(collection, context);
-    await bindFolder(paths.data, folder, collection);
     if (isMissing && !isKnown && !hasPeer) output.note(`${folder} did not exist, and is empty`);
     let skipped = new Set<string>();
     const tell = (events: readonly FolderEvent[]): void => {
@@ -159,7 +162,10 @@ const folderSync = defineCommand({
     try {
       // A newcomer learns the files first, so that equal ones do not become versions of their own.
       if (hasPeer && (!values.watch || !isKnown)) await exchange(collection);
-      await checkPresent(folder);
+      // Only these tell whether it is the folder that its name suggests.
+      if (hasPeer && !isKnown)
+        await chooseCollection({ peer, data: paths.data }, folder, values.name);
+      await bindFolder(paths.data, folder, collection);
       tell(
         await syncFolder(collection, folder, { signal, ignore, acceptDisks: values.acceptDisks }),
       );
