@@ -4,6 +4,7 @@ import { signedMessage } from '../../protocol/crypto/signature.ts';
 import type { SeatKeys } from '../../protocol/crypto/suite.ts';
 import {
   type AdversaryWord,
+  adversaryDenominator,
   type Job,
   jobCodec,
   jobId,
@@ -18,6 +19,7 @@ import {
   smallBlobBytesMax,
   waveCountMin,
 } from '../../protocol/params.ts';
+import { planFor, tolerableSeats } from '../../protocol/sampling/plan.ts';
 import { blobSetCountMax } from '../api/blob-set.ts';
 import type { Executor, Files } from '../ports.ts';
 import { ClientError } from '../program/error.ts';
@@ -159,7 +161,7 @@ export async function prepareJob(
     tier: wish.tier ?? 'exact',
     lossExponent: wish.lossExponent,
     adversary: wish.adversary,
-    spare: wish.spare ?? 0,
+    spare: wish.spare ?? usualSpare(wish, gateway),
     fuelItem: limits.item,
     fuelCombine: limits.combine,
     fuelFold: limits.fold,
@@ -190,6 +192,19 @@ export async function renewJob(
     ...anchored(anchor, { fee: before.signed.job.fee, feeMax: before.feeMax }),
   };
   return { ...before, ...signJob(job, gateway, keys), renewals: before.renewals + 1 };
+}
+
+/**
+ * One where a lane has no more than K seats: there a further draw, which one silent seat would cause,
+ * weakens the bound of the receipt (V81). Version 1 has no spare seats, and needs none.
+ */
+export function usualSpare(
+  { tier, lossExponent, adversary }: Pick<Wish, 'tier' | 'lossExponent' | 'adversary'>,
+  { genesis, seats }: { readonly genesis: { readonly version: number }; readonly seats: number },
+): number {
+  if (genesis.version === 1 || tier === 'none') return 0;
+  const adversarial = tolerableSeats(seats, adversaryDenominator(adversary));
+  return planFor({ seats, adversarial, lossExponent, skippedViews: 0 }).certain ? 0 : 1;
 }
 
 /** Beyond so many, seats are taken to fetch an input from each other. */

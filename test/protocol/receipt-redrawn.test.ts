@@ -2,6 +2,7 @@
 // Method: lanes of 64 seats of which some of the first draw are silent. The expected figure is the
 // hypergeometric tail, computed here by binomials.
 import { expect, test } from 'vitest';
+import { usualSpare } from '../../node/client/job.ts';
 import { compare, formatRatio, ratio } from '../../protocol/ratio.ts';
 import { assuranceSentence, plainAssurance } from '../../protocol/receipt/assurance.ts';
 import { concludeAudit } from '../../protocol/receipt/audit.ts';
@@ -59,8 +60,11 @@ test('votes of later draws alone prove nothing, unless they are more than K', ()
   expect(codeAt(many, '1e-9')).toBeNull();
 });
 
-test('a spare seat rides out a silent one', () => {
-  const spared = redrawnScene({ silent: 1, spare: 1 });
+test('the spare seat that clients draw in large networks rides out a silent one', () => {
+  const spareOf = (seats: number, version: number): number =>
+    usualSpare({ lossExponent: 9, adversary: '1/5' }, { seats, genesis: { version } });
+  expect([spareOf(7, 2), spareOf(41, 2), spareOf(64, 1)]).toEqual([0, 0, 0]);
+  const spared = redrawnScene({ silent: 1, spare: spareOf(64, 2) });
   expect(spared.audit('1e-9').assurance!.waves).toEqual([1]);
   expect(codeAt(spared, '1e-9')).toBeNull();
 });
