@@ -1,9 +1,8 @@
 /** Prints a state entry, for people and for programs. */
 import { hex } from '../../protocol/brand.ts';
 import { formatStateKey, readStateEntry, type StateReading } from '../../protocol/ledger/entry.ts';
-import { textBytesMax } from '../../protocol/machine/value.ts';
 import type { StateAudit } from '../../protocol/receipt/state-audit.ts';
-import { plainText } from '../text.ts';
+import { oneLine } from './question-text.ts';
 
 /** Number of bytes that are shown of an unknown value. */
 const shownBytesMax = 32;
@@ -33,7 +32,7 @@ function wordsOf(entry: StateReading): string {
     case 'recent':
       return `block ${hex(entry.hash)} of height ${entry.height}, view ${entry.view}`;
     case 'entry':
-      return `${plainText(entry.text, textBytesMax)} (what a machine's steps wrote is right within its loss, and that of the machines that sent to it)`;
+      return `${oneLine(entry.text)} (what a machine's steps wrote is right within its loss, and that of the machines that sent to it)`;
     case 'machine':
       return `a machine with the program ${entry.program} and a loss of 1e-${entry.lossExponent}`;
     case 'nonce':

@@ -13,6 +13,7 @@
  *
  * `index.ts` is the entry for web pages and imports nothing of Node; `node.ts` adds what Node has.
  */
+
 import { hex } from '../../protocol/brand.ts';
 import { CodecError } from '../../protocol/codec/error.ts';
 import { zeroDigest } from '../../protocol/crypto/hash.ts';
@@ -29,6 +30,7 @@ import { CollectionError } from '../../protocol/replication/error.ts';
 import type { PeerMessage } from '../../protocol/replication/message.ts';
 import { recordKey } from '../../protocol/replication/records.ts';
 import { abortable, semaphore, wait } from '../async.ts';
+import { checkNodeVersion } from '../node-version.ts';
 import { type Collection, collectionOn, isPublicKey } from './collection.ts';
 import { type ByteDuplex, PeerLink } from './link.ts';
 import { Replicator, type ReplicatorHost } from './replicator.ts';
@@ -95,6 +97,7 @@ type NameSearch = {
 };
 
 export function openPeer(options: PeerOptions = {}): LocalPeer {
+  checkNodeVersion('anwansi/replicate');
   const { store = memoryStore(), bytesMax = store.bytesMax, warn = console.warn } = options;
   const { signer: signerOf, verify } = options.crypto ?? {
     signer: (seed: Uint8Array) => signer(seatSecrets(seed).signing),

@@ -5,7 +5,7 @@ import { hash } from '../../protocol/crypto/hash.ts';
 import { portableSuite } from '../../protocol/crypto/signature.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 import { isColumnForm, isTableForm, programForm } from '../../protocol/execution/form.ts';
-import { InputReader } from '../../protocol/execution/input.ts';
+import { everyRowParameters, InputReader } from '../../protocol/execution/input.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { cidDigest } from '../../protocol/merkle/cid.ts';
 import { listBlob } from '../../protocol/merkle/list-blob.ts';
@@ -15,7 +15,12 @@ import { isSameExample } from '../../protocol/receipt/question.ts';
 import { receiptBytesMax } from '../../protocol/receipt/receipt.ts';
 import { parseTrust, type Trust } from '../../protocol/receipt/trust.ts';
 import { type Algebra, latest, unpackValue } from '../../protocol/replication/algebras.ts';
-import { type CollectionCut, inputLines, valuesAfter } from '../../protocol/replication/cut.ts';
+import {
+  type CollectionCut,
+  hasParts,
+  inputLines,
+  valuesAfter,
+} from '../../protocol/replication/cut.ts';
 import type { NamedEntry } from '../../protocol/replication/entry.ts';
 import { CollectionError } from '../../protocol/replication/error.ts';
 import { keepWish } from '../../protocol/replication/verbs.ts';
@@ -70,13 +75,18 @@ function paramsOf({ program, params }: Computation): string {
   return isColumnForm(form) ? JSON.stringify({ [form.column]: 1 }) : '';
 }
 
+/** No value is a title or a total, whatever it looks like. */
+function jobParams(program: Uint8Array, params: string, values: readonly unknown[]): string {
+  return everyRowParameters(programForm(program), params, values.some(hasParts));
+}
+
 function linesFor(program: Uint8Array, values: readonly unknown[]): Generator<Uint8Array> {
   return inputLines(values, isTableForm(programForm(program)));
 }
 
 /** The items and parameters that a job over some values has. @throws InputError */
 function itemsOf(program: Uint8Array, params: string, values: readonly unknown[]) {
-  const reader = new InputReader(program, checkParameters(params));
+  const reader = new InputReader(program, checkParameters(jobParams(program, params, values)));
   const items: Uint8Array[] = [];
   for (const line of linesFor(program, values)) items.push(...reader.push(line));
   items.push(...reader.finish());
@@ -106,7 +116,8 @@ export async function prove(
     yield* linesFor(program, values);
   })();
   let receipt: Uint8Array = new Uint8Array();
-  for await (const event of runJob({ ...request, params, input }, { ...options, trust })) {
+  const job = { ...request, params: jobParams(program, params, values), input };
+  for await (const event of runJob(job, { ...options, trust })) {
     onEvent?.(event);
     if (event.kind !== 'ended') continue;
     if (event.result === null) throw notProved(`the job is ${event.state}: ${event.reason}`);

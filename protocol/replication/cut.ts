@@ -90,7 +90,7 @@ export function* inputLines(values: readonly unknown[], isTable: boolean): Gener
 
 const textOf = (value: unknown): string =>
   typeof value === 'string' ? value : JSON.stringify(value);
-const hasParts = (value: unknown): value is object =>
+export const hasParts = (value: unknown): value is object =>
   typeof value === 'object' && value !== null && !(value instanceof Uint8Array);
 
 /** No title begins with a digit, so none is read as a number. */
