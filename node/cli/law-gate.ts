@@ -15,7 +15,7 @@ import {
   standsForQuick,
 } from '../program/laws/cache.ts';
 import type { Check } from '../program/laws/check.ts';
-import type { LawReport } from '../program/laws/report.ts';
+import { type LawReport, lawBlob } from '../program/laws/report.ts';
 import { combinesNothing, exampleLines, lawCode } from '../program/laws/text.ts';
 import type { Context } from './command.ts';
 import { dataDirectory } from './connect.ts';
@@ -60,15 +60,15 @@ export async function passLaws(
   }
 }
 
-/** Stores the result of `program check`, if it makes the check before a job unnecessary. */
+/** Stores the result of `program check`, if it refutes or makes the check before a job unnecessary. */
 export async function rememberCheck(
   { report, blob }: Check,
   parameters: Uint8Array,
   context: Pick<Context, 'environment' | 'resolvePath'>,
 ): Promise<void> {
-  if (blob === null || !standsForQuick(report)) return;
+  if (report.verdict !== 'refuted' && (blob === null || !standsForQuick(report))) return;
   const remembered = await rememberedBy(context);
-  await remembered.write(report.program as Cid, parameters, blob);
+  await remembered.write(report.program as Cid, parameters, blob ?? lawBlob(report));
 }
 
 /** Environment variables that determine a user's folders. */

@@ -94,6 +94,8 @@ describe('what is remembered', () => {
     expect(narrow.report.verdict).toBe('refuted');
     await remembered.write(narrow.cid, none, narrow.blob);
     expect(await remembered.read(narrow.cid, none)).toBeNull();
+    expect(await remembered.readForItems(narrow.cid, none)).toEqual(narrow.report);
+    expect(await remembered.readForItems(sum.cid, none)).toBeNull();
   });
 
   test('is an example for good, whatever another check passes over', async () => {

@@ -42,7 +42,12 @@ import { floatItems, lawSubject } from '../support/law-subject.ts';
 import { reachEveryLine } from '../support/lines.ts';
 
 const folds = 'test/node/own-fold.test.ts';
-reachEveryLine('laws', { T8: folds, T9: folds, T10: folds });
+reachEveryLine('laws', {
+  T8: folds,
+  T9: folds,
+  T10: folds,
+  T15: 'test/node/program-advice.test.ts',
+});
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-laws-'));
 let pools: ChildPool[] = [];

@@ -92,7 +92,8 @@ export const programCheck = defineCommand({
         : await estimateItems(opened, { ...sizedItems(items), only: taken.places });
     const failures = estimate === null ? [] : foreseenOf(estimate);
     const barren = failures.length === 0 && combinesNothing(check.report);
-    if (failures.length === 0 && !barren) await rememberCheck(check, start.parameters, context);
+    if (check.report.verdict === 'refuted' || (failures.length === 0 && !barren))
+      await rememberCheck(check, start.parameters, context);
     if (file !== undefined && check.blob === null)
       context.output.warn('no report was written: this machine could not run something');
     else if (file !== undefined) await writeTarget(file, check.blob!.bytes);

@@ -5,14 +5,15 @@ import { mkdtemp, open, readdir, rename, rm, stat, writeFile } from 'node:fs/pro
 import { join } from 'node:path';
 import { hex, sameBytes } from '../../../protocol/brand.ts';
 import { type Cid, formatCid, parseCid } from '../../../protocol/merkle/cid.ts';
+import { listRoot } from '../../../protocol/merkle/list.ts';
 import { costTableVersion, itemCountMax, rewriterVersion } from '../../../protocol/params.ts';
 import { deadline } from '../../async.ts';
 import { nativeSha256 } from '../../crypto.ts';
 import { makeFolder } from '../../folders.ts';
 import type { Executor } from '../../ports.ts';
 import { nameBlob } from '../../storage/blob-files.ts';
-import { folderFiles } from '../files.ts';
-import { readInput } from '../input.ts';
+import { folderFiles, openFile } from '../files.ts';
+import { type InputOf, readInput } from '../input.ts';
 import type { Program } from '../program.ts';
 import type { SandboxedProgram } from '../sandboxed.ts';
 import { type Check, checkLaws, quickBounds, quickRunCount } from './check.ts';
@@ -34,33 +35,47 @@ export type Remembered = {
    * The report that decides whether a program with these parameters may run; null if there is none.
    */
   readonly read: (program: Cid, parameters: Uint8Array) => Promise<LawReport | null>;
-  /** Stores a report if it applies to other inputs, too. Never replaces a counterexample. */
+  /** The latest report that refutes it only for the items that the report names; null if there is none. */
+  readonly readForItems: Remembered['read'];
+  /** Stores a report with a verdict. Never replaces a counterexample by a report without one. */
   readonly write: (program: Cid, parameters: Uint8Array, blob: LawBlob) => Promise<void>;
 };
 
 /** Remembers nothing. */
-export const forgetful: Remembered = { read: async () => null, write: async () => undefined };
+export const forgetful: Remembered = {
+  read: async () => null,
+  readForItems: async () => null,
+  write: async () => undefined,
+};
 
 /** Remembers reports in a folder, which is created when needed. */
 export function rememberedIn(folder: string): Remembered {
-  const fileOf = (program: Cid, digest: Uint8Array): string =>
-    join(folder, `${formatCid(program)}-${hex(digest).slice(0, 16)}.law`);
+  const fileOf = (program: Cid, digest: Uint8Array, isForItems: boolean): string =>
+    join(
+      folder,
+      `${formatCid(program)}-${hex(digest).slice(0, 16)}${isForItems ? '.items' : ''}.law`,
+    );
   const settled = (bytes: Uint8Array, program: Cid, digest: Uint8Array): LawReport | null => {
     // The report contains the versions under which it was made.
     const report = readLawReport(bytes);
     if (report === null || !sameBytes(report.program, program)) return null;
     if (!sameBytes(report.parameters, digest)) return null;
     if (report.rewriter !== rewriterVersion || report.costTable !== costTableVersion) return null;
-    return report.verdict === 'none-found' || refutesProgram(report) ? report : null;
+    return report.verdict === 'untested' ? null : report;
   };
-  const read: Remembered['read'] = async (program, parameters) => {
-    const digest = nativeSha256(parameters);
-    const file = fileOf(program, digest);
-    const bytes = await readAtMost(file, lawReportBytesMax).catch(() => null);
-    return bytes === null ? null : settled(bytes, program, digest);
-  };
+  const reader =
+    (isForItems: boolean): Remembered['read'] =>
+    async (program, parameters) => {
+      const digest = nativeSha256(parameters);
+      const file = fileOf(program, digest, isForItems);
+      const bytes = await readAtMost(file, lawReportBytesMax).catch(() => null);
+      const report = bytes === null ? null : settled(bytes, program, digest);
+      return report !== null && refutesItems(report) === isForItems ? report : null;
+    };
+  const read = reader(false);
   return {
     read,
+    readForItems: reader(true),
     write: async (program, parameters, { bytes }) => {
       const digest = nativeSha256(parameters);
       const report = settled(bytes, program, digest);
@@ -72,7 +87,7 @@ export function rememberedIn(folder: string): Remembered {
       try {
         await makeFolder(folder, 0o700);
         await writeFile(draft, bytes, { mode: 0o600 });
-        await rename(draft, fileOf(program, digest));
+        await rename(draft, fileOf(program, digest, refutesItems(report)));
         await bound(folder);
       } catch {
         // Without a writable folder, the program is checked again.
@@ -80,6 +95,10 @@ export function rememberedIn(folder: string): Remembered {
       }
     },
   };
+}
+
+function refutesItems(report: LawReport): boolean {
+  return report.verdict === 'refuted' && !refutesProgram(report);
 }
 
 /** Reads a file only if no other user can write it: a foreign report could approve any program. */
@@ -113,7 +132,7 @@ async function bound(folder: string): Promise<void> {
 
 function isOurs(name: string): boolean {
   // Files of earlier versions, named only by content id, are deleted in the same way.
-  const [, program = ''] = /^([^-]*)(?:-[0-9a-f]{16})?\.law$/.exec(name) ?? [];
+  const [, program = ''] = /^([^-]*)(?:-[0-9a-f]{16})?(?:\.items)?\.law$/.exec(name) ?? [];
   return parseCid(program) !== null;
 }
 
@@ -167,7 +186,10 @@ export async function lawsBefore(
 ): Promise<LawWord | null> {
   const cid = nameBlob(program.bytes).cid as Cid;
   const passed = new TextEncoder().encode(parameters);
-  const known = await remembered.read(cid, passed);
+  const narrow = await remembered.readForItems(cid, passed);
+  const job = { path: inputPath, program: program.bytes, parameters: passed, signal };
+  const isRefuted = narrow !== null && (await hasItems(job, narrow.input));
+  const known = isRefuted ? narrow : await remembered.read(cid, passed);
   if (known !== null) return { report: known, check: null, late: false };
   const folder = await mkdtemp(join(scratch, 'laws-'));
   const late = deadline();
@@ -203,6 +225,22 @@ export async function lawsBefore(
     late.clear();
     await rm(folder, { recursive: true, force: true });
   }
+}
+
+/** Whether a job has the items that a report names, at their places. */
+async function hasItems(
+  { path, ...job }: Omit<InputOf, 'path' | 'open'> & { readonly path: string | null },
+  input: LawReport['input'],
+): Promise<boolean> {
+  if (input.kind !== 'list' || path === null) return input.kind === 'generated';
+  const cids: Uint8Array[] = [];
+  let place = 0;
+  // What is wrong with the input is reported when the job is prepared.
+  await readInput({ ...job, path, open: openFile }, async ({ bytes }) => {
+    if (input.places.includes(place++)) cids.push(nameBlob(bytes).cid);
+    return cids.length < input.places.length;
+  }).catch(() => null);
+  return cids.length === input.places.length && sameBytes(listRoot(cids), input.root);
 }
 
 /**

@@ -35,6 +35,7 @@ import {
   type Refused,
   seededStream,
 } from './generate.ts';
+import { numberFault } from './numbers.ts';
 import {
   allOfThree,
   drawnTree,
@@ -116,8 +117,8 @@ export type Check = {
   /** The complete values of the example, by their hash in hexadecimal. */
   readonly values: ReadonlyMap<string, Uint8Array>;
   /**
-   * If no law is refuted: a statement of which one side failed, on values that the job does not
-   * produce. Null if there is none or it was not requested.
+   * If no law is refuted: a statement of which one side failed or was rounded above 2^53, on values
+   * that the job does not produce. Null if there is none or it was not requested.
    */
   readonly warning: Example | null;
   /** The law that was broken before the example was shrunk; null if none was. */
@@ -184,9 +185,7 @@ export async function checkLaws(
   const blob = tally.unrun > 0 ? null : lawBlob(report);
   const isWanted = options.warns === true && found === null && doubtful !== null;
   // Its fuel is not part of the report, so that the report does not depend on `warns`.
-  const warned = isWanted
-    ? await smallest(work, doubtful, ({ kind }) => kind === 'one-sided', isSmallEnough)
-    : null;
+  const warned = isWanted ? await smallest(work, doubtful, isDoubtful, isSmallEnough) : null;
   const { example: warning = null, values = new Map() } = found ?? warned ?? {};
   return {
     ...{ report, blob, notTried, values, warning: found === null ? warning : null },
@@ -262,14 +261,29 @@ function counts({ items, tally }: CheckWork, broken: Broken): boolean {
   return false;
 }
 
+/** Whether the sides differ only by numbers above 2^53, which the job's own items do not reach. */
+function isBeyondRange(held: Held, statement: Statement): boolean {
+  if (held.kind !== 'broken' || held.left.kind !== 'value' || held.right.kind !== 'value')
+    return false;
+  // Rounding cannot tell a + b from b + a.
+  if (statement.operands.length < 3 || isOfJob(statement)) return false;
+  return numberFault(held.left.value, held.right.value, held.values ?? []) === 'large';
+}
+
+function isDoubtful(held: Held, statement: Statement): boolean {
+  return held.kind === 'one-sided' || isBeyondRange(held, statement);
+}
+
 /** Whether a smaller example refutes as much as the original one. */
 function refutes(
   { items }: CheckWork,
-  { left, right }: Broken,
+  { left, right, statement: found }: Broken,
 ): (held: Held, statement: Statement) => boolean {
   const oneSided = left.kind !== right.kind && (items.together ?? true);
-  return ({ kind }, statement) =>
-    kind === 'broken' || (oneSided && kind === 'one-sided' && isOfJob(statement));
+  return (held, statement) =>
+    held.kind === 'broken'
+      ? isOfJob(found) || !isBeyondRange(held, statement)
+      : oneSided && held.kind === 'one-sided' && isOfJob(statement);
 }
 
 async function tryStatements(
@@ -311,6 +325,11 @@ async function judged(work: CheckWork, batch: readonly Statement[]): Promise<Bro
     const isBroken = one.kind === 'broken' || one.kind === 'one-sided';
     const broken = isBroken ? { statement, left: one.left, right: one.right } : null;
     if (one.kind === 'one-sided' && !counts(work, broken!)) continue;
+    if (isBeyondRange(one, statement)) {
+      mark('T15');
+      tally.doubtful ??= broken;
+      continue;
+    }
     tally.tried[statement.law] += 1;
     if (one.kind === 'failed-alike') tally.failedAlike += 1;
     if (broken !== null) return broken;

@@ -173,13 +173,14 @@ export const lawTexts: Readonly<
     says: 'combine(a, b) and combine(b, a) are the same bytes',
     remedy:
       'Treat both sides alike: add them, take the larger one, merge sorted lists. Keeping the ' +
-      'first, appending or subtracting depends on the order; keep positions and sort in anw_render.',
+      'first, appending or subtracting depends on the order; keep positions and sort when rendering.',
   },
   associative: {
     says: 'combine(combine(a, b), c) and combine(a, combine(b, c)) are the same bytes',
     remedy:
-      'Add integers or fixed-point numbers instead of floats; keep a sum and a count instead of an ' +
-      'average; wrap or widen instead of saturating; truncate lists only in anw_render.',
+      'Add integers or fixed-point numbers instead of floats (in JavaScript, BigInt above 2^53); keep ' +
+      'a sum and a count instead of an average; wrap or widen instead of saturating; truncate lists ' +
+      'only when rendering.',
   },
   identity: {
     says: 'combining with the empty value changes nothing',

@@ -24,7 +24,7 @@ import { doublingMax, lawNames, type Origin, type Tree } from './property.ts';
 import { failedClasses } from './runner.ts';
 
 /** Version of the encoding and of the rules of a check. */
-export const lawReportVersion = 2;
+export const lawReportVersion = 3;
 
 /** Maximum length of a seed. */
 export const seedLengthMax = 128;
@@ -109,7 +109,8 @@ const boundsShape = struct({
 export type CheckBounds = ShapeOf<typeof boundsShape>;
 
 const reportShape = struct({
-  version: uint(lawReportVersion, lawReportVersion),
+  /** Version 2 has the same fields. */
+  version: uint(lawReportVersion, 2),
   program: fixedBytes(cidBytes),
   rewriter: uint(2 ** 16),
   costTable: uint(2 ** 16),

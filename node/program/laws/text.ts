@@ -6,6 +6,7 @@ import { nativeSha256 } from '../../crypto.ts';
 import type { SandboxedProgram } from '../sandboxed.ts';
 import type { Check } from './check.ts';
 import type { Refused } from './generate.ts';
+import { numberFault } from './numbers.ts';
 import { formula, type LawName, lawNames, lawTexts, letter, shownBytes } from './property.ts';
 import {
   type Example,
@@ -62,11 +63,13 @@ export function reportLines(check: Check, shown: Shown, again: string, fails = f
     lines.push(`      ${failedAlike} statements are inconclusive: combine failed on both sides`);
   if (oneSided > 0)
     lines.push(`WARN  ${oneSided} statements are doubtful: combine failed on one side only`);
+  if (warning !== null && !hasFailure(warning))
+    lines.push('WARN  with generated values, numbers above 2^53 are rounded');
   if (dear > 0) lines.push(`not   ${dear} statements: a side exceeds the fuel limit of the check`);
   for (const what of notTried) lines.push(`not   ${what}`);
   if (example !== null) lines.push('', ...exampleLines(example, shown), '');
   if (warning !== null)
-    lines.push('', ...exampleLines(warning, shown).slice(0, -1), warningRemedy, '');
+    lines.push('', ...exampleLines(warning, shown).slice(0, -1), warningRemedy(warning), '');
   if (blob !== null) lines.push(`report ${formatCid(blob.cid)}`);
   const seeded = `seed ${seed}, ${runs} runs`;
   switch (report.verdict) {
@@ -81,7 +84,7 @@ export function reportLines(check: Check, shown: Shown, again: string, fails = f
       return [
         ...lines,
         `An error in more than ${missedShare(tried.associative)} of such triples would have been found with a probability of 99.9 %.`,
-        `no counterexample found${oneSided > 0 ? ' except the warning above' : ''}, ${seeded}`,
+        `no counterexample found${oneSided > 0 || warning !== null ? ' except the warning above' : ''}, ${seeded}`,
       ];
   }
 }
@@ -146,16 +149,49 @@ export function exampleLines(example: Example, shown: Shown = nothingShown): str
   ];
 }
 
+function hasFailure({ leftValue, rightValue }: Example): boolean {
+  return leftValue.kind === 'failed' || rightValue.kind === 'failed';
+}
+
 /** The explanation of a warning: the items that were given do not produce these values. */
-const warningRemedy =
-  'The given items do not produce these values, so nothing is refuted. A job whose subtasks produce ' +
-  'them may have no result: its seats combine in different orders, and only some of them fail. ' +
-  'If such values can occur, let anw_map reject the items, or let combine wrap or widen.';
+function warningRemedy(warning: Example): string {
+  const unrefuted = 'The given items do not produce these values, so nothing is refuted.';
+  return hasFailure(warning)
+    ? `${unrefuted} A job whose subtasks produce them may have no result: its seats combine in ` +
+        'different orders, and only some of them fail. If such values can occur, let anw_map reject ' +
+        'the items, or let combine wrap or widen.'
+    : `${unrefuted} If your data can reach them: ${numberRemedies.large}`;
+}
+
+const numberRemedies = {
+  large:
+    'Whole numbers above 2^53 are rounded, and then their sums depend on the order. Compute with ' +
+    'BigInt, and return String(it).',
+  fractions:
+    'Fractions are rounded, so their sums depend on the order. Add whole numbers, such as cents, and ' +
+    'divide in render.',
+  whole:
+    'The numbers differ by more than rounding. Do not subtract, average, cap or round in combine: ' +
+    'keep sums and counts, and compute the rest in render.',
+};
+
+/** Advice from the values themselves, where the example has them whole. */
+function numberRemedy({ operands, leftValue, rightValue }: Example): string | null {
+  const whole = (side: Side): Uint8Array[] =>
+    side.kind === 'value' && side.head.length === side.bytes ? [side.head] : [];
+  const [left, right] = [leftValue, rightValue].flatMap(whole);
+  if (left === undefined || right === undefined) return null;
+  const given = operands.flatMap(({ value }) => whole(value));
+  const fault = numberFault(left, right, given);
+  return fault === null ? null : numberRemedies[fault];
+}
 
 /** How to repair the program, depending on whether combine failed or gave different values. */
-export function remedyOf({ law, leftValue, rightValue }: Example): string {
+export function remedyOf(example: Example): string {
+  const { law, leftValue, rightValue } = example;
   const failed = [leftValue, rightValue].find(({ kind }) => kind === 'failed');
-  if (law === 'replay' || failed?.kind !== 'failed') return lawTexts[law].remedy;
+  if (law === 'replay' || failed?.kind !== 'failed')
+    return (example.operands.length > 2 ? numberRemedy(example) : null) ?? lawTexts[law].remedy;
   return (
     `Combine fails in one order but not in the other (${failed.class}): check how it handles these ` +
     'values; it must return a value for any two.'
@@ -237,7 +273,7 @@ export function reportDocument(
     warning:
       warning === null
         ? null
-        : { ...exampleDocument(warning, shown), remedy: warningRemedy, again },
+        : { ...exampleDocument(warning, shown), remedy: warningRemedy(warning), again },
   };
 }
 
