@@ -1,9 +1,11 @@
 /** Prints the fuel of a job: what it used, what it cost, and which limit was exceeded. */
 
 import { fees } from '../../contracts-sim/fees.ts';
+import { instanceFuel } from '../../protocol/execution/fuel.ts';
 import { itemCount, type Job } from '../../protocol/job/job.ts';
 import type { Genesis } from '../../protocol/ledger/genesis.ts';
 import type { JobRecord } from '../../protocol/ledger/record.ts';
+import { fuelUnit } from '../../protocol/params.ts';
 import {
   type Audit,
   type FoldOutcome,
@@ -205,18 +207,36 @@ export type Bill = {
   readonly mapFuel: bigint;
   /** Tokens paid to all seats together. */
   readonly paid: bigint;
+  /** What it cost to have the job ordered; see {@link entryFeeOf}. */
+  readonly entryFee: bigint;
+  /** What the account lost. */
+  readonly total: bigint;
+  /** False if the network was so busy that the entry fee may have been lower. */
+  readonly isExact: boolean;
 };
+
+/**
+ * The entry fee at the highest price that a job's fee allows. The price depends on the jobs that were
+ * open, which no receipt tells; but a client offers more than the least fee only when it is asked to.
+ */
+export function entryFeeOf(items: number, fee: bigint, leastFee: bigint): bigint {
+  let price = leastFee;
+  while (price > 0n && 2n * price <= fee) price *= 2n;
+  return (BigInt(items) * instanceFuel * price + fuelUnit - 1n) / fuelUnit;
+}
 
 /** Null if an audit did not reach the lanes. */
 export function billOf(
   { lanes, record }: Pick<Audit, 'lanes' | 'record'>,
-  { contracts }: Genesis,
+  { contracts, leastFee = 0n }: Genesis,
 ): Bill | null {
   if (lanes === null || record === null) return null;
   const mapFuel = lanes.reduce((sum, { claim }) => sum + claim.mapFuel, 0n);
   const each = lanes.map((lane) => lanePrice(lane, record));
   const paid = contracts === 'none' ? 0n : each.reduce((sum, tokens) => sum + tokens, 0n);
-  return { mapFuel, paid };
+  const entryFee = entryFeeOf(record.items, record.fee, leastFee);
+  const isExact = entryFee === entryFeeOf(record.items, leastFee, leastFee);
+  return { mapFuel, paid, entryFee, total: paid + entryFee, isExact };
 }
 
 /** A seat is paid once for a lane, even if several waves drew it. */
@@ -226,9 +246,11 @@ function lanePrice({ claim, seats }: LaneReport, { fee }: JobRecord): bigint {
 }
 
 /** A bill in one line. */
-export function billText({ mapFuel, paid }: Bill): string {
+export function billText({ mapFuel, paid, entryFee, total, isExact }: Bill): string {
   const used = `fuel: one execution of all items used ${formatFuel(mapFuel)} units`;
-  return `${used}; paid: ${paid} tokens for all executions`;
+  if (entryFee === 0n) return `${used}; paid: ${paid} tokens for all executions`;
+  const tokens = `${isExact ? '' : 'at most '}${total} ${total === 1n ? 'token' : 'tokens'}`;
+  return `${used}; paid: ${tokens} (${paid} for all executions, ${entryFee} as entry fee)`;
 }
 
 /**

@@ -2,9 +2,8 @@
 import { resolve } from 'node:path';
 import { hex } from '../../protocol/brand.ts';
 import { formatRatio } from '../../protocol/ratio.ts';
-import { assuranceSentence } from '../../protocol/receipt/assurance.ts';
 import { limitsOf } from '../program/fuel.ts';
-import { resultDocument } from './audit-text.ts';
+import { resultDocument, tellCertainty } from './audit-text.ts';
 import type { Context } from './command.ts';
 import { CliError, exitCodes } from './error.ts';
 import type { NamedJob } from './forecast-text.ts';
@@ -57,9 +56,11 @@ export async function tellRun(
       exitCode: conclusion.verdict === 'refuted' ? exitCodes.refuted : exitCodes.inconclusive,
     });
   }
-  if (audit.assurance !== null) output.note(assuranceSentence(audit.assurance));
+  tellCertainty(audit, output);
   const bill = billOf(audit, job.genesis);
   if (bill !== null) output.note(billText(bill));
+  if (prepared.renewals > 0)
+    output.note('not counted: what earlier submissions of the job cost, if a block included them');
   if (unkept === null)
     output.note(
       terms.tier === 'none'
@@ -144,7 +145,13 @@ function document(
     fuel: {
       limits: limitsOf(terms),
       measured: measuredDocument(prepared.measured),
-      ...(billOf(audit, job.genesis) ?? { mapFuel: null, paid: null }),
+      ...(billOf(audit, job.genesis) ?? {
+        mapFuel: null,
+        paid: null,
+        entryFee: null,
+        total: null,
+        isExact: null,
+      }),
       fee: terms.fee,
       escrow: escrowOf(terms, job.genesis, plan.seats),
     },

@@ -65,7 +65,7 @@ test(
     const lane = BigInt(quoted.job.fuel) / 2n / 1_000_000n;
     expect(fuel.paid).toBe(String(2n * 2n * lane));
     expect(Number(quoted.quotes[0].price) - Number(fuel.paid)).toBeLessThanOrEqual(2);
-    expect(err).toContain(`paid: ${fuel.paid} tokens for all executions`);
+    expect(err).toContain(`paid: ${fuel.total} tokens (${fuel.paid} for all executions, 1 as`);
     const shown = await here(['verify', document.data.receipt.file, '--trust', 'dev']);
     expect(shown.out).toContain(String(BigInt(fuel.mapFuel) / 2n));
   },

@@ -84,7 +84,7 @@ const shown = ({ err, out }: Ended): string =>
 
 describe('the page', () => {
   test('has its commands and files', () => {
-    expect(steps.length).toBe(33 + (compilers.c ? 6 : 0) + (compilers.rust ? 5 : 0));
+    expect(steps.length).toBe(36 + (compilers.c ? 6 : 0) + (compilers.rust ? 5 : 0));
     expect(steps.filter(({ exitCode }) => exitCode === 4)).toHaveLength(2);
     expect(events.filter((event) => 'file' in event).length).toBeGreaterThanOrEqual(10);
   });
@@ -115,7 +115,7 @@ describe('the page', () => {
     expect(of('anwansi verify')).toMatch(/^VERIFIED job/m);
     const refuted = of('program check longest --input words.txt --seed 3');
     expect(refuted).toMatch(/^REFUTED: commutative/m);
-    expect(says).toHaveLength(6);
+    expect(says).toHaveLength(7);
     for (const { step, text } of says) expect(shown(outcomes.get(step)!)).toContain(text.trimEnd());
     const passed = shown(
       outcomes.get(steps.findLast(({ line }) => line.includes('program check'))!)!,

@@ -100,12 +100,20 @@ describe('words', () => {
     const seat = (number: number, verdict: string) => ({ seat: number, wave: 0, verdict });
     const seats = [seat(1, 'agreed'), seat(1, 'agreed'), seat(2, 'agreed'), seat(3, 'silent')];
     const lane = { claim: { mapFuel: 1_999_999n }, seats };
-    const audit = { lanes: [lane, lane], record: { fee: 3n } } as never;
-    const genesis = (contracts: string) => ({ contracts }) as never;
-    expect(billOf(audit, genesis('fees'))).toEqual({ mapFuel: 3_999_998n, paid: 20n });
-    expect(billOf(audit, genesis('none'))).toEqual({ mapFuel: 3_999_998n, paid: 0n });
-    expect(billText({ mapFuel: 3_999_998n, paid: 20n })).toBe(
+    const bill = (fee: bigint, contracts: string, leastFee?: bigint) =>
+      billOf(
+        { lanes: [lane, lane], record: { fee, items: 100 } } as never,
+        { contracts, leastFee } as never,
+      )!;
+    expect(bill(3n, 'fees')).toMatchObject({ mapFuel: 3_999_998n, paid: 20n, total: 20n });
+    expect(bill(3n, 'none')).toMatchObject({ mapFuel: 3_999_998n, paid: 0n, total: 0n });
+    expect(billText(bill(3n, 'fees'))).toBe(
       'fuel: one execution of all items used 3.99M units; paid: 20 tokens for all executions',
     );
+    // 100 items at 16,384 units each are 1.6 million units.
+    expect(billText(bill(1n, 'fees', 1n))).toContain(
+      'paid: 6 tokens (4 for all executions, 2 as entry fee)',
+    );
+    expect(billText(bill(3n, 'fees', 1n))).toContain('paid: at most 24 tokens (20 for all');
   });
 });

@@ -14,6 +14,7 @@ import type { Estimate } from '../../program/workspace.ts';
 import { type Context, defineCommand } from '../command.ts';
 import { exitCodes, usageError } from '../error.ts';
 import {
+  entryFeeOf,
   estimateExit,
   failureLines,
   type JobPrice,
@@ -217,6 +218,7 @@ function faulty({ seats }: DrawPlan): number {
 function legend(asked: string, estimate: Estimate | null): readonly string[] {
   const prices = [
     `price      what the seats are paid together, about: ${usualFee} token for ${formatFuel(fuelUnit)} units of fuel of each execution`,
+    `entry      besides, a job pays an entry fee: ${entryFeeOf(estimate?.items.count ?? 0, usualFee, usualFee)} at that price, none under rules 1`,
     'held       what the account has to cover until the job has ended; what is not paid comes back',
   ];
   return [

@@ -1,4 +1,5 @@
 /** The command `run`: runs a program as a job on a network and keeps its receipt. */
+import { rm } from 'node:fs/promises';
 import { hex } from '../../../protocol/brand.ts';
 import {
   type AdversaryWord,
@@ -15,6 +16,7 @@ import { usualFee } from '../../program/fuel.ts';
 import { loadProgram } from '../../program/program.ts';
 import type { Embedded } from '../../runtime/embedded.ts';
 import { type FaultName, faultNames } from '../../runtime/faults.ts';
+import { isMissing } from '../../system-error.ts';
 import { plainText } from '../../text.ts';
 import { type Command, type Context, defineCommand } from '../command.ts';
 import {
@@ -27,7 +29,7 @@ import {
   toldError,
   usualApi,
 } from '../connect.ts';
-import { exitCodes, usageError } from '../error.ts';
+import { CliError, exitCodes, usageError } from '../error.ts';
 import { attachLine, leaving } from '../job-text.ts';
 import {
   checkReceiptFolder,
@@ -38,6 +40,8 @@ import {
   parseAdversary,
   parseTier,
   programArgument,
+  unwritable,
+  writeNew,
   writeTarget,
 } from '../options.ts';
 import type { RemoteValues } from '../remote-job.ts';
@@ -333,7 +337,22 @@ async function wishOf(values: JobValues, seats: number, context: Context): Promi
   // A job costs tokens, so its output files are checked before it runs.
   if (values.receipt === undefined) await checkReceiptFolder(resolvePath('.'));
   for (const file of [values.receipt, values.out]) if (file !== undefined) await checkTarget(file);
+  const receipt = values.receipt ?? resolvePath(`${wish.program.name}-${process.pid}.receipt`);
+  for (const file of [receipt, values.out]) if (file !== undefined) await tryCreating(file);
   return wish;
+}
+
+/** Permissions do not tell whether a file system takes new files: /proc does not. @throws CliError */
+async function tryCreating(file: string): Promise<void> {
+  try {
+    await writeNew(file, new Uint8Array(0));
+  } catch (error) {
+    if (error instanceof CliError && error.code === 'OUTPUT_EXISTS') return;
+    const { cause } = error as Error;
+    if (!isMissing(cause)) throw error;
+    throw unwritable(file, 'the system lets no file be made there', cause as Error);
+  }
+  await rm(file, { force: true });
 }
 
 async function runEmbedded(
