@@ -20,14 +20,14 @@ const text = { cut: { kind: 'lines' }, input: { kind: 'text' } } as const;
 const numbers = { cut: { kind: 'lines' }, input: { kind: 'numbers' } } as const;
 const column = {
   cut: { kind: 'lines' },
-  input: { kind: 'column', column: 'column', digits: 'digits', digitsMax: 9 },
+  input: { kind: 'series', column: 'column', digits: 'digits', digitsMax: 9 },
 } as const;
 
 export const programs = {
   wordcount: { language: 'as', version: '2.0.0', ...text },
   primes: { language: 'c', version: '1.0.0', cut: { kind: 'whole' } },
   nqueens: { language: 'c', version: '1.0.0', cut: { kind: 'whole' }, shared: sharedC },
-  mean: { language: 'as', version: '2.0.0', ...column },
+  mean: { language: 'as', version: '3.0.0', ...column },
   montecarlo: { language: 'c', version: '1.0.0', cut: { kind: 'whole' }, shared: sharedC },
   matmul: { language: 'c', version: '2.0.0', ...numbers, shared: sharedC },
   topwords: { language: 'as', version: '2.0.0', ...text },
@@ -35,7 +35,7 @@ export const programs = {
 
 /** Programs once more, in the other language: their values are those of the first, byte for byte. */
 export const twins = {
-  'mean-c': { of: 'mean', language: 'c', version: '2.0.0', ...column, shared: sharedC },
+  'mean-c': { of: 'mean', language: 'c', version: '3.0.0', ...column, shared: sharedC },
   'nqueens-as': { of: 'nqueens', language: 'as', version: '1.0.0', cut: { kind: 'whole' } },
 } as const satisfies Record<string, Example & { readonly of: keyof typeof programs }>;
 

@@ -128,7 +128,9 @@ function shownLayout(found: Survey): Pick<TableLayout, 'header' | 'dataFrom' | '
     mark(kind === 'titles' ? 'X119' : 'X120');
     const width = header === null ? 0 : filled[header]!;
     if (filled[at]! > width || (isApart && filled[at] === width)) header = at;
-    if (header === at || kind === 'numbered') dataFrom = at + 1;
+    // A second line of titles, such as units, has no name for its row.
+    const isSecond = at === dataFrom && found.kinds[at]![0] === 'empty';
+    if (header === at || kind === 'numbered' || isSecond) dataFrom = at + 1;
     if (kind === 'numbered') break;
   }
   if (header !== null) return { header, dataFrom, doubtful: null };

@@ -339,8 +339,8 @@ export class TableReader {
   #count(): void {
     for (const digits of this.#found)
       if (digits >= 0) this.#digits[digits] = (this.#digits[digits] ?? 0) + 1;
-      else if (this.#digits.length > 0) {
-        // Cells above the first number are a header.
+      else if (this.#digits.length > 0 || this.#dataLine > 1) {
+        // Unless a header was found, the cells above the first number are taken for one.
         this.#others += 1;
         this.#firstOther ??= this.#foundOther;
       }

@@ -207,6 +207,14 @@ describe('rows', () => {
     },
   );
 
+  test('leave out a line of units, and name a first cell that holds no number', () => {
+    const form = { ...rows, columns: { amount: 'number' } } as const;
+    expect(read(form, 'site,day,amount / ,(d),(EUR) / a,1,soon / b,2,5 / c,3,7')).toMatchObject({
+      items: ['site\tday\tamount\na\t1\tsoon\nb\t2\t5\nc\t3\t7\n'],
+      notes: saying('line 2 (", (d), (EUR)") stands above', 'the first in line 3: "soon"'),
+    });
+  });
+
   test('are divided as their quotes say', () => {
     const { items } = read(rows, 'a,b,c,d / north,"ta\tb","two\nlines","ta\tb"');
     expect(items).toEqual(['a\tb\tc\td\nnorth\tta\\tb\ttwo\\nlines\tta\\tb\n']);

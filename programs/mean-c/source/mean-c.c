@@ -2,7 +2,8 @@
  * Count, add up and sort into buckets the numbers of one column of a table, exactly.
  *
  * What `mean` does in AssemblyScript, in C: values and results are the same bytes. Parameters:
- * {"column": K, "digits": D, "bucket": W}; the last two may be left out.
+ * {"column": K, "digits": D, "bucket": W}; the last two may be left out. "headerLine" and
+ * "keepTotals" are for the reader of the input, and are passed over.
  */
 #include "cells.h"
 #include "json.h"
@@ -54,16 +55,16 @@ static u64 take_number(Cursor *cursor) {
 }
 
 static Parameters read_parameters(const u8 *text, u32 length) {
-  static const char *const names[] = {"column", "digits", "bucket"};
-  u64 numbers[] = {0, 0, 1};
+  static const char *const names[] = {"column", "digits", "bucket", "headerLine", "keepTotals"};
+  u64 numbers[] = {0, 0, 1, 0, 0};
   Cursor cursor = {text, text + length};
   u32 seen = 0;
   if (!take(&cursor, '{')) __builtin_trap();
   do {
     u32 place = 0;
     if (!take(&cursor, '"')) __builtin_trap();
-    while (place < 3 && !take_name(&cursor, names[place])) place++;
-    if (place == 3 || seen >> place & 1 || !take(&cursor, ':')) __builtin_trap();
+    while (place < 5 && !take_name(&cursor, names[place])) place++;
+    if (place == 5 || seen >> place & 1 || !take(&cursor, ':')) __builtin_trap();
     seen |= 1u << place;
     numbers[place] = take_number(&cursor);
   } while (take(&cursor, ','));

@@ -5,7 +5,7 @@
  * Parameters: {"column": K, "digits": D, "bucket": W}. Columns count from 1. Numbers have up to D
  * digits behind the point (0 to 9; 0 unless given) and are held as whole numbers of 10^-D. A
  * bucket is W of these wide (1 unless given). A record without such a number is skipped and
- * counted.
+ * counted. "headerLine" and "keepTotals" are for the reader of the input, and are passed over.
  */
 import { allocate } from '../../shared-as/source/memory';
 import {
@@ -26,11 +26,15 @@ function readParameters(text: usize, length: u32): void {
   column = -1;
   digits = -1;
   bucket = -1;
+  let headerLine: i64 = -1;
+  let keepTotals: i64 = -1;
   if (!openParameters(text, length)) unreachable();
   while (true) {
     if (column < 0 && takeName('column')) column = takeNumber();
     else if (digits < 0 && takeName('digits')) digits = takeNumber();
     else if (bucket < 0 && takeName('bucket')) bucket = takeNumber();
+    else if (headerLine < 0 && takeName('headerLine')) headerLine = takeNumber();
+    else if (keepTotals < 0 && takeName('keepTotals')) keepTotals = takeNumber();
     else break;
   }
   if (!endParameters(text, length)) unreachable();
