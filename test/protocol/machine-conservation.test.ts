@@ -1,0 +1,42 @@
+// Goal: an update multiplies no capability that is for one use, and pays for each revocation.
+// Method: updates of one account by hand, each beside the one that is just allowed.
+import { expect, test } from 'vitest';
+import { hash } from '../../protocol/crypto/hash.ts';
+import { madeBy } from '../../protocol/machine/capability.ts';
+import { accountFor, type Owner } from '../../protocol/machine/update.ts';
+import {
+  type Capability,
+  emptyUpdate,
+  jsonValue,
+  type Update,
+} from '../../protocol/machine/value.ts';
+
+const address = hash('dev', 'owner');
+const foreign = madeBy(hash('dev', 'maker'), 'note', 'note');
+
+/** The balance after an update of an account that holds `held` under the key `a`, or the refusal. */
+function after(held: Capability, tokens: bigint, update: Partial<Update>): bigint | string {
+  const entry = { value: jsonValue(0, [held]), deposit: 0n, envelope: null };
+  const owner: Owner = {
+    ...{ address, isAccount: true, tokens, price: 3n },
+    entry: (key) => (key === 'a' ? entry : null),
+  };
+  const received = { messages: [], payer: address, budget: 0n };
+  const accounted = accountFor(owner, received, { ...emptyUpdate, ...update });
+  return typeof accounted === 'string' ? accounted : accounted.tokens;
+}
+
+test.each(['once', 'linear'] as const)('a capability of use %s moves, and has no copy', (use) => {
+  const held = { ...foreign, use };
+  const write = (...placed: Capability[]) =>
+    after(held, 100n, { writes: [{ key: 'a', value: jsonValue(1, placed) }] });
+  expect(write(held)).toBeTypeOf('bigint');
+  expect(write(held, held)).toBe('CAPABILITY_NOT_HELD');
+  expect(write(held, { ...held, use: 'many' })).toBe('CAPABILITY_NOT_HELD');
+});
+
+test('each revocation takes its deposit from the balance', () => {
+  const revokes = ['one', 'another'];
+  expect(after(foreign, 6n, { revokes })).toBe(0n);
+  expect(after(foreign, 5n, { revokes })).toBe('UPDATE_TOKENS');
+});

@@ -1,0 +1,42 @@
+// Goal: the auditor tells a header or a program from one that differs in a single respect.
+// Method: each check on a case that only it can refuse, beside the nearest case that passes.
+import { expect, test } from 'vitest';
+import { type InputForm, packForm } from '../../protocol/execution/form.ts';
+import { type CutRule, packProgram } from '../../protocol/execution/manifest.ts';
+import { moduleMagic } from '../../protocol/execution/module.ts';
+import { packSource } from '../../protocol/execution/source.ts';
+import { whyImpossible } from '../../protocol/receipt/chain-time.ts';
+import { compareProgram } from '../../protocol/receipt/question.ts';
+import { acts, changing, join, nextEpoch, order } from '../support/changing-world.ts';
+import { auditOf, resigned } from '../support/state-proof-scene.ts';
+
+test('a final header must name the last seats, even if these have signed it', () => {
+  const world = changing();
+  const { seatSetHash: first } = world.tip.header;
+  order(world, acts(world, 7, join(world, 7)));
+  nextEpoch(world);
+  nextEpoch(world);
+  expect(auditOf(world, resigned(world, {})).verdict).toBe('verified');
+  expect(auditOf(world, resigned(world, { seatSetHash: first })).code).toBe('AUDIT_FINAL_HEADER');
+});
+
+test('no chain has more epochs than blocks, however much time has passed', () => {
+  const { genesis: plain } = changing();
+  // Only where a block can span more than an epoch does time alone allow it.
+  const genesis = { ...plain, parameters: { ...plain.parameters, stepMaxMs: 2 * plain.epochMs! } };
+  const [height, timeMs] = [3, genesis.timeMs + 4 * genesis.epochMs!];
+  expect(whyImpossible({ height, timeMs, epoch: 3 }, genesis)).toBe(null);
+  expect(whyImpossible({ height, timeMs, epoch: 4 }, genesis)).toMatch('is of epoch 4');
+});
+
+test('the same source with another cut or form of input is another program', () => {
+  const build = (name: string, cut: CutRule, form: InputForm): Uint8Array => {
+    const module = packForm(packSource(moduleMagic, 'export const map=()=>42'), form);
+    return packProgram(module, { abi: 1, name, version: '1', cut });
+  };
+  const lines = { kind: 'lines' } as const;
+  const compared = (copy: Uint8Array) => compareProgram(build('one', lines, lines), copy).code;
+  expect(compared(build('another', lines, lines))).toBe('AUDIT_OTHER_BUILD');
+  expect(compared(build('one', { kind: 'fixed', bytes: 8 }, lines))).toBe('AUDIT_OTHER_PROGRAM');
+  expect(compared(build('one', lines, { kind: 'table' }))).toBe('AUDIT_OTHER_PROGRAM');
+});
