@@ -12,7 +12,7 @@ export async function makeFolder(path: string, mode = 0o777): Promise<void> {
   const folder = resolve(path);
   if (await makeInParent(folder, mode)) return;
   if (dirname(folder) !== folder) await makeFolder(dirname(folder), mode);
-  if (!(await makeInParent(folder, mode))) throw systemError('TAKES_NO_FOLDERS', 'mkdir', folder);
+  if (!(await makeInParent(folder, mode))) throw systemError('ENOFOLDERS', 'mkdir', folder);
 }
 
 /** @returns false if the system says that the parent is missing. */
@@ -29,7 +29,7 @@ async function makeInParent(folder: string, mode: number): Promise<boolean> {
       throw systemError('ENOTDIR', 'mkdir', folder);
     }
     if (code !== 'EEXIST') throw error;
-    throw systemError(found === 'ENOENT' ? 'LINK_TO_NOTHING' : found, 'mkdir', folder);
+    throw systemError(found === 'ENOENT' ? 'EDEADLINK' : found, 'mkdir', folder);
   }
   await flushFolder(dirname(folder));
   return true;

@@ -33,8 +33,8 @@ const refusals: Readonly<Record<string, Refusal>> = {
   ENFILE: { code: 'SYSTEM_LIMIT', reason: 'this machine can open no more files' },
   ENOMEM: { code: 'SYSTEM_LIMIT', reason: 'this machine has no memory left for it' },
   // Ours, where the system's own code would name a wrong cause.
-  TAKES_NO_FOLDERS: { code: 'FILE_REFUSED', reason: 'the system lets no folder be made there' },
-  LINK_TO_NOTHING: {
+  ENOFOLDERS: { code: 'FILE_REFUSED', reason: 'the system lets no folder be made there' },
+  EDEADLINK: {
     code: 'FILE_NOT_FOUND',
     reason: 'a part of its path is a link to a place that is missing',
   },

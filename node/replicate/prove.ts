@@ -31,6 +31,7 @@ import { threadExecutor } from '../executor/thread.ts';
 import { fuelMaxima } from '../program/fuel.ts';
 import { checkParameters } from '../program/input.ts';
 import { foldWork } from '../program/result.ts';
+import { namingBytes } from './algebra-names.ts';
 import { claimedBlob, putBlob } from './blobs.ts';
 import type { Collection } from './collection.ts';
 import { entriesSince, makeCut, readCuts, type Sequencer } from './cuts.ts';
@@ -211,7 +212,7 @@ export function program(wasm: Uint8Array, params: string | object = ''): Program
     throw new CollectionError('COLLECTION_ENTRY_INVALID', `the program fails: ${call.reason}`);
   };
   return {
-    name: `program-${hex(hash('collection', wasm, parameters)).slice(0, 56)}`,
+    name: `program-${hex(hash('collection', namingBytes(wasm), parameters)).slice(0, 56)}`,
     map: (item) =>
       outcome(
         mapItem(opened, parameters, typeof item === 'string' ? utf8(item) : item, fuelMaxima.item),

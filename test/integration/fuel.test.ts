@@ -66,8 +66,8 @@ test(
     expect(fuel.paid).toBe(String(2n * 2n * lane));
     expect(Number(quoted.quotes[0].price) - Number(fuel.paid)).toBeLessThanOrEqual(2);
     expect(err).toContain(`paid: ${fuel.total} tokens (${fuel.paid} for all executions, 1 as`);
-    const shown = await here(['verify', document.data.receipt.file, '--trust', 'dev']);
-    expect(shown.out).toContain(String(BigInt(fuel.mapFuel) / 2n));
+    const shown = await here(['verify', document.data.receipt.file, '--trust', 'dev', '-v']);
+    expect(shown.err).toContain(String(BigInt(fuel.mapFuel) / 2n));
   },
   patienceMs,
 );

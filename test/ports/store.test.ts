@@ -89,7 +89,7 @@ test('a database that is not ours, or is damaged, is refused and left alone', as
   const file = join(await folder(), 'file');
   await writeFile(file, 'not a directory');
   // The reason stands in the message: nobody has to ask for more.
-  const reason = expect.stringContaining('already exists');
+  const reason = expect.stringContaining('is a file, not a folder');
   await expect(opened(file)).rejects.toMatchObject({ code: 'STORE_FAILED', message: reason });
 });
 

@@ -227,7 +227,8 @@ function legend(asked: string, estimate: Estimate | null): readonly string[] {
     'executions of each subtask when nobody dissents: the seats of a lane',
     'lanes      parts of the network that can share a job out between them',
     ...(estimate === null ? [] : prices),
-    'No view is skipped here; a receipt states the bound of its own draw.',
+    'No view is skipped and no seat is silent here; a receipt states the bound of its own draw.',
+    'Where executions are not more than liars, `run` draws and pays a spare seat beside them.',
   ];
 }
 

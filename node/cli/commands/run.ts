@@ -84,7 +84,7 @@ const options = {
     kind: 'integer',
     placeholder: 'N',
     describe:
-      'Seats of a lane that may be silent without a further draw; those that work are paid. Default: 0.',
+      'Seats of a lane that may be silent without a further draw; those that work are paid. Default: 0, or 1 where a lane has no more than K seats.',
     min: 0,
     max: spareCountMax,
   },
