@@ -17,6 +17,7 @@ export type { CryptoSuite, SeatKeys } from './crypto/suite.ts';
 export { ProtocolError, type Verdict } from './errors.ts';
 export { type Admission, admitProgram } from './execution/admit.ts';
 export { cutInput } from './execution/cut.ts';
+export { InputReader } from './execution/input.ts';
 export {
   type Instrumented,
   type InstrumentOptions,
@@ -25,6 +26,7 @@ export {
 export { type InstrumentLimits, protocolLimits } from './execution/limits.ts';
 export { type Manifest, packProgram, programManifest } from './execution/manifest.ts';
 export { depthLimit, type RunEnd, type RunOutcome, runOutcome } from './execution/outcome.ts';
+export { programSource } from './execution/source.ts';
 export { admitJob, type JobRules } from './job/admit.ts';
 export {
   type Job,

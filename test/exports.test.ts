@@ -21,6 +21,7 @@ function exported(text: string): { readonly values: string[]; readonly types: st
 }
 
 const coreValues = [
+  ...['InputReader', 'programSource'],
   ...['CodecError', 'ProtocolError', 'SamplingError', 'StateCursor', 'acceptTable', 'admitJob'],
   ...['admitProgram', 'adversarialSeats', 'applyBlock', 'blobCid', 'blockItemCodec', 'boot'],
   ...['cutInput', 'defaultAdversary', 'depthLimit', 'describeJob', 'devParameters', 'draftBlock'],
@@ -51,7 +52,7 @@ const coreValues = [
     'verifyInclusion',
   ],
   ...['verifyMapProof'],
-];
+].sort();
 const coreTypes = [
   ...[
     'Action',
@@ -90,7 +91,7 @@ const coreTypes = [
   ...['Stepped', 'Topic', 'Transaction', 'Verdict'],
 ];
 const verifyValues = [
-  ...['InputReader', 'blobCid', 'plainAssurance', 'programSource', 'signerSentences'],
+  ...['plainAssurance', 'signerSentences'],
   ...['ProtocolError', 'ReceiptError', 'StateProofError', 'TrustError', 'assuranceSentence'],
   ...['auditReceipt', 'auditStateProof', 'checks', 'concludeAudit', 'devPolicy', 'devTrust'],
   ...['failureSentence', 'formatCid', 'formatRatio', 'formatStateKey', 'formatTrust', 'hex'],
