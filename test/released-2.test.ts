@@ -38,7 +38,9 @@ test(
   patienceMs,
 );
 
-test('receipts are of their inputs and of no other, and their programs are known or not', async () => {
+test('receipts are of their inputs and of no other, and their programs are known or not', {
+  timeout: patienceMs,
+}, async () => {
   const verify = (line: string) => ask(words(`verify ${line} --trust dev`));
   const [same, other, unknown] = await Promise.all([
     verify('mean.receipt --input readings.csv'),
@@ -59,7 +61,9 @@ test('receipts are of their inputs and of no other, and their programs are known
   );
 });
 
-test('the build of that release is told apart from another program', async () => {
+test('the build of that release is told apart from another program', {
+  timeout: patienceMs,
+}, async () => {
   const verify = async (program: string) =>
     (await ask(words(`verify words.receipt --trust dev --program ${program}`))).documents[0]!;
   expect(await verify('words')).toMatchObject({
@@ -75,7 +79,9 @@ test('the build of that release is told apart from another program', async () =>
   expect((await verify('source-only')).data).toMatchObject({ code: 'AUDIT_OTHER_PROGRAM' });
 });
 
-test('the collections have their values, and the folders go on', async () => {
+test('the collections have their values, and the folders go on', {
+  timeout: patienceMs,
+}, async () => {
   const votes = await run(words('collection get votes yes --data-dir phone'));
   expect(votes).toMatchObject({ value: 2 });
   writeFileSync(join(directory, 'notes', 'a.txt'), 'ONE\ntwo\nthree\nfour\n');

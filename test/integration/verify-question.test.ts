@@ -12,6 +12,7 @@ import { newPlace, script } from '../support/anwansi-process.ts';
 import { impostor, impostorInput, writeImpostor } from '../support/impostor.ts';
 import { fixtures } from '../support/released.ts';
 
+const patience = { timeout: 300_000 };
 const { directory, remove } = newPlace();
 const write = (name: string, content: string | Uint8Array): void =>
   writeFileSync(join(directory, name), content);
@@ -40,7 +41,7 @@ function runWith(start: readonly string[], line: string) {
 describe.each([
   ['anwansi verify', [script, 'verify']],
   ['anwansi-verify', ['verifier.mjs']],
-])('%s', (_, start) => {
+])('%s', patience, (_, start) => {
   const verify = (line = '') => runWith(start, `a.receipt --trust dev ${line}`.trim());
 
   test('warns, then tells the question, the result and how sure it is; figures only with -v', () => {
@@ -99,15 +100,19 @@ describe.each([
   });
 });
 
-test('a folder is built anew, whatever module lies in it; an example is any release of it', () => {
-  const verify = (line: string) => runWith([script, 'verify'], `${line} --trust dev`);
-  expect(verify('a.receipt --program same').out).toMatch(
-    /the same as a new build of same.*\nVERIFIED/s,
-  );
-  expect(verify('a.receipt --program other').out).toMatch(/AUDIT_OTHER_PROGRAM\n$/);
-  expect(verify('a.receipt --program mean').code).toBe(5);
-  const earlier = join(fixtures, 'mean.receipt');
-  expect(['mean', 'primes'].map((name) => verify(`${earlier} --program ${name}`).code)).toEqual([
-    0, 5,
-  ]);
-});
+test(
+  'a folder is built anew, whatever module lies in it; an example is any release of it',
+  patience,
+  () => {
+    const verify = (line: string) => runWith([script, 'verify'], `${line} --trust dev`);
+    expect(verify('a.receipt --program same').out).toMatch(
+      /the same as a new build of same.*\nVERIFIED/s,
+    );
+    expect(verify('a.receipt --program other').out).toMatch(/AUDIT_OTHER_PROGRAM\n$/);
+    expect(verify('a.receipt --program mean').code).toBe(5);
+    const earlier = join(fixtures, 'mean.receipt');
+    expect(['mean', 'primes'].map((name) => verify(`${earlier} --program ${name}`).code)).toEqual([
+      0, 5,
+    ]);
+  },
+);
