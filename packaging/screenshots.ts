@@ -20,7 +20,7 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 const folder = resolve(process.argv[2] ?? join(root, 'docs/images'));
 const patience = { timeout: 180_000 };
 const size = { width: 1200, height: 840 };
-/** Jobs that may end before the browser has shown a guess of their result. */
+/** Jobs that may end before the browser has shown their lanes. */
 const triesMax = 5;
 
 /** Starts a development network. @returns The address of its first node, and how to stop it */
@@ -41,15 +41,15 @@ async function startNetwork() {
   throw new Error('the network did not start');
 }
 
-/** A job while it runs, with a first guess of its result. */
-async function showGuess(page: Page): Promise<void> {
+/** A job while it runs, with its lanes. */
+async function showLanes(page: Page): Promise<void> {
   await page.selectOption('#program', 'primes');
   for (let tries = 1; ; tries++) {
     await page.click('#start[aria-disabled=false], #start:not([aria-disabled])');
-    const guess = page.locator('#job .guess:not([hidden])');
-    await guess.or(page.locator('#job .verdict')).waitFor(patience);
-    if (await guess.isVisible()) return;
-    if (tries === triesMax) throw new Error(`${tries} jobs ended before there was a guess`);
+    const lanes = page.locator('#job .lane-list');
+    await lanes.or(page.locator('#job .verdict')).waitFor(patience);
+    if (await lanes.isVisible()) return;
+    if (tries === triesMax) throw new Error(`${tries} jobs ended before their lanes were shown`);
   }
 }
 
@@ -64,15 +64,14 @@ try {
   await page.setViewportSize(size);
   await page.goto(network.api);
   await page.locator('#seats .agreed').nth(6).waitFor(patience);
-  await showGuess(page);
+  await showLanes(page);
   await shoot(page, 'console.png');
   await page.locator('#job .verdict').waitFor(patience);
 
   await page.selectOption('#program', 'topwords');
   await page.setInputFiles('#file', join(root, 'docs/operating.md'));
   await page.click('#start[aria-disabled=false]');
-  await page.locator('#job .badge.running').waitFor(patience);
-  await page.locator('#job .verdict').waitFor(patience);
+  await page.locator('#job .question', { hasText: 'topwords' }).waitFor(patience);
   await page.emulateMedia({ colorScheme: 'dark' });
   await shoot(page, 'console-dark.png');
 
