@@ -45,12 +45,16 @@ export function programSource(program: Uint8Array): ProgramSource | null {
 /** How a function of the bundler begins. Those of the engine's prelude have blanks in these places. */
 const functionStart =
   /^(\w+ ?)??(function[ *][\w$]*\([^)]*\)\{|class [\w$. ]*[\w$]\{|(\([^)]*\)|[\w$]+)=>)/;
+/** Characters that the pattern sees: its time grows with their square, and the text is a stranger's. */
+const startLengthMax = 256;
 /** Functions that are looked at: each is searched in all others. */
 const functionCountMax = 2_000;
 
 /** The engine keeps the text of each function in its memory, between zeros, and so of inner ones. */
 function keptFunctions(memory: string): readonly string[] {
-  const texts = memory.split(/[^\n -~]/).filter((text) => functionStart.test(text));
+  const texts = memory
+    .split(/[^\n -~]/)
+    .filter((text) => functionStart.test(text.slice(0, startLengthMax)));
   const longest = [...new Set(texts)].sort((a, b) => b.length - a.length);
   const outer: string[] = [];
   for (const text of longest.slice(0, functionCountMax))

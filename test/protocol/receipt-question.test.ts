@@ -77,3 +77,11 @@ test('a source of any size is read back, unless it would make the program too la
   }
   expect(programSource(packSource(moduleMagic, 'x'.repeat(programBytesMax)))).toBeNull();
 });
+
+test('functions are found among data that is made to be slow to search', () => {
+  const data = `${'a'.repeat(3_000_000)}\0function map(a){return a}\0`;
+  const module = packSource(moduleMagic, data);
+  // Another name for the section, so that it is data like any other.
+  module[moduleMagic.length + 6]! ^= 1;
+  expect(programSource(module)).toEqual({ text: 'function map(a){return a}', isWhole: false });
+});
