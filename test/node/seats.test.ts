@@ -179,7 +179,8 @@ test('a seat of the genesis belongs to its own key, and the last four stay', asy
   const { leaves } = await done('node leave --seat 0 --key-file seat0.key');
   expect(leaves).toEqual({ epoch: null, time: null });
   const shown = await run('node status');
-  expect(shown.out).toMatch(/^epoch +\d+, the next one begins in about/m);
+  // The command may run between the end of an epoch's time and the block that begins the next.
+  expect(shown.out).toMatch(/^epoch +\d+, the next one begins (in about|any moment)/m);
   expect(shown.out).toMatch(/^0 .*\(this node\) +its own key +0 +ends once another seat joins$/m);
 });
 
