@@ -1,4 +1,3 @@
-import { globSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
 
@@ -11,19 +10,11 @@ process.env.NODE_COMPILE_CACHE ??= fileURLToPath(
 const campaigns = 'test/**/*.long.test.ts';
 // Seven nodes with their sandboxes fill two cores: nothing else runs beside them.
 const fleets = 'test/integration/{havoc,replacement}.long.test.ts';
-const texts = new Map(
-  globSync('test/**/*.test.ts', { exclude: [campaigns] }).map((file) => [
-    file,
-    readFileSync(file, 'utf8'),
-  ]),
-);
-const filesWith = (mark: RegExp): string[] =>
-  [...texts].flatMap(([file, text]) => (mark.test(text) ? [file] : []));
 // Tests that replace a module or the clock do so for all of their process; others look at what it
 // does once.
-const apart = filesWith(/\bvi\.(mock|useFakeTimers)\b|\bonce a process\b/);
+const apart = 'test/**/*.apart.test.ts';
 // Whole networks, processes, browsers and compilers: more than fits into the minutes of `npm test`.
-const whole = filesWith(/^\/\/ Runs with `npm run test:whole`\.$/m);
+const whole = 'test/**/*.whole.test.ts';
 const setupFiles = 'test/support/setup.ts';
 const limits = { testTimeout: 60_000, hookTimeout: 60_000, setupFiles };
 const long = { testTimeout: 3_600_000, setupFiles };
@@ -36,7 +27,7 @@ const shared = {
   isolate: false,
 };
 
-// `quick` and `apart` are what `npm test` runs; files named *.long.test.ts belong to the campaigns.
+// `quick` and `apart` are what `npm test` runs; the name of a file says which suite it is in.
 export default defineConfig({
   test: {
     projects: [
@@ -44,12 +35,12 @@ export default defineConfig({
         test: {
           name: 'quick',
           include: ['test/**/*.test.ts'],
-          exclude: [campaigns, ...apart, ...whole],
+          exclude: [campaigns, apart, whole],
           ...shared,
         },
       },
-      { test: { name: 'whole', include: whole, ...shared } },
-      { test: { name: 'apart', include: apart, ...limits, maxWorkers: 1 } },
+      { test: { name: 'whole', include: [whole], ...shared } },
+      { test: { name: 'apart', include: [apart], ...limits, maxWorkers: 1 } },
       {
         test: {
           name: 'long',

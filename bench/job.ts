@@ -1,16 +1,16 @@
 /** Put a job through a measured network, from the wish to the audited receipt. */
 import { fileURLToPath } from 'node:url';
 import { wait } from '../node/async.ts';
+import { loadProgram } from '../node/authoring/load-program.ts';
 import { followJob } from '../node/client/follow.ts';
 import { remoteGateway } from '../node/client/gateway.ts';
-import { type Prepared, prepareJob } from '../node/client/job.ts';
-import { countExecuted, localNode } from '../node/client/local-node.ts';
+import { type PreparedJob, prepareJob } from '../node/client/job.ts';
 import { nativeKeys, nativeSuite } from '../node/crypto.ts';
+import { countExecuted, localNode } from '../node/embedded/local-node.ts';
 import { folderFiles } from '../node/program/files.ts';
-import { loadProgram } from '../node/program/program.ts';
 import { settleReceipt } from '../node/program/result.ts';
 import { laneItemCount } from '../protocol/job/split.ts';
-import type { JobRecord } from '../protocol/ledger/record.ts';
+import type { JobRecord } from '../protocol/ledger/jobs/record.ts';
 import type { Audit } from '../protocol/receipt/audit.ts';
 import { devAccountSeed } from '../protocol/receipt/dev.ts';
 import { devTrust } from '../protocol/receipt/trust.ts';
@@ -45,7 +45,7 @@ export const programFile = (program: ExampleName): string =>
   fileURLToPath(new URL(`../programs/${program}/${program}.wasm`, import.meta.url));
 
 export type MeasuredJob = {
-  readonly prepared: Prepared;
+  readonly prepared: PreparedJob;
   readonly record: JobRecord;
   readonly executedItems: number;
   /** From the wish to the signed job: the input is cut, hashed and stored. */

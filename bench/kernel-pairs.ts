@@ -1,8 +1,8 @@
 /** Run kernels as they are and rewritten, in turn, in a process of its own; print the times. */
 import { readFileSync } from 'node:fs';
 import { engine, type Module } from '../node/executor/engine.ts';
-import { instrument } from '../protocol/execution/instrument.ts';
-import { depthLimit } from '../protocol/execution/outcome.ts';
+import { instrument } from '../protocol/wasm/instrument.ts';
+import { depthLimit } from '../protocol/wasm/outcome.ts';
 
 /** Times of one kernel, a value a repetition, in milliseconds of one `run`. */
 export type KernelPairs = {

@@ -2,12 +2,12 @@
 import { cp, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { buildProgram } from '../node/authoring/build.ts';
+import { hasClang } from '../node/authoring/languages/c.ts';
+import { type Language, languages } from '../node/authoring/languages/languages.ts';
+import { hasRust } from '../node/authoring/languages/rust.ts';
+import { beginProject } from '../node/authoring/project.ts';
 import { mapItem, type OpenedProgram, openProgram } from '../node/executor/program.ts';
-import { buildProgram } from '../node/program/build.ts';
-import { hasClang } from '../node/program/languages/c.ts';
-import { type Language, languages } from '../node/program/languages/languages.ts';
-import { hasRust } from '../node/program/languages/rust.ts';
-import { beginProject } from '../node/program/project.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../node/temporary.ts';
 import { sameBytes, utf8 } from '../protocol/brand.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';

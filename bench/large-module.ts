@@ -1,5 +1,5 @@
 /** Take the WebAssembly out of the compiler library that AssemblyScript brings: 9 MB of C++. */
-import type { InstrumentLimits } from '../protocol/execution/limits.ts';
+import type { InstrumentLimits } from '../protocol/wasm/limits.ts';
 
 /** Caps that let any module of a compiler pass. */
 export const wideLimits: Partial<InstrumentLimits> = {

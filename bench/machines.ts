@@ -1,7 +1,8 @@
 /** Measure messages to machines: beside jobs of the same network, etcd, and a textbook replica. */
-import { localNode } from '../node/client/local-node.ts';
+
 import { type MachineAccount, openAccount } from '../node/client/machines.ts';
 import { nativeKeys } from '../node/crypto.ts';
+import { localNode } from '../node/embedded/local-node.ts';
 import { machineRules } from '../protocol/params.ts';
 import { devAccountSeed } from '../protocol/receipt/dev.ts';
 import { buildMachine } from '../test/support/machine-programs.ts';

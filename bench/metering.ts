@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { instrument } from '../protocol/execution/instrument.ts';
+import { instrument } from '../protocol/wasm/instrument.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import type { KernelPairs } from './kernel-pairs.ts';
 import { buildKernels, type KernelFile } from './kernels.ts';

@@ -1,8 +1,8 @@
 /** Run a program as somebody would who believes his machine: one process, no sandbox, no votes. */
 import { readFileSync } from 'node:fs';
 import { type Exports, engine, type Memory, type Module } from '../node/executor/engine.ts';
-import { Cutter } from '../protocol/execution/cut.ts';
-import { programManifest } from '../protocol/execution/manifest.ts';
+import { Cutter } from '../protocol/input/cut.ts';
+import { programManifest } from '../protocol/wasm/manifest.ts';
 import { type ExampleName, programFile } from './job.ts';
 
 export type PlainProgram = {

@@ -101,7 +101,7 @@ function runBy(node) {
   // The IPC channel closes when this process is killed, and then a node or a network stops.
   const stdio = ['inherit', 'inherit', 'inherit', 'ipc'];
   const child = spawn(node, process.argv.slice(1), { stdio });
-  // What a terminal sends to both arrives twice; `node/cli/frame.ts` takes it as one.
+  // What a terminal sends to both arrives twice; `node/cli/frame/frame.ts` takes it as one.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
     process.on(signal, () => child.kill(signal));
   child.on('error', ({ message }) => stop(`anwansi cannot start ${node}: ${message}`));

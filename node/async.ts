@@ -3,7 +3,7 @@
  *
  * Runs in Node and in web pages: it imports nothing of Node.
  */
-import type { Stretches } from '../protocol/steps.ts';
+import type { Resumable } from '../protocol/steps.ts';
 
 /** Milliseconds of work before everything else has its turn: a stretch more or less. */
 const spellMs = 8;
@@ -12,7 +12,7 @@ const spellMs = 8;
  * Runs work to its end, some milliseconds at a time.
  * @throws the signal's reason when it fires before the end.
  */
-export async function unhurried<T>(work: Stretches<T>, signal?: AbortSignal): Promise<T> {
+export async function unhurried<T>(work: Resumable<T>, signal?: AbortSignal): Promise<T> {
   let untilMs = performance.now() + spellMs;
   for (;;) {
     const { done, value } = work.next();

@@ -6,7 +6,7 @@
  * Between two servings of one turn, every other turn that can be served is served once. So the
  * waiting time depends on the number of turns, not on how much they contain.
  */
-export type Rotation<T> = {
+export type FairQueue<T> = {
   /** Adds a new thing. */
   readonly add: (turn: string, thing: T) => void;
   /** Adds an interrupted thing, which waits to be resumed. */
@@ -17,7 +17,7 @@ export type Rotation<T> = {
    * Removes and returns the next thing, among the turns that `serves` allows; null if there is
    * none.
    */
-  readonly next: (serves: Serves) => T | null;
+  readonly next: (serves: QueueReadiness) => T | null;
   /** Number of new things: in total, and of one turn. */
   readonly waitingCount: () => number;
   readonly waitingOf: (turn: string) => number;
@@ -28,7 +28,7 @@ export type Rotation<T> = {
 };
 
 /** What can be served now. */
-export type Serves = {
+export type QueueReadiness = {
   /** Whether new things can be started, or only interrupted ones resumed. */
   readonly begin: boolean;
   readonly turn: (name: string) => boolean;
@@ -37,7 +37,7 @@ export type Serves = {
 type Line<T> = { readonly waiting: Set<T>; readonly stopped: Set<T> };
 
 /** Creates an empty queue. */
-export function rotation<T>(): Rotation<T> {
+export function rotation<T>(): FairQueue<T> {
   // A Map iterates in insertion order, so the first turn was served longest ago.
   const lines = new Map<string, Line<T>>();
   let waiting = 0;

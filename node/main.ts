@@ -37,7 +37,7 @@ import { run } from './cli/commands/run.ts';
 import { spec } from './cli/commands/spec.ts';
 import { stateGet } from './cli/commands/state.ts';
 import { verify } from './cli/commands/verify.ts';
-import { runProcess } from './cli/frame.ts';
+import { runProcess } from './cli/frame/frame.ts';
 import { tuneHeap } from './heap.ts';
 
 /** All commands, in the order of the help. Commands load large modules only when they run. */

@@ -1,4 +1,4 @@
-/** State what the driver needs: a network, a store, blobs, an executor, a clock. */
+/** The interfaces between the parts of a node: network, store, blobs, executor, clock. */
 import type { Verdict } from '../protocol/errors.ts';
 import type { FoldFuel } from '../protocol/execution/evaluate.ts';
 import type { Topic } from '../protocol/replica/input.ts';

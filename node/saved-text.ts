@@ -1,7 +1,7 @@
 /** Reads short texts as people save and paste them: keys, tokens, settings. */
 import { concatBytes, unhex } from '../protocol/brand.ts';
-import { InputError } from '../protocol/execution/rejection.ts';
-import { TextReader } from '../protocol/execution/text.ts';
+import { InputError } from '../protocol/input/error.ts';
+import { TextReader } from '../protocol/input/text.ts';
 
 /** The text of a file in UTF-8 or UTF-16, with line feeds and without a mark; null for other bytes. */
 export function savedText(bytes: Uint8Array): string | null {

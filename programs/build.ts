@@ -2,8 +2,8 @@
 import { writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { buildProgram as build, type Recipe } from '../node/program/build.ts';
-import { hasClang } from '../node/program/languages/c.ts';
+import { type BuildSettings, buildProgram as build } from '../node/authoring/build.ts';
+import { hasClang } from '../node/authoring/languages/c.ts';
 
 export { hasClang };
 
@@ -12,7 +12,7 @@ const here = dirname(fileURLToPath(import.meta.url));
 /** What all programs in C share, except for those that bring their own. */
 const sharedC = join(here, 'shared-c', 'source');
 
-type Example = Pick<Recipe, 'language' | 'version' | 'cut' | 'input'> & {
+type Example = Pick<BuildSettings, 'language' | 'version' | 'cut' | 'input'> & {
   readonly shared?: string;
 };
 
@@ -52,7 +52,7 @@ export function programPath(name: ProgramName): string {
 export function buildProgram(name: ProgramName): Promise<Uint8Array> {
   const { language, version, cut, input, shared } = builds[name]!;
   const source = join(here, name, 'source');
-  const sources: Recipe['sources'] = shared === undefined ? [source] : [source, shared];
+  const sources: BuildSettings['sources'] = shared === undefined ? [source] : [source, shared];
   return build({ name, language, version, cut, input, sources, entry: `${name}.ts` });
 }
 

@@ -15,18 +15,8 @@ export { type Digest, hash, installSha256, sha256 } from './crypto/hash.ts';
 export { portableKeys, portableSuite, signedMessage } from './crypto/signature.ts';
 export type { CryptoSuite, SeatKeys } from './crypto/suite.ts';
 export { ProtocolError, type Verdict } from './errors.ts';
-export { type Admission, admitProgram } from './execution/admit.ts';
-export { cutInput } from './execution/cut.ts';
-export { InputReader } from './execution/input.ts';
-export {
-  type Instrumented,
-  type InstrumentOptions,
-  instrument,
-} from './execution/instrument.ts';
-export { type InstrumentLimits, protocolLimits } from './execution/limits.ts';
-export { type Manifest, packProgram, programManifest } from './execution/manifest.ts';
-export { depthLimit, type RunEnd, type RunOutcome, runOutcome } from './execution/outcome.ts';
-export { programSource } from './execution/source.ts';
+export { cutInput } from './input/cut.ts';
+export { InputReader } from './input/input.ts';
 export { admitJob, type JobRules } from './job/admit.ts';
 export {
   type Job,
@@ -51,7 +41,6 @@ export {
   ledgerRules,
 } from './ledger/chain.ts';
 export type { Contracts, JobEnd, JobTerms, Settlement } from './ledger/contracts.ts';
-export { formatStateKey, readStateEntry, type StateReading } from './ledger/entry.ts';
 export {
   devParameters,
   type Genesis,
@@ -61,8 +50,9 @@ export {
   type Seat,
 } from './ledger/genesis.ts';
 export { type Header, headerCodec, headerHash } from './ledger/header.ts';
-export { type JobRecord, type JobState, recordCodec } from './ledger/record.ts';
+export { type JobRecord, type JobState, recordCodec } from './ledger/jobs/record.ts';
 export { StateCursor, stateKeys } from './ledger/state.ts';
+export { formatStateKey, readStateEntry, type StateReading } from './ledger/state-entry.ts';
 export {
   type Applied,
   applyBlock,
@@ -87,16 +77,26 @@ export {
 export { boot, type Kept, nothingKept, type ReplicaSetup } from './replica/boot.ts';
 export type { Duty, Effect } from './replica/effect.ts';
 export type { Input, LaneOutcome, Topic } from './replica/input.ts';
-export { judgeGossip } from './replica/judge.ts';
-export { type Stepped, step } from './replica/replica.ts';
-export type { ReplicaState } from './replica/state.ts';
-export { serveFromMemory } from './replica/sync.ts';
 export {
   describeJob,
   type LeadingClaim,
   type ProvisionalJob,
   type ProvisionalLane,
-} from './replica/view.ts';
+} from './replica/job-progress.ts';
+export { type Stepped, step } from './replica/replica.ts';
+export type { ReplicaState } from './replica/state.ts';
+export { serveFromMemory } from './replica/sync.ts';
+export { judgeGossip } from './replica/validate-gossip.ts';
 export { acceptTable } from './sampling/accept.ts';
 export { SamplingError } from './sampling/error.ts';
 export { adversarialSeats, type DrawPlan, defaultAdversary, drawPlan } from './sampling/plan.ts';
+export { type Admission, admitProgram } from './wasm/admit.ts';
+export {
+  type Instrumented,
+  type InstrumentOptions,
+  instrument,
+} from './wasm/instrument.ts';
+export { type InstrumentLimits, protocolLimits } from './wasm/limits.ts';
+export { type Manifest, packProgram, programManifest } from './wasm/manifest.ts';
+export { depthLimit, type RunEnd, type RunOutcome, runOutcome } from './wasm/outcome.ts';
+export { programSource } from './wasm/source.ts';

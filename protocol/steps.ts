@@ -3,13 +3,13 @@
  * Work that stops after every few thousand hashes, some milliseconds each. A host that has nothing
  * else to do runs it with {@link atOnce}; one that has goes on with `next` when it likes.
  */
-export type Stretches<T> = Generator<void, T>;
+export type Resumable<T> = Generator<void, T>;
 
 /** Hashes, or steps of like cost, of one stretch. */
 export const stretchHashCount = 4_096;
 
 /** Runs work to its end. */
-export function atOnce<T>(work: Stretches<T>): T {
+export function atOnce<T>(work: Resumable<T>): T {
   for (;;) {
     const { done, value } = work.next();
     if (done === true) return value;

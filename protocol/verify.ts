@@ -4,7 +4,7 @@ export { installSha256 } from './crypto/hash.ts';
 export { portableSuite } from './crypto/signature.ts';
 export type { CryptoSuite } from './crypto/suite.ts';
 export { ProtocolError } from './errors.ts';
-export { formatStateKey, readStateEntry, type StateReading } from './ledger/entry.ts';
+export { formatStateKey, readStateEntry, type StateReading } from './ledger/state-entry.ts';
 export { type Cid, formatCid, parseCid } from './merkle/blob.ts';
 export { formatRatio, type Ratio } from './ratio.ts';
 export { type Assurance, assuranceSentence, plainAssurance } from './receipt/assurance.ts';

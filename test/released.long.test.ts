@@ -1,6 +1,6 @@
 // Goal: each command answers as the first released version did, also those that take seconds.
 // Method: all that was asked at commit 5f2916b is asked again, in the same order, of the same
-// network. What ends soon is in released.test.ts too, with the twins.
+// network. What ends soon is in released.whole.test.ts too, with the twins.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { broken, type Reopened, released, reopen } from './support/released.ts';
 

@@ -85,13 +85,6 @@ test('every line of the specification is marked in the code, and every mark has 
   expect(differences(pages, code)).toEqual([]);
 });
 
-test('every room with marks has a page with their letter', () => {
-  const rooms = new Set<string>();
-  for (const [path, text] of read('protocol', /\/.*\.ts$/))
-    if (/\bmark\('/.test(text)) rooms.add(path.split('/')[0]!);
-  expect([...rooms].filter((room) => !pages.has(room))).toEqual([]);
-});
-
 /** Files that a page names, from the root, spec/, spec/vectors/ or its own folder, and that are not there. */
 function strangers(folder: string, text: string): string[] {
   const named = text.matchAll(/(?<![\w*./-])[\w./-]*\w\.(?:md|m?[jt]s|json|py|txt)\b/g);

@@ -18,10 +18,10 @@ const protocolRows = [
   ['crypto'],
   ['merkle'],
   ['algebra', 'sampling', 'replication'],
-  ['execution', 'machine'],
+  ['wasm', 'execution', 'machine'],
+  ['input'],
   ['job', 'account'],
-  ['consensus', 'aggregation'],
-  ['hidden'],
+  ['consensus', 'lane'],
   ['ledger'],
   ['receipt'],
   ['replica'],
@@ -31,11 +31,11 @@ const protocolRows = [
 /** Folders of node/, low to high, by the same rule. Files at its root are the lowest row. */
 const nodeRows = [
   [''],
-  ['executor', 'storage'],
+  ['executor', 'storage', 'contract'],
   ['program', 'network', 'browser'],
-  ['runtime'],
+  ['runtime', 'client', 'authoring'],
   ['api'],
-  ['operator', 'client'],
+  ['operator', 'embedded'],
   ['replicate'],
   ['cli'],
 ];
@@ -57,6 +57,7 @@ const packagePlaces: readonly (readonly [packages: RegExp, place: string])[] = [
   [/^(idb|ignore|ws|node-diff3)$/, 'node/replicate/'],
   [/^commander$/, 'node/cli/'],
   [/^merkletreejs$/, 'node/runtime/receipts.ts'],
+  [/^@hono\/zod-openapi$/, 'node/(api|contract)/'],
   [/^(hono|@hono\/.*|@prometheus-io\/client)$|^hono\//, 'node/api/'],
   [/^eventsource-parser/, 'node/client/'],
   [/^(smol-toml|env-paths|pino)$/, 'node/operator/'],
@@ -156,7 +157,9 @@ const rules = {
       if (path.startsWith('contracts-sim/')) return [fault];
       if (!path.startsWith('node/')) return [];
       const place = packagePlaces.find(([packages]) => packages.test(specifier))?.[1];
-      return place === undefined || path.startsWith(place) ? [] : [`${fault}: only ${place} does`];
+      return place === undefined || path.search(place) === 0
+        ? []
+        : [`${fault}: only ${place} does`];
     }),
   'protocol/ is pure, synchronous and whole-numbered': (path, text) => {
     if (!path.startsWith('protocol/')) return [];
@@ -188,6 +191,10 @@ const rules = {
       (word) => !said.some((line) => line.startsWith(`// ${word}: `)),
     );
   },
+  'a test that replaces a module or the clock has a process of its own': (path, text) =>
+    /(?<!\.apart|\.long)\.test\.ts$/.test(path) && /\bvi\.(mock|useFakeTimers)\b/.test(codeOf(text))
+      ? ['name it *.apart.test.ts']
+      : [],
   'names say something': (path, text) => {
     const exported = codeOf(text).matchAll(
       /^export (?:abstract )?(?:async )?(?:const|let|function\*?|type|class|interface) (\w+)/gm,
@@ -295,7 +302,7 @@ test('each folder has a main file that opens with an overview', () => {
   const main = mainFiles(readFileSync(join(root, 'docs/architecture.md'), 'utf8'));
   const folders = [...texts.keys()]
     .map((path) => dirname(path))
-    .filter((path) => /^(protocol|node)\//.test(path) && path !== 'node/cli/commands');
+    .filter((path) => /^(protocol|node)\//.test(path) && !/^node\/cli\/(?!frame)/.test(path));
   expect(main.map((path) => dirname(path)).sort()).toEqual([...new Set(folders)].sort());
   const without = main.filter((path) => {
     const length = overviewLength(texts.get(path) ?? '');
@@ -397,6 +404,13 @@ const twins: readonly (readonly [keyof typeof rules, string, string, string])[] 
     `/** S${'a'.repeat(119)}. */`,
     '121 characters',
   ],
+  [
+    'a test that replaces a module or the clock has a process of its own',
+    'test/a.test.ts',
+    'vi.mock(a)',
+    'apart',
+  ],
+  ['imports point down', 'node/client/a.ts', "from '../api/app.ts'", 'api/app.ts'],
   ['names say something', 'node/storage/store-utils.ts', '', 'store-utils'],
   ['a test file says its goal and its method', 'test/a.test.ts', '// Goal: x.\nimport 1', 'Method'],
   ['a test file says its goal and its method', 'test/a.test.ts', 'test()\n// Goal: x.', 'Goal'],

@@ -3,15 +3,15 @@ import { z } from '@hono/zod-openapi';
 import { signedTransactionCodec, transactionId } from '../../protocol/account/transaction.ts';
 import { hex, unhex } from '../../protocol/brand.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
-import type { AnwansiNode } from '../runtime/types.ts';
-import { type BodyLimits, bodyPaces, readBody } from './body.ts';
 import {
   type AccountView,
   accountSchema,
   cborType,
   type TransactionView,
   transactionSchema,
-} from './contract.ts';
+} from '../contract/contract.ts';
+import type { AnwansiNode } from '../runtime/node-interface.ts';
+import { type BodyLimits, bodyPaces, readBody } from './body.ts';
 import { bondsOf, epochOf, seatsOwnedBy } from './epoch-view.ts';
 import { ApiServerError, refused } from './error.ts';
 import type { ApiParts } from './parts.ts';

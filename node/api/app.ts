@@ -8,7 +8,7 @@
  *    `jobs.ts`, `accounts.ts`, `blobs.ts`, `chain.ts` and `pages.ts`.
  * 3. Every refusal is a problem document with a stable code (`error.ts`, docs/reference/codes.md).
  *
- * The schemas of all answers are in `contract.ts`. Clients import them too, and `/openapi.json` is
+ * The schemas of all answers are in `../contract/contract.ts`. Clients import them too, and `/openapi.json` is
  * made from them. `job-view.ts` and `status-view.ts` build the two largest answers, `events.ts`
  * streams the changes of a job, `results.ts` issues receipts.
  *

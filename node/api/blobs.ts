@@ -18,10 +18,10 @@ import {
   itemCountMax,
   smallBlobBytesMax,
 } from '../../protocol/params.ts';
+import { blobSetBytesMax, blobSetCountMax, splitBlobs } from '../contract/blob-set.ts';
+import { type BlobView, blobSchema, bytesType, cborType } from '../contract/contract.ts';
 import type { Blobs } from '../storage/blobs.ts';
-import { blobSetBytesMax, blobSetCountMax, splitBlobs } from './blob-set.ts';
 import { bodyChunks, bodyPaces, places, readBody } from './body.ts';
-import { type BlobView, blobSchema, bytesType, cborType } from './contract.ts';
 import { ApiServerError } from './error.ts';
 import type { ApiParts } from './parts.ts';
 import { revealedValues } from './results.ts';

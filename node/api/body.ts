@@ -89,10 +89,10 @@ function within<T>(reading: Promise<T>, ms: number, bytes: number): Promise<T> {
 // Limits for concurrent work and its duration.
 
 /** Runs work unless the limit is reached. @throws ApiError API_BUSY */
-export type Places = <T>(work: () => Promise<T>) => Promise<T>;
+export type ConcurrencyLimit = <T>(work: () => Promise<T>) => Promise<T>;
 
 /** Runs at most `countMax` tasks at once and rejects the others. */
-export function places(countMax: number, what: string): Places {
+export function places(countMax: number, what: string): ConcurrencyLimit {
   let taken = 0;
   return async (work) => {
     if (taken >= countMax)

@@ -11,8 +11,6 @@ import { mapGet } from '../../protocol/merkle/map.ts';
 import { heightMax, publicKeyBytes, seatCountMax, timeMsMax } from '../../protocol/params.ts';
 import { genesisHeader } from '../../protocol/receipt/network.ts';
 import { checkpointOf, devPolicy, formatTrust } from '../../protocol/receipt/trust.ts';
-import type { AnwansiNode, FinalBlock } from '../runtime/types.ts';
-import { places } from './body.ts';
 import {
   type BlockView,
   blockSchema,
@@ -22,7 +20,9 @@ import {
   pageOf,
   type StateEntry,
   stateEntrySchema,
-} from './contract.ts';
+} from '../contract/contract.ts';
+import type { AnwansiNode, FinalBlock } from '../runtime/node-interface.ts';
+import { places } from './body.ts';
 import { ApiServerError } from './error.ts';
 import type { ApiParts } from './parts.ts';
 import { bytesResponse, cborContent, countText, json, type Route, route } from './route.ts';

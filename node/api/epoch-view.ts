@@ -6,11 +6,11 @@ import {
   heldEpochCount,
   type Member,
   type SeatChange,
-} from '../../protocol/ledger/epoch.ts';
-import { changeMembers } from '../../protocol/ledger/members.ts';
+} from '../../protocol/ledger/epochs/epoch.ts';
+import { changeMembers } from '../../protocol/ledger/epochs/members.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
-import type { AnwansiNode } from '../runtime/types.ts';
-import type { BondView, EpochSeat, EpochView } from './contract.ts';
+import type { BondView, EpochSeat, EpochView } from '../contract/contract.ts';
+import type { AnwansiNode } from '../runtime/node-interface.ts';
 
 /** Epochs that are foreseen at most; each lets at least one of the seats that wait join. */
 const foreseenCountMax = 72;

@@ -2,8 +2,8 @@
 import { type Hex, hex, utf8 } from '../../protocol/brand.ts';
 import { recent } from '../../protocol/lru.ts';
 import { withTimeout } from '../async.ts';
-import type { AnwansiNode } from '../runtime/types.ts';
-import type { JobView } from './contract.ts';
+import type { JobView } from '../contract/contract.ts';
+import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { ApiServerError } from './error.ts';
 import { jobView } from './job-view.ts';
 import type { ApiLog } from './parts.ts';

@@ -10,11 +10,11 @@ import {
   type LanePhase,
   type LeadingClaim,
   type ProvisionalJob,
-} from '../../protocol/replica/view.ts';
+} from '../../protocol/replica/job-progress.ts';
+import type { JobView } from '../contract/contract.ts';
 import type { JobLabel } from '../runtime/job-label.ts';
-import type { AnwansiNode } from '../runtime/types.ts';
+import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { plainText, seatsText } from '../text.ts';
-import type { JobView } from './contract.ts';
 import { nextLeader, reasonOf, stallText } from './status-view.ts';
 
 /**

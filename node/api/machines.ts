@@ -7,7 +7,6 @@ import { type Capability, heldIn, ownedEntryCodec } from '../../protocol/machine
 import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
 import { heightMax } from '../../protocol/params.ts';
 import { wait } from '../async.ts';
-import { machineOf } from '../program/machine.ts';
 import {
   type EntryView,
   entrySchema,
@@ -20,7 +19,8 @@ import {
   type TurnView,
   type WaitingView,
   waitingSchema,
-} from './contract.ts';
+} from '../contract/contract.ts';
+import { machineOf } from '../program/machine.ts';
 import { ApiServerError } from './error.ts';
 import type { ApiParts } from './parts.ts';
 import { hex32, json, type Route, route } from './route.ts';

@@ -1,8 +1,9 @@
 /** What the API is made from, and the events that it logs. */
+
+import type { Finding, Peer } from '../contract/contract.ts';
+import type { DutyView } from '../contract/duty-view.ts';
 import type { Executor } from '../ports.ts';
-import type { DutyView } from '../runtime/duty-view.ts';
-import type { AnwansiNode } from '../runtime/types.ts';
-import type { Finding, Peer } from './contract.ts';
+import type { AnwansiNode } from '../runtime/node-interface.ts';
 
 /** Events for logs and metrics. They contain no secrets; untrusted texts are truncated. */
 export type ApiEvent =

@@ -3,8 +3,8 @@ import { type RouteConfig, z } from '@hono/zod-openapi';
 import type { Context } from 'hono';
 import { ProtocolError } from '../../protocol/errors.ts';
 import { codeEntry } from '../codes.ts';
+import { bytesType, cborType, type Problem, problemSchema } from '../contract/contract.ts';
 import { checkBody, inTime } from './body.ts';
-import { bytesType, cborType, type Problem, problemSchema } from './contract.ts';
 import { ApiServerError, type ApiServerErrorDetail, apiStatuses, RulingError } from './error.ts';
 
 /** What the server provides in addition to the request; nothing in tests without a socket. */

@@ -5,10 +5,16 @@ import { leaderOf, quorum } from '../../protocol/consensus/seats.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
 import { codeEntry } from '../codes.ts';
-import { type ClockWord, clockWord } from '../runtime/clocks.ts';
-import type { AnwansiNode } from '../runtime/types.ts';
+import {
+  type Finding,
+  type Health,
+  type JobView,
+  type Status,
+  stallMs,
+} from '../contract/contract.ts';
+import { type ClockComparison, clockWord } from '../runtime/clocks.ts';
+import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { awaitedQuorum, spanText } from '../text.ts';
-import { type Finding, type Health, type JobView, type Status, stallMs } from './contract.ts';
 
 /**
  * How many views a certified block may be ahead of the final one while its body is being fetched.
@@ -16,7 +22,7 @@ import { type Finding, type Health, type JobView, type Status, stallMs } from '.
 const certifiedAheadMax = 2;
 
 /** Information that the node itself does not have. */
-export type Outside = {
+export type HostInformation = {
   /** Name and version of this software. */
   readonly software: string;
   /** Peers that are connected now. */
@@ -34,7 +40,7 @@ const addressCountMax = 64;
  */
 export function statusOf(
   node: AnwansiNode,
-  { software, peers, addresses }: Outside,
+  { software, peers, addresses }: HostInformation,
   now: number = Date.now(),
 ): Status {
   const { rules, seat, startedAt } = node;
@@ -80,7 +86,7 @@ type SyncTimes = {
 
 function syncOf(
   state: ReplicaState,
-  { heard, needed, stalled }: Hearing,
+  { heard, needed, stalled }: HeardSeats,
   { now, startedAt, clock, isBehind }: SyncTimes,
 ): Sync {
   if (stalled) return ['stalled', 'NETWORK_NO_QUORUM'];
@@ -199,7 +205,11 @@ export function clocksHinder(
   return apart.length > 0 && agreeing.length < needed;
 }
 
-function clockText(aheadMs: number, isBehind: boolean, apart: ClockWord['apart']): string | null {
+function clockText(
+  aheadMs: number,
+  isBehind: boolean,
+  apart: ClockComparison['apart'],
+): string | null {
   const off = (ms: number): string => `${spanText(Math.abs(ms))} ${ms < 0 ? 'behind' : 'ahead'}`;
   if (isBehind) return `the clock of this node is ${off(aheadMs)} the time of the last final block`;
   if (aheadMs !== 0)
@@ -214,7 +224,7 @@ function clockText(aheadMs: number, isBehind: boolean, apart: ClockWord['apart']
 // Whether there is a quorum, which seats are missing, and which seat leads next.
 
 /** The seats with recent messages, including the node's own. */
-export type Hearing = {
+export type HeardSeats = {
   readonly heard: readonly number[];
   readonly missing: readonly number[];
   /** The size of a quorum. */
@@ -227,7 +237,7 @@ export type Hearing = {
 };
 
 /** @param now - This machine's clock, milliseconds since 1970. */
-export function hearingOf(node: AnwansiNode, now: number): Hearing {
+export function hearingOf(node: AnwansiNode, now: number): HeardSeats {
   const seats = node.rules.seats.length;
   const all = Array.from({ length: seats }, (_, seat) => seat);
   const lately = node.seatsHeardSince(now - stallMs);

@@ -11,7 +11,7 @@ import {
   peerSchema,
   type Status,
   statusSchema,
-} from './contract.ts';
+} from '../contract/contract.ts';
 import { epochOf } from './epoch-view.ts';
 import { badCursor } from './jobs.ts';
 import type { ApiParts } from './parts.ts';

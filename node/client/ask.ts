@@ -13,7 +13,7 @@ import {
   answerProofMagic,
   answerProofVersion,
 } from '../../protocol/receipt/answer-proof.ts';
-import { frontVersion } from '../../protocol/receipt/front.ts';
+import { frontVersion } from '../../protocol/receipt/magic.ts';
 import { auditStateProof, type ProvedEntry } from '../../protocol/receipt/state-audit.ts';
 import type { Trust } from '../../protocol/receipt/trust.ts';
 import type { FiledExecutor } from '../executor/thread.ts';

@@ -1,12 +1,12 @@
 /** Follows a submitted job until it ends, and resubmits it if it was lost. */
 import type { SeatKeys } from '../../protocol/crypto/suite.ts';
-import type { JobRecord } from '../../protocol/ledger/record.ts';
-import { stallMs } from '../api/contract.ts';
+import type { JobRecord } from '../../protocol/ledger/jobs/record.ts';
 import { awakeClock, wait } from '../async.ts';
+import { stallMs } from '../contract/contract.ts';
 import { ApiError, ClientError } from '../program/error.ts';
-import type { Gateway, Pulse, SeenJob } from './gateway.ts';
-import { type Prepared, renewJob } from './job.ts';
-import { awayMsMax } from './patience.ts';
+import type { Gateway, JobSnapshot, NetworkStatus } from './gateway.ts';
+import { type PreparedJob, renewJob } from './job.ts';
+import { awayMsMax } from './retry.ts';
 
 /** Milliseconds between two updates of the elapsed time. */
 const tickMs = 250;
@@ -14,27 +14,27 @@ const tickMs = 250;
 const pulseMsUsual = 2_000;
 
 /** The progress of a job, as reported by the node. */
-export type Sighting = {
+export type JobProgress = {
   /** Null until the node has reported the job. */
-  readonly job: SeenJob | null;
+  readonly job: JobSnapshot | null;
   readonly elapsedMs: number;
 };
 
 export type FollowOptions = {
   readonly gateway: Gateway;
-  readonly prepared: Prepared;
-  readonly show: (sighting: Sighting) => void;
+  readonly prepared: PreparedJob;
+  readonly show: (sighting: JobProgress) => void;
   readonly signal: AbortSignal;
   /** Milliseconds between two queries of the network's state. Default: 2000. */
   readonly pulseMs?: number;
   /** Allows resubmission; without it, a job that expires has ended. */
-  readonly renewal?: RenewalWish;
+  readonly renewal?: ResubmitOptions;
 };
 
 /** How a job ended, and how long it took. */
-export type Ending = {
+export type JobEnding = {
   /** The job that ended: after a resubmission, not the one that was given. */
-  readonly prepared: Prepared;
+  readonly prepared: PreparedJob;
   readonly record: JobRecord;
   readonly elapsedMs: number;
 };
@@ -46,7 +46,7 @@ export type Ending = {
  * @throws ClientError NOT_INCLUDED (no more resubmissions, or the job may still be included),
  * NETWORK_NO_QUORUM, NODE_FAILED; errors of the gateway; the signal's reason
  */
-export async function followJob(options: FollowOptions): Promise<Ending> {
+export async function followJob(options: FollowOptions): Promise<JobEnding> {
   const { renewal, pulseMs = pulseMsUsual } = options;
   const startedAt = Date.now();
   for (let { prepared } = options; ; ) {
@@ -66,12 +66,12 @@ export async function followJob(options: FollowOptions): Promise<Ending> {
   }
 }
 
-async function followOne(options: FollowOptions, startedAt: number): Promise<Ending> {
+async function followOne(options: FollowOptions, startedAt: number): Promise<JobEnding> {
   const { gateway, prepared, show, signal } = options;
   // Stops both tasks below as soon as one of them ends.
   const over = new AbortController();
   const either = AbortSignal.any([signal, over.signal]);
-  let job: SeenJob | null = null;
+  let job: JobSnapshot | null = null;
   const tell = (): void => show({ job, elapsedMs: Date.now() - startedAt });
   const awake = awakeClock();
   const ticks = setInterval(() => {
@@ -101,10 +101,10 @@ async function followOne(options: FollowOptions, startedAt: number): Promise<End
 
 async function lastSighting(
   gateway: Gateway,
-  prepared: Prepared,
+  prepared: PreparedJob,
   signal: AbortSignal,
-  see: (job: SeenJob) => void,
-): Promise<SeenJob> {
+  see: (job: JobSnapshot) => void,
+): Promise<JobSnapshot> {
   for await (const seen of gateway.sightings(prepared.id, signal)) {
     see(seen);
     if (seen.ended) return seen;
@@ -120,7 +120,7 @@ async function lastSighting(
 async function watchNetwork(
   { gateway, prepared, signal, pulseMs = pulseMsUsual }: FollowOptions,
   awake: () => number,
-  latest: () => SeenJob | null,
+  latest: () => JobSnapshot | null,
 ): Promise<never> {
   let finalAt = awake();
   let heardAt = awake();
@@ -153,13 +153,13 @@ async function watchNetwork(
   }
 }
 
-function notIncluded({ signed, renewals }: Prepared): ClientError {
+function notIncluded({ signed, renewals }: PreparedJob): ClientError {
   const includeBy = new Date(signed.job.includeByMs).toISOString();
   return new ClientError({ code: 'NOT_INCLUDED', includeBy, renewals });
 }
 
 /** The error that lists the missing seats. */
-function noQuorum({ heard, quorum, seats }: Pulse): ClientError {
+function noQuorum({ heard, quorum, seats }: NetworkStatus): ClientError {
   const missing = Array.from({ length: seats }, (_, seat) => seat).filter(
     (seat) => !heard.includes(seat),
   );
@@ -193,12 +193,12 @@ export type RenewalReason = 'NOT_INCLUDED' | 'INPUT_UNAVAILABLE';
 /** A resubmission: the lost job, and the one that replaces it, with a new id and nonce. */
 export type Renewal = {
   readonly reason: RenewalReason;
-  readonly before: Prepared;
-  readonly prepared: Prepared;
+  readonly before: PreparedJob;
+  readonly prepared: PreparedJob;
 };
 
 /** The key and callbacks for resubmission. */
-export type RenewalWish = {
+export type ResubmitOptions = {
   readonly keys: SeatKeys;
   /** Called with the new job just before it is submitted. */
   readonly renewing: (renewal: Renewal) => void;
@@ -207,7 +207,7 @@ export type RenewalWish = {
 };
 
 type Way = { readonly gateway: Gateway; readonly signal: AbortSignal };
-export type RenewalOptions = RenewalWish & Way;
+export type RenewalOptions = ResubmitOptions & Way;
 
 /**
  * Submits a job. If the node refuses it because its deadline has passed, renews it and tries again.
@@ -215,9 +215,9 @@ export type RenewalOptions = RenewalWish & Way;
  * @throws errors of the gateway; the signal's reason
  */
 export async function submitRenewing(
-  prepared: Prepared,
+  prepared: PreparedJob,
   options: RenewalOptions,
-): Promise<Prepared> {
+): Promise<PreparedJob> {
   for (let job = prepared; ; job = await renewed(job, options))
     try {
       await options.gateway.submit(job.signed, options.signal);
@@ -230,10 +230,10 @@ export async function submitRenewing(
 
 /** Creates the job that replaces a lost one. @throws the signal's reason */
 export async function renewed(
-  before: Prepared,
+  before: PreparedJob,
   options: RenewalOptions,
   reason: RenewalReason = 'NOT_INCLUDED',
-): Promise<Prepared> {
+): Promise<PreparedJob> {
   const { gateway, keys, signal, renewing } = options;
   signal.throwIfAborted();
   const prepared = await renewJob(before, gateway, keys, signal);
@@ -247,7 +247,7 @@ export async function renewed(
  * is not resubmitted.
  */
 export async function isOver(
-  { id, signed, renewals }: Prepared,
+  { id, signed, renewals }: PreparedJob,
   { gateway, signal }: Way,
 ): Promise<boolean> {
   if (renewals >= renewalCountMax) return false;

@@ -1,26 +1,26 @@
-/** State what a submitter needs of a network, wherever its node runs. */
+/** The operations that a submitter needs of a network, on top of the HTTP client. */
 import { hex, sameBytes, unhex } from '../../protocol/brand.ts';
 import { tryDecode } from '../../protocol/codec/codec.ts';
 import { jobId, type SignedJob } from '../../protocol/job/job.ts';
-import { leastFee } from '../../protocol/ledger/entry-fee.ts';
 import { type Genesis, networkId } from '../../protocol/ledger/genesis.ts';
+import { leastFee } from '../../protocol/ledger/jobs/entry-fee.ts';
 import {
   type JobRecord,
   type JobState,
   jobStates,
   recordCodec,
-} from '../../protocol/ledger/record.ts';
+} from '../../protocol/ledger/jobs/record.ts';
 import { stateKeys } from '../../protocol/ledger/state.ts';
 import type { Cid } from '../../protocol/merkle/cid.ts';
-import type { LanePhase } from '../../protocol/replica/view.ts';
-import type { JobView } from '../api/contract.ts';
+import type { LanePhase } from '../../protocol/replica/job-progress.ts';
+import type { JobView } from '../contract/contract.ts';
 import type { Files } from '../ports.ts';
 import { ApiError, ClientError } from '../program/error.ts';
 import type { Client } from './http.ts';
-import { outlast, outlastEach, type Patience } from './patience.ts';
+import { outlast, outlastEach, type Retrier } from './retry.ts';
 
 /** One lane of a job as a person sees it. */
-export type SeenLane = {
+export type LaneSnapshot = {
   readonly phase: LanePhase;
   readonly accepted: boolean;
   readonly votes: number;
@@ -31,20 +31,20 @@ export type SeenLane = {
 };
 
 /** A job as one node sees it: provisional until it has ended, and its word even then. */
-export type SeenJob = {
+export type JobSnapshot = {
   readonly state: 'pending' | 'cancelled' | JobState;
   /** Height of the final block that this is of. */
   readonly at: number;
   /** The state is an end. */
   readonly ended: boolean;
   readonly includedHeight: number | null;
-  readonly lanes: readonly SeenLane[];
+  readonly lanes: readonly LaneSnapshot[];
   /** Bound on the error so far, as text; null before there is one. */
   readonly bound: string | null;
 };
 
 /** How a network is now, as one node sees it. */
-export type Pulse = {
+export type NetworkStatus = {
   readonly height: number;
   /** Time of the last final header, in milliseconds since 1970. */
   readonly timeMs: number;
@@ -85,10 +85,10 @@ export type Gateway = {
   /** @throws ClientError JOB_REFUSED */
   readonly submit: (signed: SignedJob, signal: AbortSignal) => Promise<void>;
   /** What is seen of a job now; null for one that the node does not know. */
-  readonly look: (job: Uint8Array, signal: AbortSignal) => Promise<SeenJob | null>;
+  readonly look: (job: Uint8Array, signal: AbortSignal) => Promise<JobSnapshot | null>;
   /** What is seen of a job, from now on, until it has ended. */
-  readonly sightings: (job: Uint8Array, signal: AbortSignal) => AsyncIterable<SeenJob>;
-  readonly pulse: (signal: AbortSignal) => Promise<Pulse>;
+  readonly sightings: (job: Uint8Array, signal: AbortSignal) => AsyncIterable<JobSnapshot>;
+  readonly pulse: (signal: AbortSignal) => Promise<NetworkStatus>;
   /** What the state keeps of a job, on the node's word; null for one that was not ordered. */
   readonly record: (job: Uint8Array, signal: AbortSignal) => Promise<JobRecord | null>;
   readonly receipt: (job: Uint8Array, signal: AbortSignal) => Promise<Uint8Array>;
@@ -106,7 +106,7 @@ export type RemoteOptions = {
   /** What the node is to call the jobs that are submitted. */
   readonly jobName?: string | undefined;
   /** While a job that it has is followed; not at all unless given. */
-  readonly patience?: Omit<Patience, 'signal'>;
+  readonly patience?: Omit<Retrier, 'signal'>;
 };
 
 /**
@@ -171,7 +171,7 @@ export async function remoteGateway(
 }
 
 /** The view of a node as a sighting. */
-export function seenJob(view: JobView): SeenJob {
+export function seenJob(view: JobView): JobSnapshot {
   const { provisional } = view;
   return {
     state: view.state,
@@ -198,8 +198,8 @@ export function isEnd({ state }: Pick<JobView, 'state'>): boolean {
 async function* sightings(
   client: Client,
   job: string,
-  patience: Patience,
-): AsyncGenerator<SeenJob, void, undefined> {
+  patience: Retrier,
+): AsyncGenerator<JobSnapshot, void, undefined> {
   const open = () => client.events(job, { signal: patience.signal });
   for await (const { job: view } of outlastEach(open, patience)) yield seenJob(view);
 }

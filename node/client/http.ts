@@ -1,4 +1,4 @@
-/** Ask a node over HTTP, from Node or a web page: `anwansi/client`. */
+/** The HTTP client of a node, for Node and web pages. */
 import {
   type SignedTransaction,
   signedTransactionCodec,
@@ -11,7 +11,7 @@ import { blobCid, type Cid, formatCid, listBlob } from '../../protocol/merkle/bl
 import { blobBytesMax } from '../../protocol/params.ts';
 import { receiptBytesMax } from '../../protocol/receipt/receipt.ts';
 import { trustTextLengthMax } from '../../protocol/receipt/trust.ts';
-import { joinBlobs } from '../api/blob-set.ts';
+import { joinBlobs } from '../contract/blob-set.ts';
 import {
   type AcceptedJob,
   type AccountView,
@@ -54,15 +54,16 @@ import {
   transactionSchema,
   type WaitingView,
   waitingSchema,
-} from '../api/contract.ts';
+} from '../contract/contract.ts';
+import type { DutySummaryView, DutyView } from '../contract/duty-view.ts';
 import {
   ApiError,
   type ApiErrorDetail,
   ClientError,
   type ClientErrorDetail,
 } from '../program/error.ts';
-import type { DutySummaryView, DutyView } from '../runtime/duty-view.ts';
 import { plainText } from '../text.ts';
+import { type BlobSource, checkedBlob, mismatch, startUpload } from './blob-transfer.ts';
 import {
   type BlockName,
   blockPath,
@@ -79,8 +80,7 @@ import {
   refuseStrangers,
   shaped,
   textOf,
-} from './exchange.ts';
-import { type BlobSource, checkedBlob, mismatch, startUpload } from './stream.ts';
+} from './json-request.ts';
 import {
   type Asking,
   createTransport,

@@ -3,7 +3,7 @@ import type { Digest } from '../../protocol/crypto/hash.ts';
 import { signedMessage } from '../../protocol/crypto/signature.ts';
 import type { SeatKeys } from '../../protocol/crypto/suite.ts';
 import {
-  type AdversaryWord,
+  type AdversaryName,
   adversaryDenominator,
   type Job,
   jobCodec,
@@ -20,12 +20,12 @@ import {
   waveCountMin,
 } from '../../protocol/params.ts';
 import { planFor, tolerableSeats } from '../../protocol/sampling/plan.ts';
-import { blobSetCountMax } from '../api/blob-set.ts';
+import { blobSetCountMax } from '../contract/blob-set.ts';
 import type { Executor, Files } from '../ports.ts';
 import { ClientError } from '../program/error.ts';
 import type { FuelLimits } from '../program/fuel.ts';
+import { chooseLimits } from '../program/fuel-limits.ts';
 import { checkParameters, type InputOf, type ReadInput, readInput } from '../program/input.ts';
-import { chooseLimits } from '../program/limits.ts';
 import {
   countItems,
   type JobItems,
@@ -39,7 +39,7 @@ import { trySmallerCut } from '../program/smaller-cut.ts';
 import type { Anchor, Gateway } from './gateway.ts';
 
 /** What a submitter asks for. */
-export type Wish = {
+export type JobOptions = {
   readonly program: Program;
   /** JSON text, passed to the program unchanged; empty without parameters. */
   readonly parameters: string;
@@ -48,7 +48,7 @@ export type Wish = {
   readonly lossExponent: number;
   /** `none`: one seat a lane runs the job, and nothing is checked. `exact` if it is left out. */
   readonly tier?: 'none' | 'exact';
-  readonly adversary: AdversaryWord;
+  readonly adversary: AdversaryName;
   /** Seats of a lane that may be silent without a further wave. Default: 0. */
   readonly spare?: number | undefined;
   /** Tokens per million units of fuel of one execution; more if the network asks for more. */
@@ -62,7 +62,7 @@ export type Wish = {
 };
 
 /** A job that is ready to be submitted, with its measurement. */
-export type Prepared = {
+export type PreparedJob = {
   readonly signed: SignedJob;
   readonly id: Uint8Array;
   readonly items: number;
@@ -88,7 +88,7 @@ const subtaskCountDefault = 256;
 const usualFeeFactor = 8n;
 
 /** Whether a program generates its items. @throws ClientError INPUT_MISSING, INPUT_NEEDLESS */
-export function isGenerated({ program, inputPath }: Wish): boolean {
+export function isGenerated({ program, inputPath }: JobOptions): boolean {
   const generates = program.exports.generates;
   if (inputPath === null && !generates)
     throw new ClientError({ code: 'INPUT_MISSING', program: program.name });
@@ -110,10 +110,10 @@ export type Submitter = {
 
 /** Uploads program and input to a network and signs the job. */
 export async function prepareJob(
-  wish: Wish,
+  wish: JobOptions,
   { gateway, executor, files, keys }: Submitter,
   signal: AbortSignal,
-): Promise<Prepared> {
+): Promise<PreparedJob> {
   const { program, inputPath } = wish;
   const generated = isGenerated(wish);
   const given = checkParameters(wish.parameters);
@@ -180,11 +180,11 @@ export async function prepareJob(
 
 /** The same job with a new nonce, a later anchor and a new deadline, and so with a new id. */
 export async function renewJob(
-  before: Prepared,
+  before: PreparedJob,
   gateway: Gateway,
   keys: SeatKeys,
   signal: AbortSignal,
-): Promise<Prepared> {
+): Promise<PreparedJob> {
   const anchor = await gateway.anchor(signal);
   const job: Job = {
     ...before.signed.job,
@@ -199,7 +199,7 @@ export async function renewJob(
  * weakens the bound of the receipt (V81). Version 1 has no spare seats, and needs none.
  */
 export function usualSpare(
-  { tier, lossExponent, adversary }: Pick<Wish, 'tier' | 'lossExponent' | 'adversary'>,
+  { tier, lossExponent, adversary }: Pick<JobOptions, 'tier' | 'lossExponent' | 'adversary'>,
   { genesis, seats }: { readonly genesis: { readonly version: number }; readonly seats: number },
 ): number {
   if (genesis.version === 1 || tier === 'none') return 0;
@@ -219,7 +219,7 @@ export function freshNonce(): bigint {
   return crypto.getRandomValues(new BigUint64Array(1))[0]!;
 }
 
-function feeMaxOf({ fee, feeMax }: Wish, { genesis }: Gateway): bigint {
+function feeMaxOf({ fee, feeMax }: JobOptions, { genesis }: Gateway): bigint {
   const usual = usualFeeFactor * (genesis.leastFee ?? 0n);
   return feeMax ?? (usual > fee ? usual : fee);
 }

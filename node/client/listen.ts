@@ -22,7 +22,7 @@ import {
 } from '../program/machine.ts';
 import { sentJson } from '../program/machine-json.ts';
 import type { Client } from './http.ts';
-import { outlast, type Patience } from './patience.ts';
+import { outlast, type Retrier } from './retry.ts';
 
 /** Milliseconds that the node is asked to wait for a message, and between questions if it does not. */
 const waitMs = 5_000;
@@ -35,7 +35,7 @@ const freePrices = 12n;
 export type InboxParts = {
   readonly node: Client;
   readonly address: Uint8Array;
-  readonly patience: Patience;
+  readonly patience: Retrier;
 };
 
 /** The oldest message that fits, with its key; null if none has come for some seconds. */

@@ -17,11 +17,11 @@ import { hex } from '../../protocol/brand.ts';
 import { portableSuite } from '../../protocol/crypto/signature.ts';
 import type { CryptoSuite, SeatKeys } from '../../protocol/crypto/suite.ts';
 import {
-  type AdversaryWord,
+  type AdversaryName,
   adversaryDenominators,
   adversaryWords,
 } from '../../protocol/job/job.ts';
-import type { JobRecord, JobState } from '../../protocol/ledger/record.ts';
+import type { JobRecord, JobState } from '../../protocol/ledger/jobs/record.ts';
 import { lossExponentMax, lossExponentMin } from '../../protocol/params.ts';
 import { devAccount } from '../../protocol/receipt/dev.ts';
 import { isDevGenesis, parseTrust, type Trust } from '../../protocol/receipt/trust.ts';
@@ -33,21 +33,21 @@ import { refuseForeseen } from '../program/forecast.ts';
 import { limitsOf, usualFee } from '../program/fuel.ts';
 import type { Program } from '../program/program.ts';
 import { type SettledReceipt, settleReceipt } from '../program/result.ts';
-import { followJob, type Renewal, type Sighting } from './follow.ts';
+import { followJob, type JobProgress, type Renewal } from './follow.ts';
 import { remoteGateway } from './gateway.ts';
 import type { Client } from './http.ts';
-import { type Prepared, prepareJob, type Submitter, type Wish } from './job.ts';
+import { type JobOptions, type PreparedJob, prepareJob, type Submitter } from './job.ts';
 
 /** The progress of a job, as its submitter sees it. */
 export type JobStep =
-  | { readonly kind: 'prepared'; readonly prepared: Prepared }
+  | { readonly kind: 'prepared'; readonly prepared: PreparedJob }
   /** The preflight checks passed; the job is sent next. */
-  | { readonly kind: 'submitting'; readonly prepared: Prepared }
-  | { readonly kind: 'seen'; readonly prepared: Prepared; readonly sighting: Sighting }
+  | { readonly kind: 'submitting'; readonly prepared: PreparedJob }
+  | { readonly kind: 'seen'; readonly prepared: PreparedJob; readonly sighting: JobProgress }
   /** The job was lost; another one replaces it and is sent next. */
   | { readonly kind: 'renewed'; readonly renewal: Renewal }
   /** The chain has ended the job; its receipt is fetched and audited next. */
-  | { readonly kind: 'followed'; readonly prepared: Prepared };
+  | { readonly kind: 'followed'; readonly prepared: PreparedJob };
 
 export type OnStep = (step: JobStep) => void;
 
@@ -57,11 +57,11 @@ export type OnStep = (step: JobStep) => void;
  * item that was tried fails; others with a code
  */
 export async function submitJob(
-  wish: Wish,
+  wish: JobOptions,
   submitter: Submitter,
   signal: AbortSignal,
   onStep: OnStep,
-): Promise<Prepared> {
+): Promise<PreparedJob> {
   const prepared = await prepareJob(wish, submitter, signal);
   onStep({ kind: 'prepared', prepared });
   if (wish.unchecked !== true) refuseForeseen(prepared.measured, limitsOf(prepared.signed.job));
@@ -76,7 +76,7 @@ export type Auditor = { readonly trust: Trust; readonly suite: CryptoSuite };
 /** How a job ended, and the audit of its receipt. */
 export type AuditedJob = {
   /** The job that ended; not the one that was submitted first if that was lost and replaced. */
-  readonly prepared: Prepared;
+  readonly prepared: PreparedJob;
   readonly record: JobRecord;
   readonly settleMs: number;
   /** Null if the job expired or was voided: then there is no receipt. */
@@ -85,7 +85,7 @@ export type AuditedJob = {
 
 /** Follows a submitted job to its end and audits its receipt. @throws as {@link followJob} does */
 export async function finishJob(
-  submitted: Prepared,
+  submitted: PreparedJob,
   { gateway, executor, files, keys, trust, suite }: Submitter & Auditor,
   signal: AbortSignal,
   onStep: OnStep,
@@ -254,7 +254,7 @@ async function runToEnd(
   const gateway = await remoteGateway(node, { files, signal, jobName, patience: {} });
   const { genesis } = gateway;
   const { seats } = await gateway.pulse(signal);
-  const wish: Wish = {
+  const wish: JobOptions = {
     program,
     parameters: parametersOf(request.params),
     // Errors name it: “the input of the job is empty”.
@@ -280,7 +280,7 @@ async function runToEnd(
 }
 
 /** Whoever asked for a job without checks accepts its result; a reader's policy does not. */
-function trustFor({ signed }: Prepared, trust: Trust): Trust {
+function trustFor({ signed }: PreparedJob, trust: Trust): Trust {
   if (signed.job.tier !== 'none') return trust;
   const tiers = [...trust.policy.tiers, 'none' as const];
   return { ...trust, policy: { ...trust.policy, tiers } };
@@ -348,7 +348,7 @@ function lossExponentOf(loss: number): number {
   throw new RangeError(`loss: expected a power of ten from 1e-${lossExponentMax} to 0.1`);
 }
 
-function adversaryOf(share: JobRequest['adversary'], seats: number): AdversaryWord {
+function adversaryOf(share: JobRequest['adversary'], seats: number): AdversaryName {
   const denominator =
     share === undefined ? defaultAdversary(seats) : share === 'max' ? 0 : Math.round(1 / share);
   const word = adversaryWords[(adversaryDenominators as readonly number[]).indexOf(denominator)];

@@ -8,15 +8,15 @@ import {
 } from '../../protocol/account/transaction.ts';
 import { hex } from '../../protocol/brand.ts';
 import type { SeatKeys } from '../../protocol/crypto/suite.ts';
+import { leastPrice } from '../../protocol/ledger/accounts/transactions.ts';
 import { networkId } from '../../protocol/ledger/genesis.ts';
-import { leastPrice } from '../../protocol/ledger/transactions.ts';
 import { devAccount } from '../../protocol/receipt/dev.ts';
 import { isDevGenesis } from '../../protocol/receipt/trust.ts';
 import { wait } from '../async.ts';
 import { ApiError, ClientError } from '../program/error.ts';
 import type { Client } from './http.ts';
 import { freshNonce } from './job.ts';
-import { outlast, type Patience } from './patience.ts';
+import { outlast, type Retrier } from './retry.ts';
 
 /** Milliseconds of chain time within which a transaction is ordered, or never. */
 const lifeMs = 30_000;
@@ -36,7 +36,7 @@ export type TransactionRequest = {
   /** Hears of the transaction before it is sent. `id` has 64 hexadecimal digits. */
   readonly sending?: (transaction: { readonly id: string; readonly price: bigint }) => void;
   /** For a node that is away for a while. */
-  readonly patience?: Omit<Patience, 'signal'>;
+  readonly patience?: Omit<Retrier, 'signal'>;
 };
 
 /** What became of a transaction, on the node's word. */

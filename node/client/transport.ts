@@ -1,6 +1,7 @@
-/** Ask a node over HTTP: every wait has a deadline, every answer a largest size. */
-import { problemSchema } from '../api/contract.ts';
+/** HTTP requests to a node, each with a timeout and a limit on the size of its answer. */
+
 import { abortable, wait } from '../async.ts';
+import { problemSchema } from '../contract/contract.ts';
 import { ApiError, ClientError } from '../program/error.ts';
 import { plainText } from '../text.ts';
 

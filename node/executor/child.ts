@@ -2,11 +2,11 @@
 import { hash } from 'node:crypto';
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
-import { limitBytes } from '../../protocol/execution/admit.ts';
 import { recent } from '../../protocol/lru.ts';
 import { itemBytesMax } from '../../protocol/params.ts';
+import { limitBytes } from '../../protocol/wasm/admit.ts';
 import { engine, type Module } from './engine.ts';
-import { examineEngine } from './examine.ts';
+import { examineEngine } from './engine-vectors.ts';
 import { closeInheritedFiles } from './inherited.ts';
 import { type CallResult, HostFailure } from './instance.ts';
 import { type Item, type OpenedProgram, openProgram } from './program.ts';

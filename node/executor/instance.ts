@@ -1,12 +1,12 @@
 /** Makes one call of a program in a fresh instance, and validates what it returns. */
 import { mark } from '../../protocol/assert.ts';
-import { depthExport, fuelExport, startExport } from '../../protocol/execution/abi.ts';
 import type { StepFailureClass } from '../../protocol/execution/evaluate.ts';
 import { fuelAtStart } from '../../protocol/execution/fuel.ts';
-import { depthLimit, runOutcome } from '../../protocol/execution/outcome.ts';
+import { depthExport, fuelExport, startExport } from '../../protocol/wasm/abi.ts';
+import { depthLimit, runOutcome } from '../../protocol/wasm/outcome.ts';
 import type { LocalFailureClass } from '../ports.ts';
 import { type Exports, engine, type Global, type Memory, type Module } from './engine.ts';
-import { renewalOf } from './renewal.ts';
+import { renewalOf } from './instance-reset.ts';
 import { failureMessage } from './trap-message.ts';
 import { type FunctionNames, numbered, trapPlace } from './trap-place.ts';
 

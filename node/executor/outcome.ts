@@ -1,4 +1,4 @@
-/** Translate between the executor's port and what children are asked and say. */
+/** Converts calls of the executor into tasks of a sandbox process, and its replies into outcomes. */
 import { digestBytes, fuelCallMax } from '../../protocol/params.ts';
 import type {
   CallOutcome,

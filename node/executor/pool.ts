@@ -25,7 +25,7 @@ import { callOutcome, executorCalls, subtaskOutcomes, subtaskTask } from './outc
 import { type SandboxProcess, startError, startProcess } from './process.ts';
 import { type ChildCommand, childCommand, type Hardening, probeHardening } from './sandbox.ts';
 import { testEngine } from './self-test.ts';
-import { type CallTask, callLimits, type Task, type TaskResult, type WallGuard } from './task.ts';
+import { type CallTask, callLimits, type Task, type TaskResult, type TaskTimeout } from './task.ts';
 
 /** Tasks that may wait for a child: in all, and of one turn, so that none fills the queue. */
 const queueCountMax = 65_536;
@@ -33,7 +33,7 @@ const turnQueueCountMax = 8_192;
 /** Milliseconds that a task keeps its child while another turn wants it. */
 const sliceMsDefault = 1_000;
 /** How long the test of an engine may take on a machine that does much else. */
-const testGuard: WallGuard = { wallMs: 30_000, each: 'task' };
+const testGuard: TaskTimeout = { wallMs: 30_000, each: 'task' };
 /** Tasks that may be begun and halted. */
 const haltedCountMaxDefault = 8;
 
@@ -132,10 +132,10 @@ export async function createExecutor(options: ExecutorOptions): Promise<ChildPoo
 }
 
 type Pool = {
-  readonly crew: Crew;
+  readonly crew: PoolState;
   readonly submit: (
     task: Task,
-    guard: WallGuard,
+    guard: TaskTimeout,
     signal: AbortSignal,
     turn: string,
   ) => Promise<TaskResult>;
@@ -145,7 +145,7 @@ type Pool = {
 /** A task that somebody waits for. */
 type Waiting = {
   readonly task: Task;
-  readonly guard: WallGuard;
+  readonly guard: TaskTimeout;
   readonly turn: string;
   /** Answers; a second answer is not heard. */
   readonly settle: (result: TaskResult) => void;
@@ -329,7 +329,7 @@ export type Member = {
   taskCount: number;
 };
 
-export type Crew = {
+export type PoolState = {
   readonly members: ReadonlySet<Member>;
   /** Children that come up and are not members yet. */
   readonly starting: () => number;
@@ -343,7 +343,11 @@ export type Crew = {
 };
 
 /** No children yet. `changed` is called when one has come or gone. */
-export function gatherCrew(command: ChildCommand, countMax: number, changed: () => void): Crew {
+export function gatherCrew(
+  command: ChildCommand,
+  countMax: number,
+  changed: () => void,
+): PoolState {
   const members = new Set<Member>();
   const leaving = new Set<SandboxProcess>();
   let starting = 0;

@@ -1,4 +1,4 @@
-/** Hold one child process: start it, hand it one task at a time, kill it. */
+/** One sandbox process: starts it, sends it one task at a time, and kills it. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
@@ -14,7 +14,7 @@ import {
   partItemCount,
   type Task,
   type TaskResult,
-  type WallGuard,
+  type TaskTimeout,
 } from './task.ts';
 
 /** Milliseconds that a child may take to come up on a busy machine. */
@@ -61,7 +61,7 @@ export type SandboxProcess = {
   /** Resolves when the child is gone. */
   readonly exited: Promise<void>;
   /** Runs one task; never two at once. Never rejects. Times in a result leave out the halts. */
-  readonly run: (task: Task, guard: WallGuard) => Promise<TaskResult>;
+  readonly run: (task: Task, guard: TaskTimeout) => Promise<TaskResult>;
   /**
    * Halts the child wherever it is, also amid an item, and its guard's time with it. Where the
    * system cannot halt a process, it runs on beside the others.
@@ -149,7 +149,7 @@ export function startProcess({ command, args }: ChildCommand): SandboxProcess {
     }
   });
 
-  const run = (task: Task, guard: WallGuard): Promise<TaskResult> =>
+  const run = (task: Task, guard: TaskTimeout): Promise<TaskResult> =>
     new Promise((resolve) => {
       const watch = watchWall(guard, child.pid, () => {
         child.kill('SIGKILL');
@@ -302,7 +302,7 @@ type WallWatch = {
  * @see spec/protocol/execution.md X74
  */
 function watchWall(
-  { wallMs, each }: WallGuard,
+  { wallMs, each }: TaskTimeout,
   pid: number | undefined,
   expired: () => void,
 ): WallWatch {

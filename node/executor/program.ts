@@ -1,11 +1,11 @@
 /** A program as a child process runs it: map, combine, fold, render, count, check. */
 import { assert, mark } from '../../protocol/assert.ts';
-import type { ProgramExports } from '../../protocol/execution/abi.ts';
-import { type Admission, admitProgram } from '../../protocol/execution/admit.ts';
 import { type Folded, type FoldFuel, foldValues } from '../../protocol/execution/evaluate.ts';
-import { instrument } from '../../protocol/execution/instrument.ts';
-import type { ProgramErrorDetail } from '../../protocol/execution/rejection.ts';
 import { itemBytesMax, valueBytesMax } from '../../protocol/params.ts';
+import type { ProgramExports } from '../../protocol/wasm/abi.ts';
+import { type Admission, admitProgram } from '../../protocol/wasm/admit.ts';
+import type { ProgramErrorDetail } from '../../protocol/wasm/error.ts';
+import { instrument } from '../../protocol/wasm/instrument.ts';
 import { engine, type Module, validateModule } from './engine.ts';
 import {
   type Argument,
@@ -16,7 +16,7 @@ import {
   Failure,
   HostFailure,
 } from './instance.ts';
-import { renewable, renewInstances } from './renewal.ts';
+import { renewable, renewInstances } from './instance-reset.ts';
 import { functionNames } from './trap-place.ts';
 
 /** An admitted, rewritten and compiled program. */
@@ -206,7 +206,7 @@ export function check(
 type Rejection = Extract<Admission, { readonly kind: 'rejected' }>;
 
 /** An admitted program with its rewritten bytes, or the reason for the refusal. */
-export type Judgement =
+export type ProgramAdmission =
   | (Extract<Admission, { readonly kind: 'ok' }> & { readonly rewritten: Uint8Array })
   | Rejection;
 
@@ -215,7 +215,7 @@ export type Judgement =
  * the largest.
  * @see spec/protocol/execution.md X75
  */
-export function judgeProgram(bytes: Uint8Array): Judgement {
+export function judgeProgram(bytes: Uint8Array): ProgramAdmission {
   // Our own limits first, because the engine could run out of memory while validating larger
   // modules.
   const made = instrument(bytes);

@@ -1,6 +1,6 @@
 /** Runs a task on a compiled program, in a child process or in the calling thread. */
 import { evaluatePlan, type Folded } from '../../protocol/execution/evaluate.ts';
-import { ProgramError } from '../../protocol/execution/rejection.ts';
+import { ProgramError } from '../../protocol/wasm/error.ts';
 import { type CallResult, HostFailure, takePeakBytes, takeUsedFuel } from './instance.ts';
 import {
   check,

@@ -1,7 +1,7 @@
 /** Refuses a machine whose WebAssembly engine does not give the specified results. */
 import { readFile } from 'node:fs/promises';
 import { guardPicosecondsPerFuel } from '../../protocol/params.ts';
-import type { EngineReport, EngineVectors } from './examine.ts';
+import type { EngineReport, EngineVectors } from './engine-vectors.ts';
 import { ExecutorError, startError } from './process.ts';
 import type { Task, TaskResult } from './task.ts';
 

@@ -1,7 +1,7 @@
-/** Define what parent and child of the executor say to each other. */
+/** The tasks and messages between the executor and its sandbox processes. */
 import { combineLimit, type FoldFuel } from '../../protocol/execution/evaluate.ts';
 import type { FailureClass, ItemSource, LocalFailureClass } from '../ports.ts';
-import type { EngineReport, EngineVectors } from './examine.ts';
+import type { EngineReport, EngineVectors } from './engine-vectors.ts';
 
 /** Subtasks of one job. Numbers and bytes are packed: a subtask may have 2^20 items. */
 export type SubtaskTask = {
@@ -57,7 +57,7 @@ export function callLimits(task: CallTask): { readonly all: bigint; readonly eac
 export { placeStates } from '../../protocol/execution/evaluate.ts';
 
 /** Most fuel of an item and of a combine, that of all combines, most bytes of an instance. */
-export type Spent = {
+export type TaskUsage = {
   readonly itemMax: bigint;
   readonly combineMax: bigint;
   readonly combineSum: bigint;
@@ -94,7 +94,7 @@ export type SubtaskResult = {
   readonly value: Uint8Array | null;
   readonly combineFailed: boolean;
   readonly mapFuel: bigint;
-  readonly spent: Spent;
+  readonly spent: TaskUsage;
   readonly slowestItemMs: number;
   /** Of the lowest failing item, or else of the failing combine. */
   readonly said: string | null;
@@ -192,4 +192,4 @@ export type ChildMessage =
     };
 
 /** How long a task may take: in all, or from one sign of progress to the next. */
-export type WallGuard = { readonly wallMs: number; readonly each: 'task' | 'step' };
+export type TaskTimeout = { readonly wallMs: number; readonly each: 'task' | 'step' };

@@ -1,5 +1,5 @@
 /** Reads the message that a program left in its memory before it trapped, for error messages only. */
-import { depthLimit } from '../../protocol/execution/outcome.ts';
+import { depthLimit } from '../../protocol/wasm/outcome.ts';
 import { type Exports, engine, type Global } from './engine.ts';
 
 /**

@@ -29,10 +29,10 @@ import { NetworkError } from './error.ts';
 import {
   type Attempt,
   type AttemptContext,
-  type Crowd,
+  type BlobPeers,
   crowdOf,
   hedgeMsUsual,
-  type Standing,
+  type PeerStatistics,
   standing,
 } from './peer-choice.ts';
 
@@ -67,7 +67,7 @@ type SharedFetch = {
   bytesMax: number;
   waiting: number;
   readonly stop: AbortController;
-  readonly crowd: Crowd;
+  readonly crowd: BlobPeers;
   /** Callbacks for the time for which no responding peer has had a block. */
   readonly absent: Set<(ms: number) => void>;
   /** Resolves to the size in bytes once the blob is in the store. */
@@ -78,7 +78,7 @@ type SharedFetch = {
 type Arrivals = {
   readonly shared: Map<string, SharedFetch>;
   readonly partials: Partials;
-  readonly standing: Standing;
+  readonly standing: PeerStatistics;
 };
 
 const arrivalsOf = new WeakMap<FetchStore, Arrivals>();
@@ -283,7 +283,7 @@ async function wholeList(
   return read === null ? 'lie' : { got: bytes };
 }
 
-function unavailable(cid: string, crowd: Crowd): NetworkError {
+function unavailable(cid: string, crowd: BlobPeers): NetworkError {
   return new NetworkError({ code: 'NETWORK_BLOB_UNAVAILABLE', cid, reasons: crowd.reasons() });
 }
 

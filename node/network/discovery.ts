@@ -24,7 +24,7 @@ import {
 } from './limits.ts';
 
 /** A peer that another peer reported. */
-export type Named = {
+export type ReportedPeer = {
   readonly peer: string;
   readonly addresses: readonly Multiaddr[];
   /** The peer that reported it. */
@@ -34,7 +34,7 @@ export type Named = {
 /** The part of a host that finds peers. */
 export type Discovery = Startable & {
   /** Asks connected peers, and the peers that they report, for peers near a key. */
-  readonly search: (key: Uint8Array, signal: AbortSignal) => AsyncIterable<Named>;
+  readonly search: (key: Uint8Array, signal: AbortSignal) => AsyncIterable<ReportedPeer>;
 };
 
 type ConnectionManager = KadDHTComponents['connectionManager'];
@@ -153,7 +153,11 @@ function bound(stream: Stream): void {
   });
 }
 
-async function* search(table: KadDHT, key: Uint8Array, signal: AbortSignal): AsyncIterable<Named> {
+async function* search(
+  table: KadDHT,
+  key: Uint8Array,
+  signal: AbortSignal,
+): AsyncIterable<ReportedPeer> {
   for await (const event of table.getClosestPeers(key, { signal })) {
     if (event.name !== 'PEER_RESPONSE') continue;
     const from = event.from.toString();
@@ -180,7 +184,7 @@ export type Searches = {
 export function startSearches(
   { search }: Discovery,
   self: PeerId,
-  named: (one: Named) => void,
+  named: (one: ReportedPeer) => void,
 ): Searches {
   const stopping = new AbortController();
   let timer: NodeJS.Timeout | null = null;

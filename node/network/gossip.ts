@@ -15,10 +15,14 @@ import { hex } from '../../protocol/brand.ts';
 import { ignore, reject, type Verdict } from '../../protocol/errors.ts';
 import { recent } from '../../protocol/lru.ts';
 import { gossipBytesMax } from '../../protocol/params.ts';
-import { type JudgeRules, judgeGossip, readGossip } from '../../protocol/replica/judge.ts';
+import {
+  type GossipRules,
+  judgeGossip,
+  readGossip,
+} from '../../protocol/replica/validate-gossip.ts';
 import type { NetworkHandlers, Topic } from '../ports.ts';
 import { NetworkError } from './error.ts';
-import { type GossipInside, repairGossip } from './gossip-repairs.ts';
+import { type GossipInternals, repairGossip } from './gossip-patches.ts';
 import {
   gossipFrameBytesMax,
   gossipQueueBytesMax,
@@ -158,7 +162,7 @@ export function startGossip(
   // Passes the payload from the validator to the listener below, so that it is copied and validated
   // once.
   const accepted = new WeakMap<Message, Uint8Array>();
-  const inside = pubsub as unknown as GossipInside;
+  const inside = pubsub as unknown as GossipInternals;
   const judge = judgeOf(handlers, log, ruined);
   const listen = ({ detail }: CustomEvent<GossipsubMessage>): void => {
     const topic = names.topicOf(detail.msg.topic);
@@ -371,7 +375,7 @@ const enoughMs = 5_000;
  * @see spec/protocol/network.md W42
  */
 export function judging(
-  rules: () => JudgeRules,
+  rules: () => GossipRules,
   now: () => number = () => performance.now(),
 ): GossipJudge {
   const accepted = recent<number>(subjectCountMax);

@@ -24,7 +24,7 @@ import type { Multiaddr } from '@multiformats/multiaddr';
 import { assert, mark } from '../../protocol/assert.ts';
 import type { Network, NetworkHandlers, Topic } from '../ports.ts';
 import { type BanList, banList } from './bans.ts';
-import { type Named, type Searches, startSearches } from './discovery.ts';
+import { type ReportedPeer, type Searches, startSearches } from './discovery.ts';
 import { NetworkError } from './error.ts';
 import { type Gossip, startGossip } from './gossip.ts';
 import { createHost, type Host, stopHost } from './host.ts';
@@ -40,12 +40,12 @@ import {
   createRedial,
   lostReason,
   type Redial,
+  type RefusedPeers,
   readAddress,
-  type Strangers,
   strangers,
   type Wanted,
 } from './peers.ts';
-import { type Asker, createAsker } from './requests.ts';
+import { createAsker, type Requester } from './requests.ts';
 import { registerAnswers } from './responses.ts';
 import { hangUp, startWatchdog, type Watchdog } from './watchdog.ts';
 
@@ -216,7 +216,7 @@ export type Setup = {
   readonly names: NetworkNames;
   readonly bans: BanList;
   readonly redial: Redial;
-  readonly strangers: Strangers;
+  readonly strangers: RefusedPeers;
   /** Whether to discover peers through connected ones. */
   readonly discover: boolean;
   /** Peers of our network that are connected now. */
@@ -228,7 +228,7 @@ export type Setup = {
 export type RunningNetwork = {
   readonly host: Host;
   readonly gossip: Gossip;
-  readonly asker: Asker;
+  readonly asker: Requester;
   readonly stop: () => Promise<void>;
 };
 
@@ -351,7 +351,7 @@ function followPeers(host: Host, setup: Setup, came: () => void): () => void {
 }
 
 /** Adds a reported peer, with the addresses that may be dialled. */
-function found(host: Host, { redial }: Setup, { peer, addresses, from }: Named): void {
+function found(host: Host, { redial }: Setup, { peer, addresses, from }: ReportedPeer): void {
   const connection = host.getConnections().find((one) => one.remotePeer.toString() === from);
   if (connection === undefined) return;
   // A remote peer cannot know our loopback addresses; it could make us connect to local services.

@@ -23,7 +23,7 @@ export type AttemptContext = {
 export type AskPeer<T> = (peer: string, asking: AttemptContext) => Promise<Attempt<T>>;
 
 /** The peers that are asked for the blocks of one blob. */
-export type Crowd = {
+export type BlobPeers = {
   /**
    * Does `work` with one peer after another until one succeeds, in rounds, until the signal is
    * aborted. If a peer does not respond for a while, the next one is asked in parallel.
@@ -39,7 +39,7 @@ export type CrowdOptions = {
   /** Called once for each peer that sent invalid data; it is not asked again. */
   readonly blame: (peer: string) => void;
   /** Statistics about peers from other blobs. */
-  readonly standing: Standing;
+  readonly standing: PeerStatistics;
   /** Milliseconds without a response after which a second peer is asked; Infinity for never. */
   readonly hedgeMs: number;
   /**
@@ -81,7 +81,7 @@ type Members = {
 };
 
 /** @param peers - The connected peers, best first. */
-export function crowdOf(peers: () => readonly string[], options: CrowdOptions): Crowd {
+export function crowdOf(peers: () => readonly string[], options: CrowdOptions): BlobPeers {
   const members: Members = {
     peers,
     options,
@@ -91,7 +91,7 @@ export function crowdOf(peers: () => readonly string[], options: CrowdOptions): 
     reasons: new Map(),
     hedges: 0,
   };
-  const seek: Crowd['seek'] = async (work, signal) => {
+  const seek: BlobPeers['seek'] = async (work, signal) => {
     const search: Search = { signal, round: 0, soughtMs: 0, aloneMs: 0, failedMs: new Map() };
     for (; ; search.round++) {
       const found = await askAll(members, work, search);
@@ -315,7 +315,7 @@ function judge<T>(members: Members, { peer, askedMs }: Asked<T>, attempt: Attemp
 // Statistics about peers, shared between blobs. Penalties decay with time.
 
 /** Latency and failures of peers. Times are milliseconds of a monotonic clock. */
-export type Standing = {
+export type PeerStatistics = {
   /** The current penalty: 0 for a good peer, 1 or more for one that is asked last. */
   readonly fault: (peer: string, nowMs: number) => number;
   /** Whether a peer has sent a valid block before, as far as that is remembered. */
@@ -355,7 +355,7 @@ const missMs = 1_000;
 const missedCountMax = 4_096;
 
 /** @see spec/protocol/network.md W37, W47 */
-export function standing(): Standing {
+export function standing(): PeerStatistics {
   const known = new Map<string, PeerRecord>();
   const misses = recent<{ readonly count: number; readonly atMs: number }>(missedCountMax);
   const pair = (peer: string, blob: string): string => `${blob} ${peer}`;

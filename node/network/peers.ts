@@ -347,14 +347,14 @@ function reasonOf(error: unknown): string {
 // Remembers refused peers and the reasons, for status output.
 
 /** Recently refused peers; the oldest are dropped first. */
-export type Strangers = {
+export type RefusedPeers = {
   readonly add: (peer: string, address: string, reason: string) => void;
   /** It has connected as a peer of our network. */
   readonly remove: (peer: string) => void;
   readonly all: () => readonly Wanted[];
 };
 
-export function strangers(): Strangers {
+export function strangers(): RefusedPeers {
   const refused = new Map<string, Wanted>();
   return {
     add: (peer, address, reason) => {

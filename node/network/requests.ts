@@ -32,7 +32,7 @@ type Kept = {
 type Lane = { idle: Kept[]; readonly places: Semaphore };
 
 /** Asks peers. */
-export type Asker = {
+export type Requester = {
   /** @throws {@link NetworkError} */
   readonly ask: (
     peer: string,
@@ -49,11 +49,11 @@ export type Asker = {
 type Lanes = Map<string, Lane>;
 
 /** Sends requests to connected peers; never dials. */
-export function createAsker(host: Libp2p, names: NetworkNames): Asker {
+export function createAsker(host: Libp2p, names: NetworkNames): Requester {
   const lanes: Lanes = new Map();
   const stopping = new AbortController();
 
-  const ask: Asker['ask'] = async (peer, protocol, body, signal) => {
+  const ask: Requester['ask'] = async (peer, protocol, body, signal) => {
     if (stopping.signal.aborted) throw new NetworkError({ code: 'NETWORK_STOPPED' });
     if (body.length > requestBytesMax) {
       mark('W14');

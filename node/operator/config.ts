@@ -102,7 +102,7 @@ export type Config = z.infer<typeof configSchema>;
 /** Where a value comes from: `--api-port`, `ANWANSI_API_PORT`, a file, or `default`. */
 export type Origins = ReadonlyMap<string, string>;
 
-export type Settled = {
+export type ResolvedConfig = {
   readonly config: Config;
   readonly origins: Origins;
   /** Warnings about ignored settings. */
@@ -145,7 +145,7 @@ export const settings: readonly Setting[] = [...leaves.values()].map(({ setting 
 const otherVariables = ['ANWANSI_DATA_DIR', 'ANWANSI_DEBUG', 'ANWANSI_LONG', 'ANWANSI_TOKEN_FILE'];
 
 /** Resolves all settings. @throws OperatorError `CONFIG_…` */
-export async function settleConfig(sources: ConfigSources): Promise<Settled> {
+export async function settleConfig(sources: ConfigSources): Promise<ResolvedConfig> {
   const { flags, environment, file, fileGiven } = sources;
   const tables = await readToml(file);
   if (tables === null && fileGiven)

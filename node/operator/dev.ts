@@ -239,7 +239,7 @@ export type DevSeat = {
   readonly address: string;
 };
 
-export type DevWish = {
+export type DevOptions = {
   readonly root: string;
   /** Null for the number of an existing network, or the default. */
   readonly seats: number | null;
@@ -264,7 +264,7 @@ const usualSeatCount = 7;
  * Creates the files that do not exist yet; an existing network continues.
  * @throws OperatorError `DEV_OTHER_NETWORK` if a different network exists there
  */
-export async function layDevNetwork(wish: DevWish): Promise<DevLayout> {
+export async function layDevNetwork(wish: DevOptions): Promise<DevLayout> {
   const { root } = wish;
   await makeFolder(root);
   const genesisFile = join(root, 'genesis.cbor');
@@ -294,7 +294,7 @@ export function listenAddress({ network }: SeatPorts): string {
   return `/ip4/127.0.0.1/tcp/${network}`;
 }
 
-async function keptGenesis(file: string, wish: DevWish): Promise<Genesis> {
+async function keptGenesis(file: string, wish: DevOptions): Promise<Genesis> {
   const { seats, nonce } = wish;
   const kept = await readGenesis(file).catch((error: unknown) => {
     if (error instanceof OperatorError && error.code === 'GENESIS_NOT_FOUND') return null;

@@ -39,7 +39,7 @@ export const usualPolicy: Policy = { tiers: ['exact'], loss: '1e-9', adversary: 
 /** A seat, with a name for error messages. */
 export type NamedSeat = { readonly name: string; readonly seat: Seat };
 
-export type GenesisWish = {
+export type GenesisOptions = {
   /** In the order of the seats; their possession proofs are already verified. */
   readonly seats: readonly NamedSeat[];
   /** `KEY=TOKENS`, each once. */
@@ -66,7 +66,7 @@ export type GenesisWish = {
  * Makes a genesis.
  * @throws OperatorError `GENESIS_SEATS`, `VALIDATOR_DUPLICATE`, `GENESIS_ACCOUNT`
  */
-export function makeGenesis(wish: GenesisWish): Genesis {
+export function makeGenesis(wish: GenesisOptions): Genesis {
   const { seats, contracts, parameters, nonce, timeMs, version = protocolVersion } = wish;
   checkDistinct(seats);
   if (seats.length < seatCountMin || seats.length > seatCountMax)

@@ -31,9 +31,9 @@ type Hold = { readonly release: () => Promise<void> };
  * could become stale or be deleted. `folder`: on systems without such names, an empty database
  * whose file lock ends with its process.
  */
-export type LockWay = 'name' | 'folder';
+export type LockMethod = 'name' | 'folder';
 
-export function usualLockWay(): LockWay {
+export function usualLockWay(): LockMethod {
   return ['linux', 'win32'].includes(process.platform) ? 'name' : 'folder';
 }
 
@@ -52,7 +52,7 @@ export function usualLockWay(): LockWay {
 export async function lockKey(
   seed: Uint8Array,
   directory: string,
-  way: LockWay = usualLockWay(),
+  way: LockMethod = usualLockWay(),
 ): Promise<KeyLock> {
   const name = nativeSha256(concatBytes(utf8('anwansi/key-lock'), seed));
   const first = await (way === 'name' ? lockByName(hex(name), directory) : lockByFolder(name));

@@ -12,8 +12,8 @@ import {
   keyWarning,
 } from '../api/status-view.ts';
 import type { NetworkEvent, Unreachable } from '../network/limits.ts';
-import type { AnwansiNode, NodeEvent } from '../runtime/types.ts';
-import { seatLines } from './seat-lines.ts';
+import type { AnwansiNode, NodeEvent } from '../runtime/node-interface.ts';
+import { seatLines } from './seat-log.ts';
 
 /** The output of a log: standard error, or a list in tests. */
 export type LogStream = {
@@ -59,10 +59,10 @@ export function reasonCode(reason: unknown): string {
 }
 
 /** Limits repeated messages, and reports how many were suppressed. */
-export type Seldom = (thing: string) => { readonly heldBack?: number } | null;
+export type LogLimiter = (thing: string) => { readonly heldBack?: number } | null;
 
 /** @param now - A monotonic clock, in milliseconds. */
-export function seldom(now: () => number = () => performance.now()): Seldom {
+export function seldom(now: () => number = () => performance.now()): LogLimiter {
   const last = new Map<string, { at: number; heldBack: number }>();
   return (thing) => {
     const known = last.get(thing);
@@ -108,7 +108,10 @@ const settledMs = 5_000;
 const hashDigits = 16;
 
 /** Logs the events of a network. */
-export function networkLines(log: Log, often: Seldom = seldom()): (event: NetworkEvent) => void {
+export function networkLines(
+  log: Log,
+  often: LogLimiter = seldom(),
+): (event: NetworkEvent) => void {
   const module = 'net';
   return (event) => {
     switch (event.kind) {
@@ -152,7 +155,7 @@ export function networkLines(log: Log, often: Seldom = seldom()): (event: Networ
 }
 
 /** Logs the notices of a replica. */
-export function noticeLines(log: Log, often: Seldom = seldom()): (notice: Notice) => void {
+export function noticeLines(log: Log, often: LogLimiter = seldom()): (notice: Notice) => void {
   const module = 'chain';
   return (notice) => {
     const { kind, ...facts } = notice;
@@ -222,7 +225,7 @@ export type ReportParts = {
 export function failureLines(
   { log, node, ended }: Pick<ReportParts, 'log' | 'node' | 'ended'>,
   facts: Readonly<Record<string, unknown>> = {},
-  often: Seldom = seldom(),
+  often: LogLimiter = seldom(),
 ): (event: NodeEvent) => void {
   const module = 'node';
   let over = false;

@@ -16,7 +16,7 @@
  * Everything is closed in reverse order, each part within a time limit, also if a later part fails to
  * start.
  *
- * - `log.ts` writes the log. `findings.ts` has the health checks.
+ * - `log.ts` writes the log. `health-checks.ts` has the health checks.
  * - `dev.ts` runs a development network: in this process, or with one process per seat.
  * - `files.ts` writes files that survive a power failure, and protects keys from other users.
  */
@@ -24,8 +24,8 @@ import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { concatBytes, hex, sameBytes } from '../../protocol/brand.ts';
 import type { SeatKeys } from '../../protocol/crypto/suite.ts';
+import { hasEpochs } from '../../protocol/ledger/epochs/epoch-change.ts';
 import type { Genesis } from '../../protocol/ledger/genesis.ts';
-import { hasEpochs } from '../../protocol/ledger/succession.ts';
 import { isDevGenesis } from '../../protocol/receipt/trust.ts';
 import { epochOf } from '../api/epoch-view.ts';
 import { withTimeout } from '../async.ts';
@@ -34,7 +34,7 @@ import { createExecutor } from '../executor/pool.ts';
 import { createLibp2pNetwork, type Libp2pNetwork } from '../network/network.ts';
 import type { Executor } from '../ports.ts';
 import { blobDirectoryOf, startNode } from '../runtime/node.ts';
-import type { AnwansiNode } from '../runtime/types.ts';
+import type { AnwansiNode } from '../runtime/node-interface.ts';
 import type { Config } from './config.ts';
 import { OperatorError } from './error.ts';
 import { makeFolder, type OperatorPaths, readKey, writeWhole } from './files.ts';

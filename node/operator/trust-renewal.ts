@@ -5,7 +5,7 @@ import { stateKeys } from '../../protocol/ledger/state.ts';
 import { otherSuccession, renewTrust } from '../../protocol/receipt/renewal.ts';
 import { parseStateProof } from '../../protocol/receipt/state-proof.ts';
 import { formatTrust, parseTrust } from '../../protocol/receipt/trust.ts';
-import type { AnwansiNode } from '../runtime/types.ts';
+import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { savedText } from '../saved-text.ts';
 import { isMissing } from '../system-error.ts';
 import { writeWhole } from './files.ts';

@@ -1,9 +1,9 @@
 /** The errors of programs, of jobs, and of requests to a node. */
 import { ProtocolError } from '../../protocol/errors.ts';
-import type { ProgramErrorDetail } from '../../protocol/execution/rejection.ts';
 import { protocolName } from '../../protocol/params.ts';
+import type { ProgramErrorDetail } from '../../protocol/wasm/error.ts';
 import { awaitedQuorum, shellWord } from '../text.ts';
-import type { Foreseen } from './failure.ts';
+import type { PredictedFailure } from './failure.ts';
 
 export type KitErrorDetail = Readonly<
   | { code: 'PROGRAM_TOOL_MISSING'; tool: string; remedy: string }
@@ -73,7 +73,7 @@ export type ClientErrorDetail = Readonly<
   | { code: 'FUEL_OUT_OF_RANGE'; flag: string; fuel: string; most: string }
   | {
       code: 'ITEM_FAILED' | 'COMBINE_FAILED' | 'RENDER_FAILED';
-      failure: Foreseen;
+      failure: PredictedFailure;
       sentence: string;
     }
   | { code: 'ACCOUNT_KEY_NEEDED' }

@@ -1,11 +1,11 @@
 /** Finds the lines that make an item fail, by running parts of it in the sandbox. */
 import { concatBytes } from '../../protocol/brand.ts';
 import { placeStates } from '../../protocol/execution/evaluate.ts';
-import { programForm } from '../../protocol/execution/form.ts';
-import { linesOfFile, titleBytes } from '../../protocol/execution/input.ts';
+import { programForm } from '../../protocol/input/form.ts';
+import { linesOfFile, titleBytes } from '../../protocol/input/input.ts';
 import type { FailureClass } from '../ports.ts';
 import type { FailingLines } from './failure.ts';
-import type { SandboxedProgram } from './sandboxed.ts';
+import type { SandboxedProgram } from './program.ts';
 
 export type FailedItem = {
   /** File of the item; items end at line ends. */

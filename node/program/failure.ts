@@ -2,7 +2,7 @@
 import type { FailureClass } from '../ports.ts';
 
 /** A failure on this machine that will occur on every other one, too. */
-export type Foreseen = {
+export type PredictedFailure = {
   readonly class: FailureClass;
   /** The message of this machine's engine; null if there is none. */
   readonly said: string | null;

@@ -1,7 +1,7 @@
 /** Predicts from a measurement whether a job will fail, before it is submitted. */
 import type { FailureClass } from '../ports.ts';
 import { ClientError } from './error.ts';
-import type { FailingLines, Foreseen } from './failure.ts';
+import type { FailingLines, PredictedFailure } from './failure.ts';
 import { type FuelLimits, formatFuel } from './fuel.ts';
 import { shownBytes, wholeLetters } from './laws/property.ts';
 import type { Measured, MeasuredItem } from './measure.ts';
@@ -10,10 +10,10 @@ const codes = {
   item: 'ITEM_FAILED',
   combine: 'COMBINE_FAILED',
   render: 'RENDER_FAILED',
-} as const satisfies Readonly<Record<Foreseen['what'], string>>;
+} as const satisfies Readonly<Record<PredictedFailure['what'], string>>;
 
 /** The error code for a failure. */
-export function foreseenCode({ what }: Foreseen): (typeof codes)[Foreseen['what']] {
+export function foreseenCode({ what }: PredictedFailure): (typeof codes)[PredictedFailure['what']] {
   return codes[what];
 }
 
@@ -21,9 +21,12 @@ export function foreseenCode({ what }: Foreseen): (typeof codes)[Foreseen['what'
  * The reasons why a job with these limits will fail, the deciding one first: its lowest failing
  * item, a combine, the rendering. Running out of fuel only counts if the job would have no more.
  */
-export function foreseenFailures(measured: Measured, limits: FuelLimits): readonly Foreseen[] {
+export function foreseenFailures(
+  measured: Measured,
+  limits: FuelLimits,
+): readonly PredictedFailure[] {
   const { items, combine, render } = measured;
-  const found: Foreseen[] = [];
+  const found: PredictedFailure[] = [];
   const failing = items.filter((item) => item.class !== null);
   const sure = failing.find((item) => isSure(item.class!, item.fuel, limits.item));
   if (sure !== undefined)
@@ -69,7 +72,7 @@ export function openEnds({ items, combine, render, limits: had }: Measured, limi
 }
 
 /** Describes a failure, without a full stop. */
-export function foreseenSentence(failure: Foreseen): string {
+export function foreseenSentence(failure: PredictedFailure): string {
   const said = failure.said === null ? '' : ` (${failure.said})`;
   const ranOut = failure.class === 'out-of-fuel';
   const units = `${formatFuel(failure.limit)} units of fuel`;

@@ -1,9 +1,10 @@
 /** Reads a reader's own copy of an input as the program of a receipt does, for the audit to compare. */
 import { tryDecode } from '../../protocol/codec/codec.ts';
-import { InputError, ProgramError } from '../../protocol/execution/rejection.ts';
+import { InputError } from '../../protocol/input/error.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import type { InputCopy } from '../../protocol/receipt/question.ts';
 import { receiptCodec } from '../../protocol/receipt/receipt.ts';
+import { ProgramError } from '../../protocol/wasm/error.ts';
 import { ClientError } from './error.ts';
 import { type InputOf, readInput } from './input.ts';
 

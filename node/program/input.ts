@@ -1,6 +1,6 @@
 /** The input of a job, read from a file or a pipe and cut into items for its program. */
-import { programForm } from '../../protocol/execution/form.ts';
-import { InputReader, linesOfFile } from '../../protocol/execution/input.ts';
+import { programForm } from '../../protocol/input/form.ts';
+import { InputReader, linesOfFile } from '../../protocol/input/input.ts';
 import { parameterBytesMax } from '../../protocol/params.ts';
 import type { Files } from '../ports.ts';
 import { ClientError } from './error.ts';

@@ -21,12 +21,12 @@ import {
 import type { CallOutcome } from '../ports.ts';
 import { MachineError } from './machine-error.ts';
 import { receivedValue, sentJson } from './machine-json.ts';
-import type { SandboxedProgram } from './sandboxed.ts';
+import type { SandboxedProgram } from './program.ts';
 
 export { MachineError };
 
 export type MachineSandbox = Pick<SandboxedProgram, 'executor' | 'programPath' | 'signal'>;
-export type Unrun = Extract<CallOutcome, { kind: 'local' }>;
+export type LocalCallFailure = Extract<CallOutcome, { kind: 'local' }>;
 
 /**
  * Runs a turn; or says why this computer cannot.
@@ -36,7 +36,7 @@ export async function driveTurn(
   { executor, programPath, signal }: MachineSandbox,
   turn: TurnInput,
   explain?: (reason: string) => void,
-): Promise<readonly BatchOutcome[] | Unrun> {
+): Promise<readonly BatchOutcome[] | LocalCallFailure> {
   const parameters = utf8(explain === undefined ? '' : '{"explain":true}');
   const steps = runTurn(turn);
   let next = steps.next();

@@ -6,7 +6,7 @@ import { ClientError } from './error.ts';
 import { failingLines } from './failing-lines.ts';
 import type { FailingLines, ItemPlace } from './failure.ts';
 import { checkLimits, type FuelLimits, itemFuelMin, valueFuelMin } from './fuel.ts';
-import type { SandboxedProgram } from './sandboxed.ts';
+import type { SandboxedProgram } from './program.ts';
 
 /** What must be known of the items of a job to run some of them. */
 export type JobItems = {

@@ -1,165 +1,43 @@
 /**
- * Programs: finds one by name, folder or file, and checks that it can be executed.
+ * A program in its sandbox, with what its job gives it: what tests, checks and measurements run.
  *
  * A *program* is a WebAssembly module with a manifest. It exports `anw_map`, which computes a value
  * from an item, `anw_combine`, which merges two values, and optionally `anw_render`, which makes the
- * result from the last value. `programs/` has the example programs. An author's program has a
- * *project*: a folder with `program.json`, sources and tests.
+ * result from the last value. This folder has what everyone needs who submits one; the tools that
+ * find and make programs are in `../authoring/`.
  *
- * - Authors: `project.ts` creates and reads projects. `build.ts` compiles them, and `stamp.ts`
- *   detects outdated builds. `test-case.ts` runs their tests, `bench.ts` measures them, `laws/`
- *   checks that the result does not depend on the order of combining.
- * - Inputs: `input.ts` reads a file and cuts it into items.
- * - Before a job is submitted, `measure.ts` runs a few of its items. `limits.ts` derives its fuel
- *   limits, and `forecast.ts` refuses jobs that would fail. `failing-lines.ts` finds the lines of
- *   the input that cause a failure.
- * - Without a network, `workspace.ts` gives a program a sandbox and a temporary folder, and
- *   `local-job.ts` runs whole jobs there.
+ * - `input.ts` reads a file and cuts it into items.
+ * - Before a job is submitted, `measure.ts` runs a few of its items. `fuel-limits.ts` derives its
+ *   limits, and `forecast.ts` refuses jobs that would fail. `failing-lines.ts` finds the lines of the
+ *   input that cause a failure. `laws/` checks that the result does not depend on the order.
  * - `result.ts` audits a receipt and renders its result.
- *
- * `error.ts` has the errors of programs and of clients.
+ * - `machine.ts` runs the steps of a machine.
  */
-import { readdir, readFile, stat } from 'node:fs/promises';
-import { basename, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { limitBytes } from '../../protocol/execution/admit.ts';
-import { ProgramError } from '../../protocol/execution/rejection.ts';
-import { judgeProgram } from '../executor/program.ts';
-import { systemReason } from '../system-error.ts';
-import { nearestWord } from '../text.ts';
-import { ClientError, rejected } from './error.ts';
-import { projectAbove } from './project.ts';
-import type { SandboxedProgram } from './sandboxed.ts';
+import type { ProgramExports } from '../../protocol/wasm/abi.ts';
+import type { Manifest } from '../../protocol/wasm/manifest.ts';
+import type { Executor, Files } from '../ports.ts';
+
+export type SandboxedProgram = {
+  readonly program: {
+    /** Name for people and file names. */
+    readonly name: string;
+    /** Whether it is one of those that come with Anwansi (`programs/README.md`). */
+    readonly bundled: boolean;
+    readonly bytes: Uint8Array;
+    readonly exports: ProgramExports;
+    readonly manifest: Manifest;
+  };
+  /** Where the sandbox reads it. */
+  readonly programPath: string;
+  readonly parameters: Uint8Array;
+  readonly executor: Executor;
+  /** What the executor can read. */
+  readonly files: Files;
+  readonly signal: AbortSignal;
+  /** Whose turn its calls take; the program's own unless given. */
+  readonly turn?: string;
+  /** Calls of a law check under way at once, at most; 64 unless given. */
+  readonly callCountMax?: number;
+};
 
 export type Program = SandboxedProgram['program'];
-
-/**
- * Loads and checks a program.
- * @param program - The name of an example program, a folder with program.json, or a file.
- * @throws ClientError PROGRAM_NOT_FOUND, PROGRAM_AMBIGUOUS, PROGRAM_IS_SOURCE, PROGRAM_REJECTED;
- * KitError for a folder
- */
-export async function loadProgram(
-  program: string,
-  resolvePath: (path: string) => string,
-): Promise<Program> {
-  const file = await programFile(program, resolvePath);
-  const name = basename(file, '.wasm');
-  let bytes: Uint8Array;
-  try {
-    const { size } = await stat(file);
-    limitBytes(size);
-    bytes = new Uint8Array(await readFile(file));
-  } catch (cause) {
-    if (cause instanceof ProgramError) throw rejected(program, cause.detail);
-    const reason = `it cannot be read: ${systemReason(cause)}`;
-    throw new ClientError({ code: 'PROGRAM_NOT_FOUND', program, reason, meant: null }, { cause });
-  }
-  if (!file.endsWith('.wasm') && !isModule(bytes)) await refuseSource(program, file);
-  const judgement = judgeProgram(bytes);
-  if (judgement.kind === 'rejected') throw rejected(program, judgement);
-  const { exports, manifest } = judgement;
-  return { name, bundled: file === bundledProgram(name), bytes, exports, manifest };
-}
-
-/** Whether the file starts like a WebAssembly module; source files start with letters. */
-function isModule(bytes: Uint8Array): boolean {
-  return Buffer.from(bytes.subarray(0, 4)).toString('latin1') === '\0asm';
-}
-
-// Finds the file of a program, and suggests similar names if there is none.
-
-const programsFolder = fileURLToPath(new URL('../../programs/', import.meta.url));
-
-/** The file that makes a folder a project. */
-const projectFile = 'program.json';
-
-const namePattern = /^[a-z][a-z0-9-]{0,63}$/;
-
-/** Maximum number of folder entries that are considered for suggestions. */
-const guessedMax = 1_000;
-
-/** The page that describes the example programs. */
-export const programsPage: string = join(programsFolder, 'README.md');
-
-/** The file of an example program. */
-export function bundledProgram(name: string): string {
-  return join(programsFolder, name, `${name}.wasm`);
-}
-
-/** The example programs that come built. */
-export async function exampleNames(): Promise<string[]> {
-  const names: string[] = [];
-  for (const name of await readdir(programsFolder).catch(() => []))
-    if (await exists(bundledProgram(name))) names.push(name);
-  return names;
-}
-
-/**
- * The file of a program: that of an example program, of a folder with program.json, or a path. If a
- * name could be an example program or such a folder, it is refused.
- * @throws ClientError PROGRAM_NOT_FOUND, PROGRAM_AMBIGUOUS; KitError if the folder was not built
- */
-export async function programFile(
-  program: string,
-  resolvePath: (path: string) => string,
-): Promise<string> {
-  const path = resolvePath(program);
-  const isProject = await exists(join(path, projectFile));
-  const bundled = namePattern.test(program) ? bundledProgram(program) : null;
-  if (bundled !== null && (await exists(bundled))) {
-    if (isProject) throw new ClientError({ code: 'PROGRAM_AMBIGUOUS', program, bundled });
-    return bundled;
-  }
-  if (isProject) {
-    // Loaded on demand: most programs are files.
-    const { openProject } = await import('./project.ts');
-    const { builtModule } = await import('./stamp.ts');
-    return builtModule(await openProject(path));
-  }
-  const found = await stat(path).catch(() => null);
-  if (found !== null && !found.isDirectory()) return path;
-  if (found !== null) await refuseSource(program, path);
-  const reason =
-    found !== null
-      ? `it is a folder without ${projectFile}`
-      : `expected a name under programs/, a folder with ${projectFile}, or a .wasm file`;
-  const meant = await meantBy(program, resolvePath);
-  throw new ClientError({ code: 'PROGRAM_NOT_FOUND', program, reason, meant });
-}
-
-/**
- * Refuses a file or folder inside a project, and names the project.
- * @throws ClientError PROGRAM_IS_SOURCE
- */
-export async function refuseSource(program: string, path: string): Promise<void> {
-  const part = await projectAbove(path);
-  if (part !== null) throw new ClientError({ code: 'PROGRAM_IS_SOURCE', program, ...part });
-}
-
-async function exists(file: string): Promise<boolean> {
-  return (await stat(file).catch(() => null))?.isFile() === true;
-}
-
-/** The most similar program, as the user could have written it; null if there is none. */
-async function meantBy(
-  program: string,
-  resolvePath: (path: string) => string,
-): Promise<string | null> {
-  const written = program.replace(/\/+$/, '');
-  const typed = written.slice(0, written.lastIndexOf('/') + 1);
-  const words = new Map<string, string>();
-  const add = (stem: string, word: string): void => {
-    if (!words.has(stem)) words.set(stem, word);
-  };
-  const folder = resolvePath(typed === '' ? '.' : typed);
-  const entries = await readdir(folder, { withFileTypes: true }).catch(() => []);
-  for (const entry of entries.slice(0, guessedMax)) {
-    const { name } = entry;
-    if (name.endsWith('.wasm')) add(name.slice(0, -'.wasm'.length), `${typed}${name}`);
-    else if (await exists(join(folder, name, projectFile))) add(name, `${typed}${name}`);
-  }
-  if (typed === '') for (const name of await exampleNames()) add(name, name);
-  const nearest = nearestWord(basename(written).replace(/\.wasm$/, ''), [...words.keys()]);
-  return nearest === null ? null : words.get(nearest)!;
-}

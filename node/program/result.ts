@@ -1,4 +1,4 @@
-/** Finish a job on the client's side: its receipt, audited, and its result. */
+/** Audits the receipt of a job on the client, and renders its result. */
 import type { CryptoSuite } from '../../protocol/crypto/suite.ts';
 import {
   type Audit,

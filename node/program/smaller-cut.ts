@@ -1,11 +1,11 @@
 /** Finds out whether a program's result depends on where its input is cut, before a job is paid. */
 import { concatBytes, sameBytes } from '../../protocol/brand.ts';
 import { placeStates } from '../../protocol/execution/evaluate.ts';
-import { type InputForm, programForm } from '../../protocol/execution/form.ts';
-import { titleBytes } from '../../protocol/execution/input.ts';
+import { type InputForm, programForm } from '../../protocol/input/form.ts';
+import { titleBytes } from '../../protocol/input/input.ts';
 import { shownBytes } from './laws/property.ts';
 import type { JobItems, Measured } from './measure.ts';
-import type { SandboxedProgram } from './sandboxed.ts';
+import type { SandboxedProgram } from './program.ts';
 
 const lineFeed = 0x0a;
 

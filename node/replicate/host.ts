@@ -10,7 +10,7 @@ import { nativeKeys, nativeSha256, nativeSuite } from '../crypto.ts';
 import type { OperatorPaths } from '../operator/files.ts';
 import type { ServerStart } from '../operator/start.ts';
 import type { Collection } from './collection.ts';
-import { files } from './folder.ts';
+import { files } from './folder/folder.ts';
 import { folderStore } from './folder-store.ts';
 import { type LocalPeer, openPeer, type PeerOptions } from './peer.ts';
 import { type PeerServer, type PeerServerOptions, servePeer } from './server.ts';

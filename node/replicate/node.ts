@@ -1,11 +1,11 @@
 /** Entry of the package `anwansi/replicate/node`: what a peer can do in Node, beyond what it can in a page. */
-export { type FolderEvent, type FolderOptions, files, syncFolder } from './folder.ts';
+export { type FolderEvent, type FolderOptions, files, syncFolder } from './folder/folder.ts';
 export {
   type FileHistory,
   folderHistory,
   restoreFiles,
   type StoredVersion,
-} from './folder-history.ts';
+} from './folder/history.ts';
 export { folderStore } from './folder-store.ts';
 export { openNodePeer } from './host.ts';
 export { nodeStreams, type PeerServer, type PeerServerOptions, servePeer } from './server.ts';

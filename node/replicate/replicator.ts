@@ -3,7 +3,7 @@ import { hex } from '../../protocol/brand.ts';
 import {
   type CollectionHead,
   type CollectionScope,
-  type EntryWish,
+  type EntryDraft,
   headOf,
   writeEntries,
 } from '../../protocol/replication/collection.ts';
@@ -61,7 +61,7 @@ export type ChangeListener = (added: readonly HeldEntry[] | null) => void;
 
 type Neighbour = { status: NeighbourStatus; readonly pull: PullQueue; hasReplied: boolean };
 type QueuedWish = {
-  readonly wish: EntryWish;
+  readonly wish: EntryDraft;
   readonly resolve: () => void;
   readonly reject: (error: unknown) => void;
 };
@@ -107,7 +107,7 @@ export class Replicator {
   }
 
   /** Resolves when the entry is stored. Writes that wait together share a transaction. */
-  write(wish: EntryWish): Promise<void> {
+  write(wish: EntryDraft): Promise<void> {
     return new Promise((resolve, reject) => {
       if (
         this.#batch === null ||
@@ -275,7 +275,7 @@ export class Replicator {
 }
 
 /** A wish that throws fails alone. */
-function guarded({ wish: { key, verb, value }, reject }: QueuedWish): EntryWish {
+function guarded({ wish: { key, verb, value }, reject }: QueuedWish): EntryDraft {
   return {
     key,
     verb,

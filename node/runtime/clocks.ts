@@ -49,7 +49,7 @@ export function createSeatClocks(own: number | null, now: () => number = Date.no
 }
 
 /** A comparison of this clock with those of the seats. */
-export type ClockWord = {
+export type ClockComparison = {
   /** Milliseconds that this clock is ahead of most seats, negative if behind; 0 if unknown. */
   readonly offMs: number;
   /** Seats whose clocks differ, with the milliseconds that they are ahead of this one. */
@@ -60,7 +60,7 @@ export type ClockWord = {
  * This clock is wrong if more seats agree on another time than on ours. If as many agree with us,
  * it is unknown which is right, so only the difference is reported.
  */
-export function clockWord(ahead: ReadonlyMap<number, number>): ClockWord {
+export function clockWord(ahead: ReadonlyMap<number, number>): ClockComparison {
   const apart = [...ahead]
     .filter(([, ms]) => ms > aheadMsMax || ms < -behindMsMax)
     .map(([seat, aheadMs]) => ({ seat, aheadMs }))

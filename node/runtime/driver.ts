@@ -22,7 +22,7 @@ const heardCountMax = 65_536;
 const heardOfPeerCountMax = 8_192;
 
 /** An input without its time, which the driver adds when it processes it. */
-export type Happening = Input extends infer I
+export type DriverInput = Input extends infer I
   ? I extends { readonly now: number }
     ? Omit<I, 'now'>
     : never
@@ -38,7 +38,7 @@ export type Driver = {
    */
   readonly whenWritten: <T>(read: (state: ReplicaState) => T | Promise<T>) => Promise<T>;
   /** Queues an input; false if it was dropped because too much gossip is waiting. */
-  readonly take: (happening: Happening) => boolean;
+  readonly take: (happening: DriverInput) => boolean;
   /** Stops accepting inputs; resolves when the current one is processed. */
   readonly stop: () => Promise<void>;
   /** Rejects if the store fails; then the node must stop. */
@@ -47,7 +47,7 @@ export type Driver = {
 
 export type DriverParts = {
   readonly store: Store;
-  readonly keeper: Keeper;
+  readonly keeper: StoreTracker;
   readonly clock: Clock;
   /** Performs all effects except storing. Must not throw. */
   readonly perform: (effect: Effect) => void;
@@ -56,7 +56,7 @@ export type DriverParts = {
 /** Starts the main loop with a booted replica. */
 export function drive(booted: Stepped, { store, keeper, clock, perform }: DriverParts): Driver {
   let state = booted.state;
-  const queue: Happening[] = [];
+  const queue: DriverInput[] = [];
   const heard = heardCount();
   let running: Promise<void> | null = null;
   let stopped = false;
@@ -101,7 +101,7 @@ export function drive(booted: Stepped, { store, keeper, clock, perform }: Driver
     }
   };
 
-  const take = (happening: Happening): boolean => {
+  const take = (happening: DriverInput): boolean => {
     if (stopped) return false;
     if (happening.kind === 'heard' && !heard.admits(happening.from)) return false;
     queue.push(happening);
@@ -181,10 +181,10 @@ export function systemClock(): Clock {
 type FinalizeEffect = Extract<Effect, { kind: 'finalize' }>;
 
 /** More that is derived from a new final chain, such as a seat's duties. */
-export type Derive = (before: ChainState, effect: FinalizeEffect) => readonly StoreChange[];
+export type DeriveChanges = (before: ChainState, effect: FinalizeEffect) => readonly StoreChange[];
 
 /** Tracks what the store contains, and computes what a new final chain adds. */
-export type Keeper = {
+export type StoreTracker = {
   readonly changes: (effects: readonly Effect[]) => readonly StoreChange[];
 };
 
@@ -192,7 +192,11 @@ export type Keeper = {
  * @param kept - The final chain in the store; null if it has none.
  * @param genesis - The chain before the first final block.
  */
-export function createKeeper(kept: ChainState | null, genesis: ChainState, derive: Derive): Keeper {
+export function createKeeper(
+  kept: ChainState | null,
+  genesis: ChainState,
+  derive: DeriveChanges,
+): StoreTracker {
   let chain = kept ?? genesis;
   let map: StateMap = kept?.map ?? emptyMap;
   // The hashes of all heights, including the final one's, which is not in its own header.

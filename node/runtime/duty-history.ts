@@ -1,25 +1,26 @@
 /** The history of a seat's duties: one row per draw, with its outcome. */
+
+import { concatBytes, hex, sameBytes, unhex } from '../../protocol/brand.ts';
+import { uint64 } from '../../protocol/crypto/hash.ts';
+import type { HiddenLane } from '../../protocol/lane/hidden/lane.ts';
 import {
   currentWave,
   type LaneState,
   type Slot,
   slotVotes,
   type Wave,
-} from '../../protocol/aggregation/lane.ts';
-import { laneFuel } from '../../protocol/aggregation/phases.ts';
-import { concatBytes, hex, sameBytes, unhex } from '../../protocol/brand.ts';
-import { uint64 } from '../../protocol/crypto/hash.ts';
-import type { HiddenLane } from '../../protocol/hidden/lane.ts';
+} from '../../protocol/lane/revealed/lane.ts';
+import { laneFuel } from '../../protocol/lane/revealed/phases.ts';
 import type { ChainState, LedgerRules } from '../../protocol/ledger/chain.ts';
-import { type EndedJob, paidSlots } from '../../protocol/ledger/end.ts';
-import { paidHiddenSlots } from '../../protocol/ledger/hidden-jobs.ts';
-import { rulesOfLane } from '../../protocol/ledger/items.ts';
-import { hiddenRules, hidesClaims, type JobRecord } from '../../protocol/ledger/record.ts';
+import { type EndedJob, paidSlots } from '../../protocol/ledger/jobs/end.ts';
+import { paidHiddenSlots } from '../../protocol/ledger/jobs/hidden-jobs.ts';
+import { rulesOfLane } from '../../protocol/ledger/jobs/order.ts';
+import { hiddenRules, hidesClaims, type JobRecord } from '../../protocol/ledger/jobs/record.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { digestBytes } from '../../protocol/params.ts';
+import type { DutyView } from '../contract/duty-view.ts';
 import type { Store, StoreChange } from '../ports.ts';
-import { type DutyRow, dutyRowCodec, lawlessWhy, type Word } from './duty-row.ts';
-import type { DutyView } from './duty-view.ts';
+import { type DutyRow, type DutyStatus, dutyRowCodec, lawlessWhy } from './duty-row.ts';
 import { hiddenRows } from './hidden-rows.ts';
 
 /** Maximum number of rows per page. */
@@ -182,7 +183,7 @@ export function dutyRows(at: LaneAt, rules: LedgerRules, seat: number): readonly
     });
 }
 
-function wordOf(at: LaneAt, slot: Slot): Word {
+function wordOf(at: LaneAt, slot: Slot): DutyStatus {
   const { lane, record } = at;
   const wave = lane.waves[slot.wave]!;
   if (slot.equivocated)
@@ -196,7 +197,7 @@ function wordOf(at: LaneAt, slot: Slot): Word {
 }
 
 /** The state of a slot in a lane that has accepted a result. */
-function acceptedWord(lane: LaneState, slot: Slot, wave: Wave): Word {
+function acceptedWord(lane: LaneState, slot: Slot, wave: Wave): DutyStatus {
   const since = `the lane accepted at height ${lane.closed}`;
   if (slotVotes(slot))
     return slot.claim === lane.accepted
@@ -209,7 +210,7 @@ function acceptedWord(lane: LaneState, slot: Slot, wave: Wave): Word {
 }
 
 /** The state of a slot if the lane or its job ended without a result of the lane. */
-function fruitlessWord({ lane, record }: LaneAt, slot: Slot, wave: Wave): Word {
+function fruitlessWord({ lane, record }: LaneAt, slot: Slot, wave: Wave): DutyStatus {
   const missed = missedWord(slot, wave);
   if (missed !== null) return missed;
   const end =
@@ -225,7 +226,7 @@ function fruitlessWord({ lane, record }: LaneAt, slot: Slot, wave: Wave): Word {
 }
 
 /** The step that a seat missed before its deadline; null if it missed none. */
-function missedWord(slot: Slot, wave: Wave): Word | null {
+function missedWord(slot: Slot, wave: Wave): DutyStatus | null {
   if (slot.commit === null)
     return wave.commitClose === null
       ? null
@@ -245,7 +246,7 @@ function missedWord(slot: Slot, wave: Wave): Word | null {
 }
 
 /** The state of a slot in an open lane. */
-function openWord(lane: LaneState, slot: Slot, wave: Wave): Word {
+function openWord(lane: LaneState, slot: Slot, wave: Wave): DutyStatus {
   if (slot.commit === null)
     return (
       missedWord(slot, wave) ?? [

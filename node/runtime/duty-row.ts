@@ -12,7 +12,7 @@ import {
 } from '../../protocol/codec/schema.ts';
 import { tokensMax } from '../../protocol/ledger/genesis.ts';
 import { digestBytes, heightMax, seatCountMax, waveCountMax } from '../../protocol/params.ts';
-import { type DutyState, dutyStates } from './duty-view.ts';
+import { type DutyState, dutyStates } from '../contract/duty-view.ts';
 
 const rowShape = struct({
   job: fixedBytes(digestBytes),
@@ -35,4 +35,4 @@ export const lawlessWhy =
   'its own folds of the values differ: the result of the program depends on their order';
 
 /** The state of a draw, and why it is in it. */
-export type Word = readonly [state: DutyState, why: string];
+export type DutyStatus = readonly [state: DutyState, why: string];

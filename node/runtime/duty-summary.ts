@@ -1,10 +1,10 @@
 /** Summarizes the latest draws, and computes how likely it was that a seat was not drawn. */
 import { type Hex, hex } from '../../protocol/brand.ts';
 import type { ChainState } from '../../protocol/ledger/chain.ts';
-import { hidesClaims, type JobPlan, type JobRecord } from '../../protocol/ledger/record.ts';
+import { hidesClaims, type JobPlan, type JobRecord } from '../../protocol/ledger/jobs/record.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { formatRatio, type Ratio, ratio } from '../../protocol/ratio.ts';
-import { type DutySummaryView, type DutyView, dutyStates } from './duty-view.ts';
+import { type DutySummaryView, type DutyView, dutyStates } from '../contract/duty-view.ts';
 
 /** Maximum number of jobs in a summary: the exact probability grows with their number. */
 export const summaryJobsMax = 1_000;

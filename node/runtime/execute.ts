@@ -20,12 +20,12 @@ import { type Cid, cidDigest, listCid } from '../../protocol/merkle/cid.ts';
 import { inlineValueBytesMax, itemBytesMax, programBytesMax } from '../../protocol/params.ts';
 import type { Duty } from '../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../protocol/replica/input.ts';
-import { type Stretches, stretchHashCount } from '../../protocol/steps.ts';
+import { type Resumable, stretchHashCount } from '../../protocol/steps.ts';
 import { unhurried } from '../async.ts';
 import type { Executor, FileSource, ItemSource, SubtaskOutcome, SubtaskRun } from '../ports.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import { runLedgerTask } from './ledger-task.ts';
-import { mindsOrder, sampleValues } from './own-fold.ts';
+import { mindsOrder, sampleValues } from './order-check.ts';
 
 /** Blobs of one lane that are fetched at the same time. */
 export const laneFetchCountMax = 8;
@@ -267,7 +267,7 @@ function subtaskRunner(
 }
 
 /** Long work between other things; a lane that is broken off ends like a killed one. */
-async function calmly<T>(work: Stretches<T>, signal: AbortSignal): Promise<T> {
+async function calmly<T>(work: Resumable<T>, signal: AbortSignal): Promise<T> {
   try {
     return await unhurried(work, signal);
   } catch (error) {
@@ -355,7 +355,7 @@ async function itemSources(
   return sources;
 }
 
-function* generatedSources(first: number, end: number): Stretches<readonly ItemSource[]> {
+function* generatedSources(first: number, end: number): Resumable<readonly ItemSource[]> {
   const sources: ItemSource[] = [];
   for (let index = first; index < end; index++) {
     sources.push({ kind: 'generated', index });
@@ -436,7 +436,7 @@ async function finish(
   };
 }
 
-function* leafBytes(leaves: readonly LaneLeaf[]): Stretches<readonly Uint8Array[]> {
+function* leafBytes(leaves: readonly LaneLeaf[]): Resumable<readonly Uint8Array[]> {
   const entries: Uint8Array[] = [];
   for (const leaf of leaves) {
     entries.push(subtaskLeaf(leaf));

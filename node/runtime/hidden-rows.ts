@@ -1,15 +1,16 @@
 /** Describes what became of a seat's draws in networks of version 2, whose lanes hide their claims. */
-import { claimFuel } from '../../protocol/aggregation/phases.ts';
+
 import {
   acceptedClaim,
   type HiddenLane,
   type HiddenRules,
   type HiddenSlot,
-} from '../../protocol/hidden/lane.ts';
-import { type HiddenVerdict, hiddenVerdicts } from '../../protocol/hidden/votes.ts';
+} from '../../protocol/lane/hidden/lane.ts';
+import { type HiddenVerdict, hiddenVerdicts } from '../../protocol/lane/hidden/votes.ts';
+import { claimFuel } from '../../protocol/lane/lane.ts';
 import type { NetworkParameters } from '../../protocol/ledger/genesis.ts';
-import { hiddenRules, type JobRecord } from '../../protocol/ledger/record.ts';
-import { type DutyRow, lawlessWhy, type Word } from './duty-row.ts';
+import { hiddenRules, type JobRecord } from '../../protocol/ledger/jobs/record.ts';
+import { type DutyRow, type DutyStatus, lawlessWhy } from './duty-row.ts';
 
 /** One hidden lane of a job, at one block. */
 export type HiddenLaneAt = {
@@ -50,7 +51,11 @@ export function hiddenRows(
   });
 }
 
-function wordOf({ lane, record }: HiddenLaneAt, slot: HiddenSlot, verdict: HiddenVerdict): Word {
+function wordOf(
+  { lane, record }: HiddenLaneAt,
+  slot: HiddenSlot,
+  verdict: HiddenVerdict,
+): DutyStatus {
   const { closed, outcome } = lane;
   const accepted = acceptedClaim(lane) !== null;
   const since = `the lane accepted at height ${closed}`;

@@ -1,7 +1,7 @@
 /** What distinguishes one job from another in a list: its program, its parameters, its name. */
 import { hex } from '../../protocol/brand.ts';
-import { programManifest } from '../../protocol/execution/manifest.ts';
 import { type Recent, recent } from '../../protocol/lru.ts';
+import { programManifest } from '../../protocol/wasm/manifest.ts';
 import type { Store } from '../ports.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import { readJobName, readSignedJob, readSubmission } from '../storage/jobs.ts';

@@ -1,13 +1,13 @@
 /** Lists what the state only has under hashed keys: machines, the entries of an owner, who holds what. */
 import { hex } from '../../protocol/brand.ts';
-import { readStateKey } from '../../protocol/ledger/entry.ts';
+import { recordCodec } from '../../protocol/ledger/jobs/record.ts';
 import {
   type MachineStore,
   machineCodec,
   machineStore,
 } from '../../protocol/ledger/machines/store.ts';
-import { recordCodec } from '../../protocol/ledger/record.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
+import { readStateKey } from '../../protocol/ledger/state-entry.ts';
 import { heldIn, ownedEntryCodec, textOf } from '../../protocol/machine/value.ts';
 import { emptyMap, mapChanges, mapGet, type StateMap } from '../../protocol/merkle/map.ts';
 import { machineOf, serialOf } from '../program/machine.ts';

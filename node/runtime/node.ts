@@ -8,10 +8,10 @@
  *   the replica, writes what must survive a crash, then performs the other effects.
  * - A *lane* is a share of a job that the own seat was drawn to execute. `duties.ts` queues lanes,
  *   `execute.ts` runs one, `duty-history.ts` records what became of each.
- * - `own-fold.ts` notices programs whose result depends on the order of values.
+ * - `order-check.ts` notices programs whose result depends on the order of values.
  * - `sync.ts` asks peers for blocks, `receipts.ts` gathers receipts, `queries.ts` answers the API.
  *
- * `types.ts` has the interface `AnwansiNode`. `embedded.ts` runs a development network of such
+ * `node-interface.ts` has the interface `AnwansiNode`. `embedded.ts` runs a development network of such
  * nodes in one process. A node whose store failed stops for good, because it could forget its
  * votes.
  */
@@ -22,18 +22,18 @@ import { LogError } from '../../protocol/consensus/error.ts';
 import type { Vote } from '../../protocol/consensus/message.ts';
 import { jobId } from '../../protocol/job/job.ts';
 import { type ChainState, genesisChain } from '../../protocol/ledger/chain.ts';
+import { hasEpochs } from '../../protocol/ledger/epochs/epoch-change.ts';
 import type { Seat } from '../../protocol/ledger/genesis.ts';
-import type { JobRecord } from '../../protocol/ledger/record.ts';
+import type { JobRecord } from '../../protocol/ledger/jobs/record.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
-import { hasEpochs } from '../../protocol/ledger/succession.ts';
 import { jobLifeMsMax, machineRules } from '../../protocol/params.ts';
+import { jobFault } from '../../protocol/replica/block-content.ts';
 import { boot, type Kept } from '../../protocol/replica/boot.ts';
 import type { Effect } from '../../protocol/replica/effect.ts';
 import { seatIndex } from '../../protocol/replica/epoch.ts';
-import { judgeRules, readGossip } from '../../protocol/replica/judge.ts';
-import { jobFault } from '../../protocol/replica/offer.ts';
-import { pooledJobCountMax } from '../../protocol/replica/pool.ts';
+import { pooledJobCountMax } from '../../protocol/replica/mempool.ts';
 import type { Stepped } from '../../protocol/replica/replica.ts';
+import { judgeRules, readGossip } from '../../protocol/replica/validate-gossip.ts';
 import { answerBlob } from '../network/blob-fetch.ts';
 import { judging } from '../network/gossip.ts';
 import type { StoreChange, Topic } from '../ports.ts';
@@ -52,7 +52,9 @@ import { createSeatClocks } from './clocks.ts';
 import { createKeeper, type Driver, drive, systemClock } from './driver.ts';
 import { type Duties, startDuties } from './duties.ts';
 import { dutyChanges } from './duty-history.ts';
+import { judgeByChain } from './gossip-admission.ts';
 import { installHashes } from './hashes.ts';
+import type { AnwansiNode } from './node-interface.ts';
 import {
   laneParts,
   type NodeOptions,
@@ -62,12 +64,10 @@ import {
   tell,
 } from './parts.ts';
 import { faceOf } from './queries.ts';
-import { judgeByChain } from './relay.ts';
 import { answerSync, askPeers } from './sync.ts';
-import type { AnwansiNode } from './types.ts';
 
+export type { AnwansiNode, NodeEvent } from './node-interface.ts';
 export { blobDirectoryOf, type NodeOptions } from './parts.ts';
-export type { AnwansiNode, NodeEvent } from './types.ts';
 
 /** Milliseconds after which things are announced, asked for, and voted again. */
 const paces = { repeatMs: 1_000, retryMs: 200, standstillMs: 3_000 };

@@ -25,8 +25,8 @@ import type { LaneParts } from './execute.ts';
 import { type FaultName, faultyNetwork } from './faults.ts';
 import { createMachineIndex, type MachineIndex } from './machine-index.ts';
 import { type KeptPrograms, keepPrograms } from './machine-programs.ts';
-import { createTransactionBook, type TransactionBook } from './transactions.ts';
-import type { NodeEvent, NodeFailure, UnknownVote } from './types.ts';
+import type { NodeEvent, NodeFailure, UnknownVote } from './node-interface.ts';
+import { createTransactionBook, type TransactionTracker } from './transactions.ts';
 
 /** Maximum number of jobs whose first sender is remembered. */
 const originCountMax = 4_096;
@@ -70,7 +70,7 @@ export type Parts = {
   clocks: SeatClocks;
   /** Jobs submitted here that are neither ordered nor expired, by id. */
   readonly pending: Map<string, SignedJob>;
-  readonly transactions: TransactionBook;
+  readonly transactions: TransactionTracker;
   readonly machines: MachineIndex;
   readonly programs: KeptPrograms;
   /** Protects the inputs of jobs that were submitted here from eviction. */

@@ -1,14 +1,14 @@
-/** Answer what others ask of a running node. */
+/** The queries of a running node: jobs, blocks, receipts and proofs. */
 import { mark } from '../../protocol/assert.ts';
 import { hex, sameBytes } from '../../protocol/brand.ts';
 import { ignore, reject, type Verdict } from '../../protocol/errors.ts';
 import { admitJob } from '../../protocol/job/admit.ts';
 import { jobId, type SignedJob } from '../../protocol/job/job.ts';
-import { recordCodec } from '../../protocol/ledger/record.ts';
+import { recordCodec } from '../../protocol/ledger/jobs/record.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { ReceiptError } from '../../protocol/receipt/error.ts';
-import { jobFault } from '../../protocol/replica/offer.ts';
-import { pooledJobCountMax } from '../../protocol/replica/pool.ts';
+import { jobFault } from '../../protocol/replica/block-content.ts';
+import { pooledJobCountMax } from '../../protocol/replica/mempool.ts';
 import { withTimeout } from '../async.ts';
 import {
   jobNameChange,
@@ -23,10 +23,10 @@ import type { Driver } from './driver.ts';
 import { dutyPageMax, readDuties } from './duty-history.ts';
 import { dutySummary } from './duty-summary.ts';
 import { jobLabels } from './job-label.ts';
+import type { AnwansiNode } from './node-interface.ts';
 import { fetch, type Parts, suite } from './parts.ts';
 import { makeReceipt, stateProofOf } from './receipts.ts';
 import { transactionAnswers } from './transactions.ts';
-import type { AnwansiNode } from './types.ts';
 
 /** Jobs that may wait here for their order: each is looked at after each final block. */
 const pendingCountMax = pooledJobCountMax;

@@ -15,7 +15,7 @@ import {
 } from '../../protocol/replica/wire.ts';
 import type { Network, Store } from '../ports.ts';
 import { readBlock, readCertificate, readHeight, readOverrun } from '../storage/records.ts';
-import type { Happening } from './driver.ts';
+import type { DriverInput } from './driver.ts';
 
 /** Timeout for a peer in milliseconds, and maximum number of peers that are asked in turn. */
 const answerMsMax = 2_000;
@@ -28,7 +28,7 @@ export type RequestEffect = Extract<Effect, { kind: 'request' }>;
 export async function askPeers(
   network: Network,
   { id, prefer, request }: RequestEffect,
-): Promise<Extract<Happening, { kind: 'answered' }>> {
+): Promise<Extract<DriverInput, { kind: 'answered' }>> {
   const body = syncRequestCodec.encode(request);
   const others = shuffled(network.peers().filter((peer) => peer !== prefer));
   const peers = prefer === null || prefer === '' ? others : [prefer, ...others];

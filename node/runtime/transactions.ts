@@ -13,13 +13,13 @@ import { recent } from '../../protocol/lru.ts';
 import { hasRoomFor, transactionFault } from '../../protocol/replica/transactions.ts';
 import type { SealedBlock } from '../../protocol/replica/wire.ts';
 import type { Driver } from './driver.ts';
-import type { AnwansiNode } from './types.ts';
+import type { AnwansiNode } from './node-interface.ts';
 
 /** Transactions that are remembered: of those submitted here, and of those in final blocks. */
 const knownCountMax = 4_096;
 
 /** A memory of transactions, which ends with the node: none of them waits longer than a minute. */
-export type TransactionBook = {
+export type TransactionTracker = {
   readonly add: (signed: SignedTransaction) => void;
   /** Takes in the transactions of blocks that became final, up to this chain. */
   readonly follow: (blocks: readonly SealedBlock[], chain: ChainState) => void;
@@ -35,7 +35,7 @@ type Entry = {
   refusal?: string | null;
 };
 
-export function createTransactionBook(): TransactionBook {
+export function createTransactionBook(): TransactionTracker {
   const submitted = recent<Entry>(knownCountMax);
   const ordered = recent<Entry>(knownCountMax);
   let last: ChainState | null = null;
@@ -62,7 +62,7 @@ export function createTransactionBook(): TransactionBook {
 
 /** What others may ask of a node about transactions. */
 export function transactionAnswers(
-  { find, add, chain }: TransactionBook,
+  { find, add, chain }: TransactionTracker,
   driver: Pick<Driver, 'state' | 'take'>,
 ): Pick<AnwansiNode, 'submitTransaction' | 'transaction'> {
   const judge = (signed: SignedTransaction): Verdict => {

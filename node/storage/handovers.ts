@@ -1,7 +1,7 @@
 /** Keeps the handovers between epochs, which receipts and state proofs of later epochs carry. */
 import { mark } from '../../protocol/assert.ts';
 import { uint64 } from '../../protocol/crypto/hash.ts';
-import { isClosed } from '../../protocol/ledger/succession.ts';
+import { isClosed } from '../../protocol/ledger/epochs/epoch-change.ts';
 import { type Handover, handoverCodec, proveHandover } from '../../protocol/receipt/handover.ts';
 import type { Effect } from '../../protocol/replica/effect.ts';
 import type { Store, StoreChange } from '../ports.ts';

@@ -111,13 +111,13 @@ export async function readCertificate(store: Store, height: number): Promise<Cer
 }
 
 /** What made the end of an epoch final: blocks above it, and a certificate of the last of them. */
-export type Overrun = {
+export type EpochEndProof = {
   readonly blocks: readonly SealedBlock[];
   readonly certificate: Certificate;
 };
 
 /** That of a height; null if it ended no epoch, or became final without blocks above it. */
-export async function readOverrun(store: Store, height: number): Promise<Overrun | null> {
+export async function readOverrun(store: Store, height: number): Promise<EpochEndProof | null> {
   const bytes = await store.get('overrun', uint64(height));
   const answer = bytes === null ? null : syncResponseCodec.decode(bytes);
   if (answer?.kind !== 'final' || answer.certificate === null) return null;

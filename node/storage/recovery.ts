@@ -28,7 +28,7 @@ import { type SealedBlock, sealedBlockCodec } from '../../protocol/replica/wire.
 import type { Bucket, Store } from '../ports.ts';
 import { StorageError } from './error.ts';
 import { readFrontier } from './history.ts';
-import { type Overrun, pages, readBlock, readCertificate, readOverrun } from './records.ts';
+import { type EpochEndProof, pages, readBlock, readCertificate, readOverrun } from './records.ts';
 
 /**
  * Everything that a replica needs to continue. If the stored state does not match the stored final
@@ -144,7 +144,7 @@ async function lastHeight(store: Store, bucket: Bucket): Promise<number> {
 }
 
 /** The block that the certificate of a final one names: itself, or the last of those above it. */
-function certifiedHash(hash: Uint8Array, overrun: Overrun | null): Uint8Array {
+function certifiedHash(hash: Uint8Array, overrun: EpochEndProof | null): Uint8Array {
   let link = hash;
   for (const { header } of overrun?.blocks ?? [])
     link = sameBytes(header.parent, link) ? headerHash(header) : new Uint8Array(0);

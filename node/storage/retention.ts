@@ -8,7 +8,7 @@ import { StateCursor } from '../../protocol/ledger/state.ts';
 import { readListStretches } from '../../protocol/merkle/blob.ts';
 import { isCid, listCid } from '../../protocol/merkle/cid.ts';
 import { digestBytes, jobLifeMsMax } from '../../protocol/params.ts';
-import { openJobs } from '../../protocol/replica/offer.ts';
+import { openJobs } from '../../protocol/replica/block-content.ts';
 import { immediate, unhurried } from '../async.ts';
 import type { Bucket, Store, StoreChange } from '../ports.ts';
 import type { Blobs } from './blobs.ts';

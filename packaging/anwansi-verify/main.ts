@@ -4,16 +4,16 @@ import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { Worker as Thread } from 'node:worker_threads';
 import { foldAndRender, type PageWorker } from '../../node/browser/executor.ts';
+import { CliError, exitCodes, usageError } from '../../node/cli/frame/error.ts';
+import { type Output, openOutput } from '../../node/cli/frame/output.ts';
+import { tellReceipt, tellStateProof } from '../../node/cli/print/audit.ts';
 import {
   type ProgramCopy,
   readProof,
   readTrust,
   refuseJobOptions,
   writeProved,
-} from '../../node/cli/audit-files.ts';
-import { tellReceipt, tellStateProof } from '../../node/cli/audit-text.ts';
-import { CliError, exitCodes, usageError } from '../../node/cli/error.ts';
-import { type Output, openOutput } from '../../node/cli/output.ts';
+} from '../../node/cli/shared/audit-files.ts';
 import { nativeSuite } from '../../node/crypto.ts';
 import { checkInput, openFile } from '../../node/program/files.ts';
 import { readInputCopy } from '../../node/program/input-copy.ts';

@@ -13,7 +13,6 @@ import { readInputCopy } from '../../node/program/input-copy.ts';
 import { savedText } from '../../node/saved-text.ts';
 import { hex, sameBytes, utf8 } from '../../protocol/brand.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
-import { moduleMagic } from '../../protocol/execution/module.ts';
 import { programBytesMax } from '../../protocol/params.ts';
 import { isAnswerProof } from '../../protocol/receipt/answer-proof.ts';
 import { auditReceipt, concludeAudit } from '../../protocol/receipt/audit.ts';
@@ -26,6 +25,7 @@ import {
   type Trust,
   trustTextLengthMax,
 } from '../../protocol/receipt/trust.ts';
+import { moduleMagic } from '../../protocol/wasm/outline.ts';
 import { byId, count, visible } from '../elements.ts';
 import { type Report, receiptReport, stateReport } from './report.ts';
 

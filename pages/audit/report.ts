@@ -5,10 +5,10 @@ import {
   dateText,
   type QuestionRow,
   questionRows,
-} from '../../node/cli/question-text.ts';
-import { entryWords } from '../../node/cli/state-text.ts';
+} from '../../node/cli/print/question.ts';
+import { entryWords } from '../../node/cli/print/state.ts';
 import { hex } from '../../protocol/brand.ts';
-import { formatStateKey } from '../../protocol/ledger/entry.ts';
+import { formatStateKey } from '../../protocol/ledger/state-entry.ts';
 import { type Audit, type Conclusion, failureSentence } from '../../protocol/receipt/audit.ts';
 import type { AuditVerdict, Finding } from '../../protocol/receipt/finding.ts';
 import { sourceOf } from '../../protocol/receipt/question.ts';

@@ -2,7 +2,7 @@
 
 import { isEnd } from '../../node/client/gateway.ts';
 import type { JobView } from '../../node/client/http.ts';
-import { outlast, outlastEach } from '../../node/client/patience.ts';
+import { outlast, outlastEach } from '../../node/client/retry.ts';
 import { byId, count, element, visible } from '../elements.ts';
 import { openGuess } from './guess.ts';
 import { chosenJob } from './jobs.ts';

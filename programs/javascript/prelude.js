@@ -1,5 +1,5 @@
 // Runs in every program that is written in JavaScript, before the author's code: between the bytes
-// of the ABI and the author's functions. `node/program/javascript/` calls what it returns.
+// of the ABI and the author's functions. `node/authoring/javascript/` calls what it returns.
 (() => {
   const { parse, stringify } = JSON;
   const { defineProperty, getPrototypeOf, keys } = Object;

@@ -9,7 +9,7 @@
  * - After `latestMs` it can no longer be ordered, and its signer may safely sign another.
  *
  * What can be judged from the transaction alone is judged here; balance, time and replay depend on
- * the chain (`../ledger/transactions.ts`). A further kind of action is a variant of `actionShape` here
+ * the chain (`../ledger/accounts/transactions.ts`). A further kind of action is a variant of `actionShape` here
  * and an entry of `applied` there. The rules are in spec/protocol/account.md.
  */
 import { mark } from '../assert.ts';

@@ -3,7 +3,7 @@ import { assert, mark } from '../assert.ts';
 import { type Digest, hash } from '../crypto/hash.ts';
 import { stream } from '../crypto/stream.ts';
 import { itemCountMax } from '../params.ts';
-import { atOnce, type Stretches, stretchHashCount } from '../steps.ts';
+import { atOnce, type Resumable, stretchHashCount } from '../steps.ts';
 
 /** What identifies the noise of one seat on one subtask. All of it is public once the beacon is. */
 export type NoiseQuestion = {
@@ -44,7 +44,7 @@ export function foldPlan(seed: Uint8Array, count: number): readonly number[] {
 }
 
 /** The same plan, computed incrementally. */
-export function* foldPlanStretches(seed: Uint8Array, count: number): Stretches<Int32Array> {
+export function* foldPlanStretches(seed: Uint8Array, count: number): Resumable<Int32Array> {
   assert(Number.isSafeInteger(count) && count >= 1 && count <= itemCountMax, 'a subtask has items');
   const chance = stream(seed);
   const order = yield* chance.shuffledStretches(count);

@@ -5,7 +5,7 @@ import type { Digest } from '../crypto/hash.ts';
 import { leafHash, listProofShape, verifyInclusion } from '../merkle/list.ts';
 import { type LeafHasher, type ListTree, listTreeStretches, treeProof } from '../merkle/tree.ts';
 import { digestBytes, itemCountMax, subtaskCountMax } from '../params.ts';
-import { atOnce, type Stretches } from '../steps.ts';
+import { atOnce, type Resumable } from '../steps.ts';
 import {
   itemLeaf,
   itemLeafHasher,
@@ -34,7 +34,7 @@ export function laneTranscript(works: readonly SubtaskWork[]): LaneTranscript {
 }
 
 /** The same commitment, computed incrementally. */
-export function* laneTranscriptStretches(works: readonly SubtaskWork[]): Stretches<LaneTranscript> {
+export function* laneTranscriptStretches(works: readonly SubtaskWork[]): Resumable<LaneTranscript> {
   assert(
     works.every((work, at) => at === 0 || works[at - 1]!.subtask < work.subtask),
     'the subtasks of a lane rise',

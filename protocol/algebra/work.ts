@@ -22,7 +22,7 @@ import { type Digest, hash } from '../crypto/hash.ts';
 import { leafHash } from '../merkle/list.ts';
 import { type LeafHasher, type ListTree, listTreeStretches } from '../merkle/tree.ts';
 import { digestBytes } from '../params.ts';
-import { atOnce, type Stretches, stretchHashCount } from '../steps.ts';
+import { atOnce, type Resumable, stretchHashCount } from '../steps.ts';
 import { combineEntry, itemSalt } from './noise.ts';
 import type { ItemFailureClass, ItemResult, SubtaskResult } from './result.ts';
 
@@ -129,7 +129,7 @@ export function subtaskWork(trace: SubtaskTrace, saltKey: Uint8Array): SubtaskWo
 export function* subtaskWorkStretches(
   trace: PackedTrace,
   saltKey: Uint8Array,
-): Stretches<SubtaskWork> {
+): Resumable<SubtaskWork> {
   const { subtask, first, states, hashes } = trace;
   const committed = committedCount(trace);
   const leaves = itemLeafHasher({ subtask, first, states, hashes, saltKey });
@@ -215,7 +215,7 @@ function resultOf(trace: PackedTrace, committed: number): SubtaskResult {
  * The root of tree B: the evaluation itself, in the seat's order and bracket.
  * @see spec/protocol/algebra.md N15, N16
  */
-function* evaluationRoot({ plan, first, states, hashes, folds }: PackedTrace): Stretches<Digest> {
+function* evaluationRoot({ plan, first, states, hashes, folds }: PackedTrace): Resumable<Digest> {
   const count = states.length;
   assert(
     folds !== null && plan.length === 2 * count - 1 && folds.length === (count - 1) * digestBytes,

@@ -2,9 +2,10 @@
 import { mark, unreachable } from '../assert.ts';
 import { hex } from '../brand.ts';
 import type { Digest } from '../crypto/hash.ts';
-import { signVote } from './ballot.ts';
 import { bearing, entered } from './chain.ts';
 import { type Certificate, type Vote, type VoteKind, votesOf } from './message.ts';
+import { Versions } from './persistent-map.ts';
+import { signVote } from './sign-vote.ts';
 import {
   type EngineEffect,
   type EngineRules,
@@ -17,7 +18,6 @@ import {
   withRecord,
 } from './state.ts';
 import { accuse, certify, contradiction, count, keep, room, settled } from './tally.ts';
-import { Versions } from './versions.ts';
 
 /**
  * A step under construction: `state` is replaced, never mutated, so that the old one stays valid.

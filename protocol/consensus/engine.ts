@@ -11,8 +11,8 @@
  * The host gives it the time, announces blocks, and says which are valid. It must make a vote
  * durable before the vote leaves the machine.
  *
- * An input goes through `intake.ts` (validation), `tally.ts` (counting) and `advance.ts` (what
- * follows). `ballot.ts` signs all votes and asserts the safety rules: at most one Notar vote in a
+ * An input goes through `validate.ts` (validation), `tally.ts` (counting) and `advance.ts` (what
+ * follows). `sign-vote.ts` signs all votes and asserts the safety rules: at most one Notar vote in a
  * view, never both Final and Skip, and no block that skips an open view.
  *
  * The rules and the safety argument are in spec/protocol/consensus.md.
@@ -21,10 +21,8 @@ import { assert, mark, unreachable } from '../assert.ts';
 import { hex, unhex } from '../brand.ts';
 import { type Digest, zeroDigest } from '../crypto/hash.ts';
 import { castVote, type EngineDraft, follow, wantBlock } from './advance.ts';
-import { mayNotarize } from './ballot.ts';
 import { parentOf, supportOf, surveyed } from './chain.ts';
 import { checkLog } from './error.ts';
-import { onAnnounced, onCertificate, onProposed, onValidated, onVote } from './intake.ts';
 import {
   type BlockRef,
   type Certificate,
@@ -32,6 +30,8 @@ import {
   type Vote,
   voteMessage,
 } from './message.ts';
+import { Versions } from './persistent-map.ts';
+import { mayNotarize } from './sign-vote.ts';
 import {
   type EngineInput,
   type EngineRules,
@@ -44,7 +44,7 @@ import {
 } from './state.ts';
 import { count, emptyTally, keep, room } from './tally.ts';
 import { nextWake, rebased, skipDueAt } from './timer.ts';
-import { Versions } from './versions.ts';
+import { onAnnounced, onCertificate, onProposed, onValidated, onVote } from './validate.ts';
 
 export type {
   EngineEffect,

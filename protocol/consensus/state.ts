@@ -2,8 +2,8 @@
 import { type Hex, hex } from '../brand.ts';
 import type { Digest } from '../crypto/hash.ts';
 import type { BlockRef, Certificate, CheckRules, Vote, VoteKind } from './message.ts';
+import type { Versions } from './persistent-map.ts';
 import { emptyTally, type Tally } from './tally.ts';
-import type { Versions } from './versions.ts';
 
 /**
  * Maximum number of unrequested blocks that are kept of one view; more than one proves that its

@@ -1,7 +1,7 @@
 /** Uniform random integers and shuffles from a seed. */
 import { assert, mark } from '../assert.ts';
 import { digestBytes, itemCountMax } from '../params.ts';
-import { atOnce, type Stretches, stretchHashCount } from '../steps.ts';
+import { atOnce, type Resumable, stretchHashCount } from '../steps.ts';
 import { sha256 } from './hash.ts';
 
 /** Values that one word of a stream can have. */
@@ -16,7 +16,7 @@ export type Stream = {
   /** A uniformly random permutation of `0..n-1`; n up to 2^20. */
   readonly shuffled: (n: number) => number[];
   /** The same, computed incrementally. */
-  readonly shuffledStretches: (n: number) => Stretches<Int32Array>;
+  readonly shuffledStretches: (n: number) => Resumable<Int32Array>;
 };
 
 /** The stream of a 32-byte seed, from its beginning. @see spec/protocol/crypto.md K16 to K19 */
@@ -55,7 +55,7 @@ export function stream(seed: Uint8Array): Stream {
     return value % n;
   };
 
-  const shuffledStretches = function* (n: number): Stretches<Int32Array> {
+  const shuffledStretches = function* (n: number): Resumable<Int32Array> {
     assert(Number.isSafeInteger(n) && n >= 0 && n <= itemCountMax, 'a shuffle is of 0 to 2^20');
     const order = new Int32Array(n);
     for (let index = 0; index < n; index++) order[index] = index;

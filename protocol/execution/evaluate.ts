@@ -1,4 +1,15 @@
-/** Evaluates a subtask: maps its items in the order of a plan and combines the values. */
+/**
+ * Evaluates a subtask: maps its items in the order of a plan and combines the values.
+ *
+ * - A *step* is one call of a program: its value and fuel, or the class of its failure.
+ * - A *plan* (`../algebra/noise.ts`) is the order and bracketing in which one seat works.
+ * - A *fold* combines the values of subtasks to the value of a lane or a job.
+ *
+ * The host makes the calls, in whatever sandbox it has; this folder decides which calls there are and
+ * what their outcomes mean. `fuel.ts` has what a call costs before it runs.
+ *
+ * The rules are in spec/protocol/execution.md.
+ */
 import type { ItemFailureClass } from '../algebra/result.ts';
 import { assert, mark } from '../assert.ts';
 import { digestBytes } from '../params.ts';

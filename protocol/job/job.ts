@@ -59,7 +59,7 @@ export type Adversary = (typeof adversaryDenominators)[number];
 
 /** The text forms of the assumed adversarial share; `max` means f seats. */
 export const adversaryWords = ['max', '1/20', '1/10', '1/5'] as const;
-export type AdversaryWord = (typeof adversaryWords)[number];
+export type AdversaryName = (typeof adversaryWords)[number];
 
 export const jobShape = struct({
   version: uint(255),
@@ -126,6 +126,6 @@ export function itemCount(job: Job): number {
 }
 
 /** The denominator that sampling counts with. */
-export function adversaryDenominator(word: AdversaryWord): Adversary {
+export function adversaryDenominator(word: AdversaryName): Adversary {
   return adversaryDenominators[adversaryWords.indexOf(word)]!;
 }

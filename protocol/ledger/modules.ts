@@ -1,16 +1,16 @@
 /** The modules of the ledger, each with the rules for a part of the state. */
 import { knowsStatement } from '../job/statement.ts';
+import { orderTransaction } from './accounts/transactions.ts';
 import type { BlockItem, ItemOf } from './block.ts';
 import type { LedgerRules } from './chain.ts';
 import type { BlockContext } from './context.ts';
-import { drawJobs, drawWaves } from './draw.ts';
-import { type EndedJob, endLanes } from './end.ts';
-import { drawHiddenJobs, endHiddenJobs } from './hidden-jobs.ts';
-import { orderJob, orderSeatStatement } from './items.ts';
+import { beginEpoch, endEpoch } from './epochs/epoch-change.ts';
+import { drawJobs, drawWaves } from './jobs/draw.ts';
+import { type EndedJob, endLanes } from './jobs/end.ts';
+import { drawHiddenJobs, endHiddenJobs } from './jobs/hidden-jobs.ts';
+import { orderJob, orderSeatStatement } from './jobs/order.ts';
 import { endMachines } from './machines/machines.ts';
 import type { StateCursor } from './state.ts';
-import { beginEpoch, endEpoch } from './succession.ts';
-import { orderTransaction } from './transactions.ts';
 
 /** Orders one item. Returns null, or the code of a refusal, which leaves the state as it was. */
 type OrderItem<Item> = (

@@ -1,12 +1,12 @@
 /** Typed access to the state: accounts, jobs, lanes and recent blocks under one root. */
 import { seatShape } from '../account/seat.ts';
-import { type LaneState, laneCodec } from '../aggregation/lane.ts';
 import { assert } from '../assert.ts';
 import { concatBytes, type Hex, hex, unhex, utf8 } from '../brand.ts';
 import { type Codec, codec } from '../codec/codec.ts';
 import { bigUint, fixedBytes, list, type ShapeOf, struct, uint } from '../codec/schema.ts';
 import { uint64 } from '../crypto/hash.ts';
-import { type HiddenLane, hiddenLaneCodec } from '../hidden/lane.ts';
+import { type HiddenLane, hiddenLaneCodec } from '../lane/hidden/lane.ts';
+import { type LaneState, laneCodec } from '../lane/revealed/lane.ts';
 import { mapGet, mapUpdate, type StateMap } from '../merkle/map.ts';
 import {
   digestBytes,
@@ -29,9 +29,9 @@ import {
   type Member,
   membersCodec,
   type SeatChange,
-} from './epoch.ts';
+} from './epochs/epoch.ts';
 import { type Seat, seatSetCodec, tokensMax } from './genesis.ts';
-import { type JobRecord, recordCodec } from './record.ts';
+import { type JobRecord, recordCodec } from './jobs/record.ts';
 
 /** Heights that the state remembers: anchors, proposers and views of recent blocks. */
 export const recentHeightCount = 8_192;

@@ -10,9 +10,9 @@
  * Each block goes through three phases, in which every module takes part:
  *
  * 1. *begin*: the lanes of jobs in the parent block are drawn from the beacon of this one, and the
- *    next waves of open lanes (`draw.ts`).
- * 2. *order*: the items are checked and applied one by one (`items.ts`).
- * 3. *end*: lanes are closed, finished jobs are settled and paid (`end.ts`).
+ *    next waves of open lanes (`jobs/draw.ts`).
+ * 2. *order*: the items are checked and applied one by one (`jobs/order.ts`).
+ * 3. *end*: lanes are closed, finished jobs are settled and paid (`jobs/end.ts`).
  *
  * `draftBlock` makes a block as its leader, and leaves out what is refused. `applyBlock` checks the
  * block of another seat, and refuses it whole if one item is refused.
@@ -29,12 +29,12 @@ import { beaconInput, nextBeacon } from '../sampling/beacon.ts';
 import { type BlockItem, blockItemCodec, decodeBody, itemsRoot } from './block.ts';
 import { type ChainState, childHistory, type LedgerRules } from './chain.ts';
 import type { BlockContext } from './context.ts';
-import type { EndedJob } from './end.ts';
+import { isClosed, rulesOnParent } from './epochs/epoch-change.ts';
 import { type Header, headerHash } from './header.ts';
 import { refusalOf, unlessFault } from './item-fault.ts';
+import type { EndedJob } from './jobs/end.ts';
 import { ledgerModules, orderItem } from './modules.ts';
 import { StateCursor } from './state.ts';
-import { isClosed, rulesOnParent } from './succession.ts';
 
 /** The part of a header that a leader chooses or proves; the rest follows from the items. */
 export type BlockSeal = {

@@ -34,7 +34,7 @@ export type Owner = {
 };
 
 /** What an update comes to. */
-export type Accounted = {
+export type UpdateBalance = {
   /** The owner's new balance. */
   readonly tokens: bigint;
   readonly entries: ReadonlyMap<string, OwnedEntry | null>;
@@ -79,7 +79,11 @@ export function costOf(batch: Batch, fuel: bigint, rate: bigint, price: bigint):
  * What an update comes to, or the code of the rule that it breaks.
  * @see spec/protocol/machine.md U3 to U9
  */
-export function accountFor(owner: Owner, received: Received, update: Update): Accounted | string {
+export function accountFor(
+  owner: Owner,
+  received: Received,
+  update: Update,
+): UpdateBalance | string {
   const { entry, price } = owner;
   const { writes, uses, sends, revokes } = update;
   const entries = new Map<string, OwnedEntry | null>();
@@ -141,7 +145,7 @@ function fund(
   { address: from, price }: Owner,
   received: Received,
   sends: readonly Message[],
-): Pick<Accounted, 'batches' | 'refund'> | null {
+): Pick<UpdateBalance, 'batches' | 'refund'> | null {
   const targets = new Map<string, Message[]>();
   for (const message of sends) {
     const target = hex(message.to.to);

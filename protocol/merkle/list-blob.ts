@@ -6,7 +6,7 @@ import { bytesUpTo, list } from '../codec/schema.ts';
 import { sha256 } from '../crypto/hash.ts';
 import { recent } from '../lru.ts';
 import { cidBytes, itemCountMax } from '../params.ts';
-import { atOnce, type Stretches, stretchHashCount } from '../steps.ts';
+import { atOnce, type Resumable, stretchHashCount } from '../steps.ts';
 import { type Cid, cidCodec, cidDigest, isCid, listCid, listCodec } from './cid.ts';
 import { leafHash, listRoot } from './list.ts';
 import { listTreeStretches } from './tree.ts';
@@ -51,7 +51,7 @@ export function listBlob(entries: readonly Uint8Array[]): ListBlob {
 }
 
 /** The same, computed incrementally; the list counts as verified from then on. */
-export function* listBlobStretches(entries: readonly Uint8Array[]): Stretches<ListBlob> {
+export function* listBlobStretches(entries: readonly Uint8Array[]): Resumable<ListBlob> {
   let length = headBytes(entries.length);
   for (const entry of entries) length += headBytes(entry.length) + entry.length;
   const sized = entries.every((entry) => entry.length <= listEntryBytesMax);
@@ -96,7 +96,7 @@ export function isListBlob(cid: Uint8Array, bytes: Uint8Array): boolean {
 export function* readListStretches(
   cid: Uint8Array,
   bytes: Uint8Array,
-): Stretches<PackedList | null> {
+): Resumable<PackedList | null> {
   mark('M30');
   if (!isCid(cid) || cidCodec(cid) !== listCodec || bytes.length > listBlobBytesMax) return null;
   const ends = yield* entryEnds(bytes);
@@ -122,7 +122,7 @@ export function* readListStretches(
 function* rootStretches(
   count: number,
   entryAt: (index: number) => Uint8Array,
-): Stretches<Uint8Array> {
+): Resumable<Uint8Array> {
   if (count === 0) return listRoot([]);
   const tree = yield* listTreeStretches(count, (index, target, at) => {
     target.set(leafHash(entryAt(index)), at);
@@ -131,7 +131,7 @@ function* rootStretches(
 }
 
 /** Where each entry ends, or null for bytes that are not the canonical encoding of a list. */
-function* entryEnds(bytes: Uint8Array): Stretches<Uint32Array | null> {
+function* entryEnds(bytes: Uint8Array): Resumable<Uint32Array | null> {
   const count = readHead(bytes, 0, arrayMajor);
   if (count === null || count > listEntryCountMax || count > bytes.length) return null;
   const ends = new Uint32Array(count);

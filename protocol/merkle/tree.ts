@@ -2,7 +2,7 @@
 import { assert, mark } from '../assert.ts';
 import { type Digest, sha256 } from '../crypto/hash.ts';
 import { digestBytes } from '../params.ts';
-import { type Stretches, stretchHashCount } from '../steps.ts';
+import { type Resumable, stretchHashCount } from '../steps.ts';
 
 /** Leaf hashes are not stored; those of a block of this size are recomputed for a proof. */
 export const treeBlockLeafCount = 64;
@@ -48,7 +48,7 @@ function blockOf(size: number, index: number, leafHash: LeafHasher): Uint8Array 
  * @param size - Leaves, at least one.
  * @see spec/protocol/merkle.md M2
  */
-export function* listTreeStretches(size: number, leafHash: LeafHasher): Stretches<ListTree> {
+export function* listTreeStretches(size: number, leafHash: LeafHasher): Resumable<ListTree> {
   assert(Number.isSafeInteger(size) && size >= 1, 'a packed tree has leaves');
   mark('M2');
   const blocks = Math.floor((size + treeBlockLeafCount - 1) / treeBlockLeafCount);

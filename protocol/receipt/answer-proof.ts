@@ -3,7 +3,7 @@ import { type Codec, codec } from '../codec/codec.ts';
 import { bytesUpTo, list, type ShapeOf, struct, text, uint } from '../codec/schema.ts';
 import { messageShape } from '../machine/value.ts';
 import { programBytesMax } from '../params.ts';
-import { frontVersion } from './front.ts';
+import { frontVersion } from './magic.ts';
 
 export const answerProofMagic = 'anwansi-answer-proof';
 export const answerProofVersion = 1;

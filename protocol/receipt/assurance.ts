@@ -1,15 +1,16 @@
 /** What a receipt guarantees: the assumption, the error bound, and the reader's policy. */
-import type { LaneRules } from '../aggregation/lane.ts';
-import { isReopened } from '../aggregation/walk.ts';
+
 import { mark } from '../assert.ts';
 import { faultyMax } from '../consensus/seats.ts';
 import type { Job } from '../job/job.ts';
-import { hiddenRules, hidesClaims, laneRules } from '../ledger/record.ts';
+import type { LaneRules } from '../lane/lane.ts';
+import { isReopened } from '../lane/revealed/votes.ts';
+import { hiddenRules, hidesClaims, laneRules } from '../ledger/jobs/record.ts';
 import { compare, formatRatio, larger, one, type Ratio, ratio, zero } from '../ratio.ts';
 import { jointBound, laneBound } from '../sampling/accept.ts';
 import { acceptedRisk, drawBudget } from '../sampling/plan.ts';
-import type { HeaderAt, Network, ProvedRecord } from './case.ts';
-import { holds, type Ruling, untold } from './finding.ts';
+import type { HeaderAt, Network, ProvedRecord } from './finality.ts';
+import { type CheckOutcome, holds, untold } from './finding.ts';
 import type { AuditedLane } from './lane.ts';
 import { type Policy, policyAdversarial, policyLoss } from './trust.ts';
 
@@ -194,7 +195,7 @@ export function assuranceSentence(assurance: Assurance): string {
  * Compares the job with the reader's policy: its signed values, and its bound where that is larger.
  * @see spec/protocol/receipt.md V39, V40
  */
-export function checkPolicy(assurance: Assurance, policy: Policy): Ruling<true> {
+export function checkPolicy(assurance: Assurance, policy: Policy): CheckOutcome<true> {
   const worth = assuranceSentence(assurance);
   const least = policyAdversarial(policy, assurance.seats);
   // Whoever accepts jobs without checks asks for no assurance.

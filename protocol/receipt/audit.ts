@@ -5,8 +5,8 @@
  * what a quorum of the seats signed, nothing in it is believed. The checks, in order:
  *
  * 1. network, finality, record, history: the job's record is in the state of a final block
- *    (`case.ts`), signed by the seats of the genesis or by later ones (`handover.ts`).
- * 2. job, draw: the job is valid, and the seats were drawn by the beacon (`drawing.ts`).
+ *    (`finality.ts`), signed by the seats of the genesis or by later ones (`handover.ts`).
+ * 2. job, draw: the job is valid, and the seats were drawn by the beacon (`draw.ts`).
  * 3. lanes: their statements lead to the accepted results (`lane.ts`, `replay.ts`).
  * 4. question: the program is the job's, and is compared with the reader's, as is the input
  *    (`question.ts`).
@@ -30,9 +30,11 @@ import type { CryptoSuite } from '../crypto/suite.ts';
 import type { FoldFuel } from '../execution/evaluate.ts';
 import type { Job } from '../job/job.ts';
 import { laneSubtasks } from '../job/split.ts';
-import type { JobPlan, JobRecord } from '../ledger/record.ts';
+import type { JobPlan, JobRecord } from '../ledger/jobs/record.ts';
 import { blobCid } from '../merkle/blob.ts';
 import { type Assurance, assuranceOf, checkPolicy } from './assurance.ts';
+import { checkDraw, checkJob } from './draw.ts';
+import { ReceiptError } from './error.ts';
 import {
   checkFinality,
   checkHistory,
@@ -42,18 +44,16 @@ import {
   type Network,
   networkOfJob,
   type ProvedRecord,
-} from './case.ts';
-import { checkDraw, checkJob } from './drawing.ts';
-import { ReceiptError } from './error.ts';
+} from './finality.ts';
 import {
   type AuditVerdict,
   type Check,
+  type CheckOutcome,
   checks,
   type Finding,
   fails,
   findingOf,
   holds,
-  type Ruling,
   skips,
   untold,
   verdictOf,
@@ -119,7 +119,7 @@ export type Audit = {
   readonly lanes: readonly LaneReport[] | null;
   readonly work: FoldWork | null;
   readonly failure: JobFailure | null;
-  readonly reexecution: Ruling<readonly ReexecutionTask[]> | null;
+  readonly reexecution: CheckOutcome<readonly ReexecutionTask[]> | null;
 };
 
 /** The outcome of {@link FoldWork} in a sandbox. */
@@ -170,7 +170,7 @@ export function auditReceipt(
   options: AuditOptions = {},
 ): Audit {
   const findings: Finding[] = [];
-  const tell = <T>(check: Check, ruling: Ruling<T>, lane: number | null = null): T | null => {
+  const tell = <T>(check: Check, ruling: CheckOutcome<T>, lane: number | null = null): T | null => {
     findings.push(findingOf(check, ruling, lane));
     return ruling.value;
   };
@@ -194,7 +194,7 @@ export function auditReceipt(
   return { ...audit, verdict: concludeAudit(audit, nothingRun).verdict };
 }
 
-type Tell = <T>(check: Check, ruling: Ruling<T>, lane?: number | null) => T | null;
+type Tell = <T>(check: Check, ruling: CheckOutcome<T>, lane?: number | null) => T | null;
 
 /** A receipt whose lanes are all valid. */
 type SoundReceipt = {
@@ -252,7 +252,7 @@ function gatherEvidence(
   };
 }
 
-function readReceipt(bytes: Uint8Array): Ruling<Receipt> {
+function readReceipt(bytes: Uint8Array): CheckOutcome<Receipt> {
   try {
     const receipt = parseReceipt(bytes);
     return holds(`${bytes.length} bytes, read and written again alike`, receipt);
@@ -287,7 +287,7 @@ function checkLanes(
 }
 
 /** @see spec/protocol/receipt.md V49, V50 */
-function checkProgram({ program }: Receipt, job: Job): Ruling<true> {
+function checkProgram({ program }: Receipt, job: Job): CheckOutcome<true> {
   if (!sameBytes(blobCid(program), job.program)) {
     mark('V49');
     return fails('AUDIT_PROGRAM', "the program is not the job's");
@@ -362,7 +362,7 @@ export function concludeAudit(audit: Audit, outcome: AuditOutcome): Conclusion {
   return { findings, verdict, code, result: rendered ? outcome.fold.result : null, failure };
 }
 
-function checkFold({ failure }: Audit, fold: FoldOutcome): Ruling<true> {
+function checkFold({ failure }: Audit, fold: FoldOutcome): CheckOutcome<true> {
   if (failure !== null) {
     mark('V51');
     return holds(failureSentence(failure), true);

@@ -37,7 +37,7 @@ export type Finding = {
 export type AuditVerdict = 'verified' | 'refuted' | 'cannot-tell';
 
 /** The outcome of a check. Without a value, the checks that depend on it are skipped. */
-export type Ruling<T> = {
+export type CheckOutcome<T> = {
   readonly status: FindingStatus;
   readonly code: string | null;
   readonly because: string;
@@ -45,29 +45,29 @@ export type Ruling<T> = {
 };
 
 /** The check passed. */
-export function holds<T>(because: string, value: T): Ruling<T> {
+export function holds<T>(because: string, value: T): CheckOutcome<T> {
   return { status: 'ok', code: null, because, value };
 }
 
 /** The check failed. */
-export function fails(code: string, because: string): Ruling<never> {
+export function fails(code: string, because: string): CheckOutcome<never> {
   return { status: 'failed', code, because, value: null };
 }
 
 /** It cannot be decided; with a value, the audit continues. */
-export function untold<T>(code: string, because: string, value: T | null = null): Ruling<T> {
+export function untold<T>(code: string, because: string, value: T | null = null): CheckOutcome<T> {
   return { status: 'unknown', code, because, value };
 }
 
 /** It is skipped. */
-export function skips(code: string, because: string): Ruling<never> {
+export function skips(code: string, because: string): CheckOutcome<never> {
   return { status: 'skipped', code, because, value: null };
 }
 
 /** The finding for a ruling. */
 export function findingOf(
   check: Check,
-  ruling: Ruling<unknown>,
+  ruling: CheckOutcome<unknown>,
   lane: number | null = null,
 ): Finding {
   const { status, code, because } = ruling;

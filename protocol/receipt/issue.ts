@@ -1,4 +1,4 @@
-/** Issue the receipt of a settled or failed job from what a node keeps. */
+/** Issues the receipt of a settled or failed job from what a node keeps. */
 import { type LaneLeaf, laneRoot } from '../algebra/result.ts';
 import { assert, mark } from '../assert.ts';
 import { sameBytes } from '../brand.ts';
@@ -6,10 +6,10 @@ import type { Certificate } from '../consensus/message.ts';
 import type { Digest } from '../crypto/hash.ts';
 import type { SignedJob } from '../job/job.ts';
 import { jobsIn, statementsIn } from '../ledger/block.ts';
-import type { ProvedEnd } from '../ledger/end.ts';
 import { type Genesis, genesisCodec } from '../ledger/genesis.ts';
 import { type Header, headerHash } from '../ledger/header.ts';
-import { type JobRecord, recordCodec } from '../ledger/record.ts';
+import type { ProvedEnd } from '../ledger/jobs/end.ts';
+import { type JobRecord, recordCodec } from '../ledger/jobs/record.ts';
 import { stateKeys } from '../ledger/state.ts';
 import { blobCid } from '../merkle/blob.ts';
 import { listRoot } from '../merkle/list.ts';

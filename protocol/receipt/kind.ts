@@ -1,5 +1,5 @@
 /** Detects by its first bytes whether a file is a receipt or a state proof. */
-import { frontVersion } from './front.ts';
+import { frontVersion } from './magic.ts';
 import { receiptMagic } from './receipt.ts';
 import { stateProofMagic } from './state-proof.ts';
 

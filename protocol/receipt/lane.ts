@@ -1,13 +1,14 @@
 /** Checks one lane of a receipt: its log, its acceptance, its results and its value. */
-import { type SlotVerdict, slotVerdict } from '../aggregation/lane.ts';
-import type { WaveDraw } from '../aggregation/phases.ts';
+
 import { type LaneLeaf, laneRoot } from '../algebra/result.ts';
 import { mark } from '../assert.ts';
 import { sameBytes } from '../brand.ts';
-import { type HiddenVerdict, hiddenVerdicts } from '../hidden/votes.ts';
 import type { Job } from '../job/job.ts';
 import { laneSubtasks, subtaskItems } from '../job/split.ts';
 import { type LaneClaim, statementMessage } from '../job/statement.ts';
+import { type HiddenVerdict, hiddenVerdicts } from '../lane/hidden/votes.ts';
+import type { WaveDraw } from '../lane/lane.ts';
+import { type SlotVerdict, slotVerdict } from '../lane/revealed/lane.ts';
 import { headerHash } from '../ledger/header.ts';
 import {
   type ClosedLane,
@@ -17,18 +18,18 @@ import {
   hidesClaims,
   laneRules,
   recordCodec,
-} from '../ledger/record.ts';
+} from '../ledger/jobs/record.ts';
 import { blobCid } from '../merkle/blob.ts';
 import { listRoot } from '../merkle/list.ts';
 import { cutLane, drawId, drawSeats, laneCut } from '../sampling/draw.ts';
 import { skippedWaveViews } from '../sampling/plan.ts';
-import type { HeaderAt, Network, ProvedRecord } from './case.ts';
-import { fails, holds, type Ruling } from './finding.ts';
+import type { HeaderAt, Network, ProvedRecord } from './finality.ts';
+import { type CheckOutcome, fails, holds } from './finding.ts';
 import type { LoggedStatement, ReceiptLane } from './receipt.ts';
 import { logEntries, replayHidden, replayLane } from './replay.ts';
 
 /** What the checks of a lane need. */
-export type LaneCase = {
+export type LaneAuditInput = {
   readonly network: Network;
   readonly proved: ProvedRecord;
   readonly headerAt: HeaderAt;
@@ -38,7 +39,10 @@ export type LaneCase = {
 };
 
 /** Permutations, computed on first use. */
-export function permutations({ id, seats }: Network, headerAt: HeaderAt): LaneCase['orderOf'] {
+export function permutations(
+  { id, seats }: Network,
+  headerAt: HeaderAt,
+): LaneAuditInput['orderOf'] {
   const known = new Map<string, readonly number[]>();
   return (base, wave) => {
     const key = `${base}/${wave}`;
@@ -95,8 +99,8 @@ export function laneReport({ claim, closed, waves, seats }: AuditedLane, lane: n
 export function checkLane(
   lane: number,
   carried: ReceiptLane,
-  question: LaneCase,
-): Ruling<AuditedLane> {
+  question: LaneAuditInput,
+): CheckOutcome<AuditedLane> {
   const { record } = question.proved;
   const closed = record.lanes[lane]!;
   if (
@@ -129,7 +133,7 @@ export function checkLane(
   return holds(laneFacts(state, claim, leaves.length), { ...state, claim, leaves, value });
 }
 
-function wrong(line: string, code: string, because: string): Ruling<never> {
+function wrong(line: string, code: string, because: string): CheckOutcome<never> {
   mark(line);
   return fails(code, because);
 }
@@ -138,7 +142,7 @@ function wrong(line: string, code: string, because: string): Ruling<never> {
 function unsigned(
   lane: number,
   log: readonly LoggedStatement[],
-  { network, proved }: LaneCase,
+  { network, proved }: LaneAuditInput,
 ): string | null {
   for (const [at, { signed }] of log.entries()) {
     const { statement, signature } = signed;
@@ -153,7 +157,7 @@ function unsigned(
 }
 
 /** The draws of a lane, as its record and the headers tell them. */
-function drawsOf(lane: number, question: LaneCase): (wave: number) => WaveDraw {
+function drawsOf(lane: number, question: LaneAuditInput): (wave: number) => WaveDraw {
   const { network, proved, headerAt, orderOf } = question;
   const { record, plan } = proved;
   const { waves } = record.lanes[lane]!;
@@ -182,7 +186,11 @@ function drawsOf(lane: number, question: LaneCase): (wave: number) => WaveDraw {
   };
 }
 
-function replayed(lane: number, { log }: ReceiptLane, question: LaneCase): ReplayedLane | string {
+function replayed(
+  lane: number,
+  { log }: ReceiptLane,
+  question: LaneAuditInput,
+): ReplayedLane | string {
   const { network, proved, headerAt } = question;
   const { record, plan } = proved;
   const closed = record.lanes[lane]!;
@@ -212,7 +220,7 @@ function replayed(lane: number, { log }: ReceiptLane, question: LaneCase): Repla
 function replayedHidden(
   lane: number,
   { log }: ReceiptLane,
-  question: LaneCase,
+  question: LaneAuditInput,
 ): ReplayedLane | string {
   mark('V71');
   const { network, proved } = question;
@@ -231,7 +239,7 @@ function leafFault(
   lane: number,
   { leaves }: ReceiptLane,
   claim: LaneClaim,
-  { proved, job }: LaneCase,
+  { proved, job }: LaneAuditInput,
 ): string | null {
   const { lanes } = proved.plan;
   if (!sameBytes(laneRoot(leaves), claim.laneRoot))

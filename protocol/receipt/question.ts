@@ -5,15 +5,15 @@
  */
 import { mark } from '../assert.ts';
 import { hex, sameBytes } from '../brand.ts';
-import { programForm } from '../execution/form.ts';
-import { programManifest } from '../execution/manifest.ts';
-import { ProgramError } from '../execution/rejection.ts';
-import { isSameSource, programSource } from '../execution/source.ts';
+import { programForm } from '../input/form.ts';
 import type { Job } from '../job/job.ts';
 import { blobCid, formatCid } from '../merkle/blob.ts';
 import { listRoot } from '../merkle/list.ts';
+import { ProgramError } from '../wasm/error.ts';
+import { programManifest } from '../wasm/manifest.ts';
+import { isSameSource, programSource } from '../wasm/source.ts';
 import { bundledPrograms } from './bundled.ts';
-import { type Check, holds, type Ruling, untold } from './finding.ts';
+import { type Check, type CheckOutcome, holds, untold } from './finding.ts';
 
 /** The reader's input: the content ids of the items that the job's program cuts it into. */
 export type InputCopy =
@@ -55,7 +55,7 @@ export function questionOf(
   program: Uint8Array,
   timeMs: number,
   copies: { readonly input?: InputCopy | undefined; readonly program?: Uint8Array | undefined },
-  tell: <T>(check: Check, ruling: Ruling<T>) => T | null,
+  tell: <T>(check: Check, ruling: CheckOutcome<T>) => T | null,
 ): Question {
   const { input, parameters } = job;
   return {
@@ -107,7 +107,7 @@ function ifModule<T>(read: () => T): T | null {
 export function compareProgram(
   program: Uint8Array,
   copy: Uint8Array,
-): Ruling<Question['program']['comparison']> {
+): CheckOutcome<Question['program']['comparison']> {
   mark('V83');
   if (sameBytes(program, copy)) return holds('the job ran the program that was given', 'same');
   const [carried, given] = [sourceOf(program), sourceOf(copy)];
@@ -132,7 +132,7 @@ export function isInputOf({ input }: Job, cids: readonly Uint8Array[]): boolean 
 }
 
 /** @see spec/protocol/receipt.md V82 */
-function compareInput(job: Job, copy: InputCopy): Ruling<Question['input']['comparison']> {
+function compareInput(job: Job, copy: InputCopy): CheckOutcome<Question['input']['comparison']> {
   mark('V82');
   const other = (because: string) => untold('AUDIT_OTHER_INPUT', because, 'other' as const);
   if (job.input.kind === 'generated') return other('the job had no input, but one was given');

@@ -18,7 +18,7 @@ import { signedJobShape } from '../job/job.ts';
 import { signedStatementShape } from '../job/statement.ts';
 import { genesisCodec } from '../ledger/genesis.ts';
 import { headerShape } from '../ledger/header.ts';
-import { recordCodec } from '../ledger/record.ts';
+import { recordCodec } from '../ledger/jobs/record.ts';
 import { listProofShape } from '../merkle/list.ts';
 import { mapProofShape } from '../merkle/proof.ts';
 import {
@@ -31,9 +31,9 @@ import {
   valueBytesMax,
 } from '../params.ts';
 import { ReceiptError } from './error.ts';
-import { frontVersion } from './front.ts';
 import { handoverCountMax, handoverShape } from './handover.ts';
 import { pathShape } from './inclusion.ts';
+import { frontVersion } from './magic.ts';
 import { finalVotesShape } from './votes.ts';
 
 export const receiptMagic = 'anwansi-receipt';

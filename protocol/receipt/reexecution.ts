@@ -6,7 +6,7 @@ import { stream } from '../crypto/stream.ts';
 import type { Job } from '../job/job.ts';
 import { laneSubtasks, subtaskItems } from '../job/split.ts';
 import type { LaneClaim } from '../job/statement.ts';
-import { fails, holds, type Ruling, skips } from './finding.ts';
+import { type CheckOutcome, fails, holds, skips } from './finding.ts';
 import { isInputOf } from './question.ts';
 
 /** What a reader wants to execute again. */
@@ -44,7 +44,7 @@ export function reexecutionPlan(
   job: Job,
   lanes: readonly { readonly leaves: readonly LaneLeaf[]; readonly claim: LaneClaim }[],
   { count, seed, cids }: ReexecutionWish,
-): Ruling<readonly ReexecutionTask[]> {
+): CheckOutcome<readonly ReexecutionTask[]> {
   assert(Number.isSafeInteger(count) && count >= 1, 'somebody re-executes at least one subtask');
   const { input, subtasks } = job;
   const generated = input.kind === 'generated';
@@ -96,7 +96,7 @@ function chosenSubtasks(subtasks: number, count: number, seed: Uint8Array): read
 export function checkReexecution(
   tasks: readonly ReexecutionTask[],
   outcomes: readonly (ReexecutedSubtask | null)[],
-): Ruling<true> {
+): CheckOutcome<true> {
   const differing = tasks.filter((task, at) => {
     const outcome = outcomes[at] ?? null;
     return outcome !== null && !sameResult(task.expected, outcome.result);

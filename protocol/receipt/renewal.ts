@@ -8,7 +8,7 @@
  */
 import { assert, mark } from '../assert.ts';
 import { sameBytes } from '../brand.ts';
-import { epochCodec, heldEpochCount } from '../ledger/epoch.ts';
+import { epochCodec, heldEpochCount } from '../ledger/epochs/epoch.ts';
 import { type Genesis, genesisCodec } from '../ledger/genesis.ts';
 import { isFuture, whyImpossible } from './chain-time.ts';
 import type { Receipt } from './receipt.ts';

@@ -1,20 +1,16 @@
 /** Replays the log of a lane, block by block. */
-import { emptyLane, type LaneRules, type LaneState, logEntryCodec } from '../aggregation/lane.ts';
-import { orderStatement } from '../aggregation/order.ts';
-import {
-  awaitsWave,
-  type BlockEnd,
-  drawWave,
-  endBlock,
-  type WaveDraw,
-} from '../aggregation/phases.ts';
+
 import { mark } from '../assert.ts';
 import { zeroDigest } from '../crypto/hash.ts';
-import { emptyHiddenLane, type HiddenLane, type HiddenRules } from '../hidden/lane.ts';
-import { orderHidden } from '../hidden/order.ts';
-import { awaitsDraw, drawHidden, endHidden } from '../hidden/phases.ts';
 import { messageHash } from '../job/statement.ts';
-import type { ClosedLane } from '../ledger/record.ts';
+import { emptyHiddenLane, type HiddenLane, type HiddenRules } from '../lane/hidden/lane.ts';
+import { orderHidden } from '../lane/hidden/order.ts';
+import { awaitsDraw, drawHidden, endHidden } from '../lane/hidden/phases.ts';
+import { type LaneRules, logEntryCodec, type WaveDraw } from '../lane/lane.ts';
+import { emptyLane, type LaneState } from '../lane/revealed/lane.ts';
+import { orderStatement } from '../lane/revealed/order.ts';
+import { awaitsWave, type BlockEnd, drawWave, endBlock } from '../lane/revealed/phases.ts';
+import type { ClosedLane } from '../ledger/jobs/record.ts';
 import type { LoggedStatement } from './receipt.ts';
 
 /** The input for the replay of a lane. */

@@ -1,7 +1,7 @@
 /** What a reader should know of the seats whose word a receipt or state proof rests on. */
 import { hex } from '../brand.ts';
 import { faultyMax } from '../consensus/seats.ts';
-import { heldEpochCount } from '../ledger/epoch.ts';
+import { heldEpochCount } from '../ledger/epochs/epoch.ts';
 import type { Genesis } from '../ledger/genesis.ts';
 import type { SeatSet } from './handover.ts';
 import { isDevGenesis, type Trust } from './trust.ts';

@@ -4,19 +4,19 @@ import { sameBytes } from '../brand.ts';
 import type { Digest } from '../crypto/hash.ts';
 import { portableSuite } from '../crypto/signature.ts';
 import type { CryptoSuite } from '../crypto/suite.ts';
-import { formatStateKey } from '../ledger/entry.ts';
 import { type Header, headerHash } from '../ledger/header.ts';
+import { formatStateKey } from '../ledger/state-entry.ts';
 import { verifyInclusion } from '../merkle/list.ts';
 import { mapPath } from '../merkle/map.ts';
 import { verifyMapProof } from '../merkle/proof.ts';
-import { checkFinality, checkNetwork, type Network } from './case.ts';
 import { StateProofError } from './error.ts';
+import { checkFinality, checkNetwork, type Network } from './finality.ts';
 import {
   type AuditVerdict,
+  type CheckOutcome,
   type Finding,
   fails,
   holds,
-  type Ruling,
   skips,
   untold,
   verdictOf,
@@ -80,7 +80,10 @@ export function auditStateProof(
   { suite = portableSuite, nowMs }: StateAuditOptions = {},
 ): StateAudit {
   const findings: StateFinding[] = [];
-  const tell = <T>(check: StateCheck, { status, code, because, value }: Ruling<T>): T | null => {
+  const tell = <T>(
+    check: StateCheck,
+    { status, code, because, value }: CheckOutcome<T>,
+  ): T | null => {
     findings.push({ check, status, code, because });
     return value;
   };
@@ -96,7 +99,7 @@ export function auditStateProof(
   return { findings, verdict, code, proof, proved, signers: finality?.signers ?? null };
 }
 
-function readProof(bytes: Uint8Array): Ruling<StateProof> {
+function readProof(bytes: Uint8Array): CheckOutcome<StateProof> {
   try {
     const proof = parseStateProof(bytes);
     return holds(`${bytes.length} bytes, read and written again alike`, proof);
@@ -112,7 +115,7 @@ function checkOrigin(
   { genesisProof }: StateProof,
   { genesis }: Network,
   { height, historyRoot }: Header,
-): Ruling<true> {
+): CheckOutcome<true> {
   const leaf = headerHash(genesisHeader(genesis));
   const claim = { root: historyRoot, size: height, index: 0, leaf, proof: genesisProof };
   if (!verifyInclusion(claim)) {
@@ -128,7 +131,7 @@ function checkOrigin(
 function checkEntry(
   { key, path, value, mapProof }: StateProof,
   { height, stateRoot }: Header,
-): Ruling<true> {
+): CheckOutcome<true> {
   const name = formatStateKey(key);
   const held = value === null ? 'nothing' : `these ${value.length} bytes`;
   if (!sameBytes(path, mapPath(key)) || !verifyMapProof(stateRoot, key, value, mapProof)) {

@@ -1,5 +1,5 @@
 /** The proof of one state entry: its format, how it is issued and read. */
-import { laneCodec } from '../aggregation/lane.ts';
+
 import { assert, mark } from '../assert.ts';
 import { sameBytes } from '../brand.ts';
 import { type Codec, codec } from '../codec/codec.ts';
@@ -15,17 +15,18 @@ import {
   uint,
 } from '../codec/schema.ts';
 import type { Certificate } from '../consensus/message.ts';
+import { laneCodec } from '../lane/revealed/lane.ts';
 import { type Genesis, genesisCodec } from '../ledger/genesis.ts';
 import { type Header, headerHash, headerShape } from '../ledger/header.ts';
-import { recordCodec } from '../ledger/record.ts';
+import { recordCodec } from '../ledger/jobs/record.ts';
 import { listProofShape } from '../merkle/list.ts';
 import { mapGet, mapPath, mapRoot, type StateMap } from '../merkle/map.ts';
 import { mapProofShape, proveKey } from '../merkle/proof.ts';
 import { digestBytes, isKnownVersion, machineRules } from '../params.ts';
 import { StateProofError } from './error.ts';
-import { frontVersion } from './front.ts';
 import { type Handover, handoverCountMax, handoverShape } from './handover.ts';
 import { type History, historyProofs } from './inclusion.ts';
+import { frontVersion } from './magic.ts';
 import { finalVotes, finalVotesShape } from './votes.ts';
 
 export const stateProofMagic = 'anwansi-state-proof';

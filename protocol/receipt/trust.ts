@@ -4,7 +4,7 @@ import { hex, sameBytes, unhex } from '../brand.ts';
 import { faultyMax } from '../consensus/seats.ts';
 import type { Digest } from '../crypto/hash.ts';
 import {
-  type AdversaryWord,
+  type AdversaryName,
   adversaryDenominator,
   adversaryWords,
   type Tier,
@@ -30,7 +30,7 @@ export type Policy = {
   /** Largest loss of a job, as decimal text: `1e-1`. */
   readonly loss: string;
   /** Least share of seats that must have been assumed adversarial. */
-  readonly adversary: AdversaryWord;
+  readonly adversary: AdversaryName;
   /** Where seats change: believe only those whose bonds are still held. */
   readonly recent?: boolean;
 };
@@ -215,14 +215,14 @@ function parsePolicy(value: unknown): Policy {
   const ratio = typeof loss === 'string' ? parseDecimal(loss) : null;
   if (ratio === null || compare(ratio, one) > 0)
     refuse('policy.loss', 'a decimal text from 0 to 1, such as "1e-9"');
-  if (!adversaryWords.includes(adversary as AdversaryWord))
+  if (!adversaryWords.includes(adversary as AdversaryName))
     refuse('policy.adversary', `one of ${adversaryWords.join(', ')}`);
   const { recent } = policy;
   if (recent !== undefined && typeof recent !== 'boolean') refuse('policy.recent', 'true or false');
   return {
     tiers: allowed as Tier[],
     loss: loss as string,
-    adversary: adversary as AdversaryWord,
+    adversary: adversary as AdversaryName,
     ...(recent === undefined ? {} : { recent }),
   };
 }

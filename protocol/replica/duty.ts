@@ -1,19 +1,20 @@
-/** The duties of our seat: asks for executions of drawn lanes, and follows what comes of them. */
-import { currentWave } from '../aggregation/lane.ts';
+/** The duties of our seat: requests executions of drawn lanes, and handles their outcomes. */
+
 import { saltInput } from '../algebra/noise.ts';
 import { mark } from '../assert.ts';
 import { hex, sameBytes } from '../brand.ts';
-import { lastWave } from '../hidden/lane.ts';
 import { statementKinds } from '../job/statement.ts';
+import { lastWave } from '../lane/hidden/lane.ts';
+import { currentWave } from '../lane/revealed/lane.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
+import { seatsOf } from '../ledger/epochs/epoch-change.ts';
+import { hidesClaims, type JobRecord } from '../ledger/jobs/record.ts';
 import { machinePrice } from '../ledger/machines/store.ts';
-import { hidesClaims, type JobRecord } from '../ledger/record.ts';
 import { type LaneRef, StateCursor } from '../ledger/state.ts';
-import { seatsOf } from '../ledger/succession.ts';
+import { openJobs } from './block-content.ts';
 import { seatIndex } from './epoch.ts';
 import { followHidden } from './hidden-duty.ts';
-import { openJobs } from './offer.ts';
-import { followShown } from './shown-duty.ts';
+import { followShown } from './revealed-duty.ts';
 import type { DutyState, ReplicaState } from './state.ts';
 
 /** Minimum and maximum time to look for one blob, in milliseconds. */

@@ -4,7 +4,7 @@ import type { Certificate, Vote } from '../consensus/message.ts';
 import type { SignedJob } from '../job/job.ts';
 import type { SignedStatement } from '../job/statement.ts';
 import type { ChainState } from '../ledger/chain.ts';
-import type { EndedJob } from '../ledger/end.ts';
+import type { EndedJob } from '../ledger/jobs/end.ts';
 import type { StateMap } from '../merkle/map.ts';
 import type { Topic } from './input.ts';
 import type { SealedBlock, SyncRequest } from './wire.ts';

@@ -6,9 +6,9 @@ import { leaderOf } from '../consensus/seats.ts';
 import type { EngineRules } from '../consensus/state.ts';
 import type { SeatKeys } from '../crypto/suite.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
+import { isClosed, rulesOnParent } from '../ledger/epochs/epoch-change.ts';
 import type { Seat } from '../ledger/genesis.ts';
 import { StateCursor } from '../ledger/state.ts';
-import { isClosed, rulesOnParent } from '../ledger/succession.ts';
 import { type ReplicaRules, type ReplicaState, resetAgenda } from './state.ts';
 
 /** Leaders of views that are remembered: the views that votes are taken for, and some more. */

@@ -5,21 +5,21 @@ import type { Certificate } from '../consensus/message.ts';
 import type { Digest } from '../crypto/hash.ts';
 import { jobsIn } from '../ledger/block.ts';
 import type { ChainState } from '../ledger/chain.ts';
-import { type EndedJob, proveEnd } from '../ledger/end.ts';
+import { isClosed } from '../ledger/epochs/epoch-change.ts';
+import { type EndedJob, proveEnd } from '../ledger/jobs/end.ts';
+import { hidesClaims } from '../ledger/jobs/record.ts';
 import { machineStore } from '../ledger/machines/store.ts';
-import { hidesClaims } from '../ledger/record.ts';
 import { StateCursor } from '../ledger/state.ts';
-import { isClosed } from '../ledger/succession.ts';
 import { machineRules, signatureBytes } from '../params.ts';
+import { isOrdered, openJobs } from './block-content.ts';
+import { askFinal, wantBlock, wantFinal } from './block-requests.ts';
 import { followDuties, startDuties } from './duty.ts';
 import { enterEpoch, otherSeats } from './epoch.ts';
-import { isOrdered, openJobs } from './offer.ts';
-import { removeJob, removeStatement } from './pool.ts';
-import { forgetSaid } from './said.ts';
-import type { Certified, ReplicaState, TreeEntry } from './state.ts';
+import { removeJob, removeStatement } from './mempool.ts';
+import { forgetSaid } from './own-statements.ts';
+import type { CertifiedBlock, ReplicaState, TreeEntry } from './state.ts';
 import { pruneTransactions } from './transactions.ts';
 import { dropBlock, dropOrphans, missingBelow } from './tree.ts';
-import { askFinal, wantBlock, wantFinal } from './want.ts';
 import type { SealedBlock } from './wire.ts';
 
 /** Missing ancestors that are asked for one by one; above that, a stretch is asked for as well. */
@@ -55,7 +55,7 @@ export function finalizeReady(state: ReplicaState): boolean {
 
 function advance(
   state: ReplicaState,
-  { certificate }: Certified,
+  { certificate }: CertifiedBlock,
   path: readonly TreeEntry[],
 ): void {
   // What is above the end of an epoch has made that final, and is over.

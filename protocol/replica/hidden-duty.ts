@@ -1,11 +1,11 @@
-/** Follows a duty in a network of version 2: commits, names and publishes what it came to. */
+/** Our seat's statements in a hidden lane: commits, names and publishes its claim. */
 import { assert, mark } from '../assert.ts';
 import { sameBytes } from '../brand.ts';
-import type { HiddenLane } from '../hidden/lane.ts';
 import { claimName, claimProof, hiddenCommit, type Statement } from '../job/statement.ts';
-import { hiddenRules, type JobRecord } from '../ledger/record.ts';
-import { withHeard, withOne } from './heard.ts';
-import { say, subject } from './said.ts';
+import type { HiddenLane } from '../lane/hidden/lane.ts';
+import { hiddenRules, type JobRecord } from '../ledger/jobs/record.ts';
+import { say, subject } from './own-statements.ts';
+import { withHeard, withOne } from './pending-lanes.ts';
 import type { DutyState, ReplicaState } from './state.ts';
 
 /** Stands for the hash of a statement that is only tried. */

@@ -4,11 +4,11 @@
  * `step(state, input)` returns the next state and the effects that the host has to perform, in
  * order. Inputs are listed in `input.ts`, effects in `effect.ts`.
  *
- * - Gossip is validated in `judge.ts`. Jobs and statements wait in the *pool* (`pool.ts`).
+ * - Gossip is validated in `validate-gossip.ts`. Jobs and statements wait in the *pool* (`mempool.ts`).
  * - Blocks above the last final one form a *tree* (`tree.ts`). What is missing is requested from
- *   peers (`want.ts`, `sync.ts`).
- * - The consensus engine (`../consensus/engine.ts`) decides which block is final. `follow.ts`
- *   performs its effects, `lead.ts` proposes blocks, `finality.ts` moves the final chain.
+ *   peers (`block-requests.ts`, `sync.ts`).
+ * - The consensus engine (`../consensus/engine.ts`) decides which block is final. `consensus-effects.ts`
+ *   performs its effects, `propose.ts` proposes blocks, `finality.ts` moves the final chain.
  * - A *duty* is a lane that our seat was drawn for (`duty.ts`). The host executes it; the replica
  *   signs the statements and repeats them until a final block has ordered them.
  *
@@ -26,32 +26,32 @@ import type { ItemOf } from '../ledger/block.ts';
 import type { Seat } from '../ledger/genesis.ts';
 import type { Proposal } from '../ledger/header.ts';
 import { StateCursor } from '../ledger/state.ts';
-import { checkCommitter, checkProposer } from './accuse.ts';
+import { isOrdered, jobFault } from './block-content.ts';
+import { answered, askDue, hastenAll, nextAskAt, wantCertificates } from './block-requests.ts';
+import { follow, isOwnVote, publishBallot } from './consensus-effects.ts';
 import { followDuties } from './duty.ts';
 import type { Effect } from './effect.ts';
+import { checkCommitter, checkProposer } from './evidence.ts';
 import { finalizeReady, learn } from './finality.ts';
-import { follow, isOwnVote, publishBallot } from './follow.ts';
 import type { Input } from './input.ts';
-import { readGossip } from './judge.ts';
-import { announce, isBusy, proposalDueAt, proposeDue } from './lead.ts';
-import { isOrdered, jobFault } from './offer.ts';
-import { isLeaderAbsent, isOutage, noteVoter, workDueAt } from './pace.ts';
-import { insertJob, insertStatement, removeJob, sayInTurn } from './pool.ts';
-import { repeatStatements } from './said.ts';
+import { isLeaderAbsent, isOutage, noteVoter, workDueAt } from './leader-timeout.ts';
+import { insertJob, insertStatement, removeJob, sayInTurn } from './mempool.ts';
+import { repeatStatements } from './own-statements.ts';
+import { announce, isBusy, proposalDueAt, proposeDue } from './propose.ts';
 import type { ReplicaState, Wanted } from './state.ts';
 import { readAnswer } from './sync.ts';
 import { insertTransaction, transactionFault } from './transactions.ts';
 import {
-  type Arrival,
   applyReady,
   blockId,
   dropBlock,
   isNear,
   nextHeldAt,
+  type ReceivedHeader,
   takeBlock,
   wantReached,
 } from './tree.ts';
-import { answered, askDue, hastenAll, nextAskAt, wantCertificates } from './want.ts';
+import { readGossip } from './validate-gossip.ts';
 import type { Ballot, SyncResponse } from './wire.ts';
 
 /** The result of a step. The state that was passed in must not be used again. */
@@ -249,7 +249,7 @@ function hearProposal(
   wantCertificates(state, missing, { about: id, view, from: state.source });
 }
 
-function arrive(state: ReplicaState, arrivals: readonly Arrival[]): void {
+function arrive(state: ReplicaState, arrivals: readonly ReceivedHeader[]): void {
   for (const arrival of arrivals)
     for (const entry of takeBlock(state, arrival))
       runEngine(state, { kind: 'announced', now: state.now, block: entry.ref });

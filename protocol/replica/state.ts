@@ -6,12 +6,12 @@ import type { SeatKeys } from '../crypto/suite.ts';
 import type { SignedJob } from '../job/job.ts';
 import type { SignedStatement } from '../job/statement.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
-import type { EndedJob } from '../ledger/end.ts';
 import type { Seat } from '../ledger/genesis.ts';
 import type { Header } from '../ledger/header.ts';
+import type { EndedJob } from '../ledger/jobs/end.ts';
 import type { Duty, Effect } from './effect.ts';
 import type { LaneOutcome } from './input.ts';
-import type { Pool } from './pool.ts';
+import type { Pool } from './mempool.ts';
 import type { SyncRequest } from './wire.ts';
 
 /** The settings of a replica. Those of the epoch are replaced when the next one begins. */
@@ -104,7 +104,7 @@ export type DutyState = {
 };
 
 /** A block that a Final certificate names, and that certificate. */
-export type Certified = { readonly id: Hex; readonly certificate: Certificate };
+export type CertifiedBlock = { readonly id: Hex; readonly certificate: Certificate };
 
 /**
  * Everything a replica remembers. It belongs to {@link step}, which consumes it: after a step only
@@ -148,8 +148,8 @@ export type ReplicaState = {
   /** The view up to which bodies have been asked for. */
   reachedView: number;
   /** The highest Final-certified block, and one below it, whose chains are not at hand yet. */
-  certified: Certified | null;
-  stretch: Certified | null;
+  certified: CertifiedBlock | null;
+  stretch: CertifiedBlock | null;
   /** Blocks here of which consensus is to be told once more. */
   recalled: Hex[];
   leadership: Leadership | null;

@@ -1,21 +1,21 @@
-/** Takes in the answers of peers: only what was asked for and what proves itself. */
+/** Validates the blocks and certificates that peers send on request, and serves theirs. */
 import { mark } from '../assert.ts';
 import { hex, sameBytes } from '../brand.ts';
 import { type Certificate, certificateId, checkCertificate } from '../consensus/message.ts';
 import { headerHash } from '../ledger/header.ts';
 import { blockBytesMax } from '../params.ts';
-import { judgeHeader } from './judge.ts';
 import type { ReplicaState, Wanted } from './state.ts';
-import type { Arrival } from './tree.ts';
+import type { ReceivedHeader } from './tree.ts';
+import { judgeHeader } from './validate-gossip.ts';
 import { certificateBytes, type SealedBlock, type SyncRequest, type SyncResponse } from './wire.ts';
 
 /** The content of a valid answer: blocks, parents first, and certificates. */
-export type Found = {
-  readonly arrivals: readonly Arrival[];
+export type SyncContent = {
+  readonly arrivals: readonly ReceivedHeader[];
   readonly certificates: readonly Certificate[];
 };
 
-const nothing: Found = { arrivals: [], certificates: [] };
+const nothing: SyncContent = { arrivals: [], certificates: [] };
 
 /**
  * Reads an answer. Whatever is not what was asked for is left out: the question is asked again.
@@ -25,7 +25,7 @@ export function readAnswer(
   state: ReplicaState,
   { request, certified }: Wanted,
   response: SyncResponse,
-): Found {
+): SyncContent {
   if (request.kind === 'block' && response.kind === 'block') {
     const { block } = response;
     if (block === null || !sameBytes(headerHash(block.header), request.hash)) return nothing;
@@ -43,7 +43,7 @@ export function readAnswer(
   return nothing;
 }
 
-function arrival(block: SealedBlock, sure: boolean): Arrival {
+function arrival(block: SealedBlock, sure: boolean): ReceivedHeader {
   return { ...block, rests: [], from: null, sure };
 }
 
@@ -55,7 +55,7 @@ function isProposed(state: ReplicaState, { header, signature }: SealedBlock): bo
 function readStretch(
   state: ReplicaState,
   { blocks, certificate }: Extract<SyncResponse, { kind: 'final' }>,
-): Found {
+): SyncContent {
   const { finalRef, rules } = state;
   if (certificate === null || certificate.kind !== 'final' || certificate.view <= finalRef.view)
     return nothing;

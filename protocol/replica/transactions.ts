@@ -2,11 +2,11 @@
 import { type SignedTransaction, transactionId } from '../account/transaction.ts';
 import { mark } from '../assert.ts';
 import { type Hex, hex } from '../brand.ts';
+import { applyTransaction } from '../ledger/accounts/transactions.ts';
 import type { ItemOf } from '../ledger/block.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
 import { refusalOf } from '../ledger/item-fault.ts';
 import { StateCursor } from '../ledger/state.ts';
-import { applyTransaction } from '../ledger/transactions.ts';
 import { blockTransactionCountMax } from '../params.ts';
 
 /** Transactions of all accounts and of one that a pool keeps: what 16 blocks order, and one. */

@@ -8,9 +8,9 @@ import { itemsRoot } from '../ledger/block.ts';
 import type { ChainState } from '../ledger/chain.ts';
 import { type Header, headerHash } from '../ledger/header.ts';
 import { applyBlock, type Draft } from '../ledger/transition.ts';
-import { openJobs } from './offer.ts';
+import { openJobs } from './block-content.ts';
+import { wantBlock } from './block-requests.ts';
 import type { Orphan, ReplicaState, TreeEntry } from './state.ts';
-import { wantBlock } from './want.ts';
 import type { SealedBlock } from './wire.ts';
 
 // A header is announced, answered and announced again: it is hashed once.
@@ -44,7 +44,7 @@ function viewOf(state: ReplicaState, id: Hex): number | null {
 }
 
 /** A received header with its leader's signature, perhaps with the body. */
-export type Arrival = {
+export type ReceivedHeader = {
   readonly header: Header;
   readonly signature: Uint8Array;
   readonly rests: readonly Uint8Array[];
@@ -60,7 +60,7 @@ export type Arrival = {
  * Takes a header in. Returns the entries that consensus has to hear of, parents first.
  * @see spec/protocol/replica.md R12 to R17
  */
-export function takeBlock(state: ReplicaState, arrival: Arrival): readonly TreeEntry[] {
+export function takeBlock(state: ReplicaState, arrival: ReceivedHeader): readonly TreeEntry[] {
   const { header } = arrival;
   if (header.height <= state.finalRef.height || header.view <= state.finalRef.view) {
     mark('R12');

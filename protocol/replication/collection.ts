@@ -176,7 +176,7 @@ function full(reason: string): EntryRefusal {
   return { code: 'COLLECTION_FULL', reason };
 }
 
-export type EntryWish = {
+export type EntryDraft = {
   readonly key: string;
   /** `put` replaces all that is here under the key, `add` only the author's own entry. */
   readonly verb: 'put' | 'add';
@@ -192,7 +192,7 @@ export type WrittenEntries = {
 
 export function* writeEntries(
   scope: CollectionScope,
-  wishes: readonly EntryWish[],
+  wishes: readonly EntryDraft[],
 ): RecordWork<WrittenEntries> {
   mark('P8');
   const intake = new Intake(scope, yield* headOf(scope));

@@ -1,7 +1,7 @@
-/** The verbs `put`, `add` and `remove`, as wishes for entries. */
+/** The operations `put`, `add` and `remove`, as drafts of entries. */
 import { sameBytes } from '../brand.ts';
 import { type Algebra, packValue, sum, unpackValue } from './algebras.ts';
-import type { EntryWish } from './collection.ts';
+import type { EntryDraft } from './collection.ts';
 import type { EntryValue } from './entry.ts';
 import { CollectionError } from './error.ts';
 
@@ -10,7 +10,7 @@ function sameValue(a: EntryValue, b: EntryValue): boolean {
 }
 
 /** Null removes. What is there already is not written again, so a view can write back what it shows. */
-export function putWish(key: string, value: EntryValue): EntryWish {
+export function putWish(key: string, value: EntryValue): EntryDraft {
   return {
     key,
     verb: 'put',
@@ -21,7 +21,7 @@ export function putWish(key: string, value: EntryValue): EntryWish {
   };
 }
 
-export function addWish<I, V>(algebra: Algebra<I, V>, key: string, written: I): EntryWish {
+export function addWish<I, V>(algebra: Algebra<I, V>, key: string, written: I): EntryDraft {
   const packed = packValue(algebra, algebra.map(written));
   return {
     key,
@@ -43,7 +43,7 @@ export function addWish<I, V>(algebra: Algebra<I, V>, key: string, written: I): 
 }
 
 /** For a permanent key: writes a value unless it is there. */
-export function keepWish(key: string, value: EntryValue): EntryWish {
+export function keepWish(key: string, value: EntryValue): EntryDraft {
   return {
     key,
     verb: 'add',

@@ -1,6 +1,6 @@
 /** Write a module that drives another one: the same call, without JavaScript, on any engine. */
 
-import { startExport } from '../../protocol/execution/abi.ts';
+import { startExport } from '../../protocol/wasm/abi.ts';
 import { header, section, unsigned } from '../fixtures/programs/assemble.ts';
 import type { EngineCase } from './kernels.ts';
 

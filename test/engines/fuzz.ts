@@ -1,8 +1,8 @@
 /** Rewrite mutants by the thousand, and run what is left of them on two compilers at once. */
 import { setFlagsFromString } from 'node:v8';
 import { type Exports, engine, validateModule } from '../../node/executor/engine.ts';
-import { instrument } from '../../protocol/execution/instrument.ts';
-import { depthLimit, runOutcome } from '../../protocol/execution/outcome.ts';
+import { instrument } from '../../protocol/wasm/instrument.ts';
+import { depthLimit, runOutcome } from '../../protocol/wasm/outcome.ts';
 import { wide } from '../support/modules.ts';
 import { numbers } from '../support/small-code.ts';
 import { exampleModules, plainCases } from './cases.ts';

@@ -1,8 +1,8 @@
 /** Run every case at every limit on the engine of this process, and say all that can be seen. */
 import { createHash } from 'node:crypto';
 import { type Exports, engine } from '../../node/executor/engine.ts';
-import { instrument } from '../../protocol/execution/instrument.ts';
-import { depthLimit, runOutcome } from '../../protocol/execution/outcome.ts';
+import { instrument } from '../../protocol/wasm/instrument.ts';
+import { depthLimit, runOutcome } from '../../protocol/wasm/outcome.ts';
 import { exampleCalls, exampleNames, plainCases } from './cases.ts';
 import { driverOf } from './driver.ts';
 import type { EngineCase } from './kernels.ts';

@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Exports, engine } from '../../node/executor/engine.ts';
-import { instrument } from '../../protocol/execution/instrument.ts';
-import { depthLimit, type RunOutcome, runOutcome } from '../../protocol/execution/outcome.ts';
+import { instrument } from '../../protocol/wasm/instrument.ts';
+import { depthLimit, type RunOutcome, runOutcome } from '../../protocol/wasm/outcome.ts';
 import { wide } from '../support/modules.ts';
 import { type Callee, callExactly, gave, type NanCount, type SpecValue } from './spec-values.ts';
 

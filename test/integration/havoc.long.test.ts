@@ -1,6 +1,6 @@
 // Goal: 7 processes, 2 of them killed and started again 100 times under a stream of jobs: nothing
 // acknowledged is lost, every receipt verifies, no seat signs twice, one chain.
-// Method: as in havoc.test.ts, at length. ROUNDS and SEED change the plan.
+// Method: as in havoc.whole.test.ts, at length. ROUNDS and SEED change the plan.
 import { expect, test } from 'vitest';
 import { inspect, startFleet } from '../support/fleet.ts';
 import { endsOf, wreakHavoc } from '../support/havoc.ts';

@@ -6,10 +6,10 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { findAssemblyScript } from '../../node/authoring/languages/assemblyscript.ts';
+import { hasClang } from '../../node/authoring/languages/c.ts';
+import { hasRust } from '../../node/authoring/languages/rust.ts';
 import { engine } from '../../node/executor/engine.ts';
-import { findAssemblyScript } from '../../node/program/languages/assemblyscript.ts';
-import { hasClang } from '../../node/program/languages/c.ts';
-import { hasRust } from '../../node/program/languages/rust.ts';
 import { anwansi, type Ended, newPlace, packageRoot } from '../support/anwansi-process.ts';
 import { wordsOf } from '../support/page-commands.ts';
 

@@ -10,15 +10,15 @@ import {
 } from '../../protocol/account/transaction.ts';
 import { hex } from '../../protocol/brand.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
+import { leastPrice, orderTransaction } from '../../protocol/ledger/accounts/transactions.ts';
 import { blockItemCodec, itemsRoot } from '../../protocol/ledger/block.ts';
 import type { LedgerRules } from '../../protocol/ledger/chain.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
-import { leastPrice, orderTransaction } from '../../protocol/ledger/transactions.ts';
 import { applyBlock } from '../../protocol/ledger/transition.ts';
 import { mapRoot, type StateMap } from '../../protocol/merkle/map.ts';
 import { blockTransactionCountMax, secondNonceCountMax } from '../../protocol/params.ts';
-import { judgeGossip } from '../../protocol/replica/judge.ts';
 import { pooledTransactionsOfAccountMax } from '../../protocol/replica/transactions.ts';
+import { judgeGossip } from '../../protocol/replica/validate-gossip.ts';
 import { laboratory, lone, only } from '../simulation/lone.ts';
 import { fakeWorld, hiddenWorld, smallProgram } from '../support/ledger-world.ts';
 import { reachEveryLine } from '../support/lines.ts';

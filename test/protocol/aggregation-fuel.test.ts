@@ -4,12 +4,13 @@
 // beside the unit above it; the fuel that is paid by its definition over random lanes.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { slotVerdict } from '../../protocol/aggregation/lane.ts';
-import { laneFuel, laneFuelMax, laneWork } from '../../protocol/aggregation/phases.ts';
-import { acceptableClaims } from '../../protocol/aggregation/walk.ts';
 import { instanceFuel } from '../../protocol/execution/fuel.ts';
 import { laneItemCount } from '../../protocol/job/split.ts';
 import { commitDigest } from '../../protocol/job/statement.ts';
+import { laneFuelMax, laneWork } from '../../protocol/lane/lane.ts';
+import { slotVerdict } from '../../protocol/lane/revealed/lane.ts';
+import { laneFuel } from '../../protocol/lane/revealed/phases.ts';
+import { acceptableClaims } from '../../protocol/lane/revealed/votes.ts';
 import { fuelCallMax, itemCountMax } from '../../protocol/params.ts';
 import { simulatedFuel } from '../simulation/lane.ts';
 import { codeOf, LaneScene, type SeatWish, sceneRules } from '../support/lane-scene.ts';

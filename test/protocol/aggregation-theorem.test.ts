@@ -3,16 +3,16 @@
 // the lane's own draws and walk, as exact fractions; random schedules; the walk by its definition.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { hash } from '../../protocol/crypto/hash.ts';
+import { type LaneRules, laneTable } from '../../protocol/lane/lane.ts';
 import {
   emptyLane,
-  type LaneRules,
   type LaneState,
   type Slot,
   slotVotes,
-} from '../../protocol/aggregation/lane.ts';
-import { awaitsWave, drawWave, endBlock } from '../../protocol/aggregation/phases.ts';
-import { acceptableClaims, isReopened, laneTable } from '../../protocol/aggregation/walk.ts';
-import { hash } from '../../protocol/crypto/hash.ts';
+} from '../../protocol/lane/revealed/lane.ts';
+import { awaitsWave, drawWave, endBlock } from '../../protocol/lane/revealed/phases.ts';
+import { acceptableClaims, isReopened } from '../../protocol/lane/revealed/votes.ts';
 import { compare, divide, type Ratio, ratio, zero } from '../../protocol/ratio.ts';
 import { drawBudget } from '../../protocol/sampling/plan.ts';
 import { sceneRules } from '../support/lane-scene.ts';

@@ -1,23 +1,17 @@
 // Goal: a lane opens, waits, draws again and ends by chain time and seats alone.
 // Method: small lanes on the real ledger, driven to each deadline and one step beyond it.
 import { describe, expect, test } from 'vitest';
+import { hash } from '../../protocol/crypto/hash.ts';
+import { laneItemCount } from '../../protocol/job/split.ts';
+import { commitWindowMs, laneSlotCountMax, laneTable, laneWork } from '../../protocol/lane/lane.ts';
 import {
   laneCodec,
-  laneSlotCountMax,
   type Slot,
   type SlotVerdict,
   slotVerdict,
-} from '../../protocol/aggregation/lane.ts';
-import {
-  awaitsWave,
-  commitWindowMs,
-  endBlock,
-  laneWork,
-  waveTimes,
-} from '../../protocol/aggregation/phases.ts';
-import { acceptableClaims, laneTable, leadingClaim } from '../../protocol/aggregation/walk.ts';
-import { hash } from '../../protocol/crypto/hash.ts';
-import { laneItemCount } from '../../protocol/job/split.ts';
+} from '../../protocol/lane/revealed/lane.ts';
+import { awaitsWave, endBlock, waveTimes } from '../../protocol/lane/revealed/phases.ts';
+import { acceptableClaims, leadingClaim } from '../../protocol/lane/revealed/votes.ts';
 import { ratio } from '../../protocol/ratio.ts';
 import { waveTable } from '../../protocol/sampling/plan.ts';
 import { codeOf, LaneScene, type SeatWish, sceneRules } from '../support/lane-scene.ts';

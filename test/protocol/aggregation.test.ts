@@ -3,15 +3,15 @@
 // Phases and draws: aggregation-waves.test.ts. What acceptance is worth: aggregation-theorem.test.ts.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { slotVerdict } from '../../protocol/aggregation/lane.ts';
-import { pickedItems } from '../../protocol/aggregation/order.ts';
-import { abstainedClass } from '../../protocol/aggregation/phases.ts';
-import { acceptableClaims } from '../../protocol/aggregation/walk.ts';
 import { openItem } from '../../protocol/algebra/transcript.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
 import { stream } from '../../protocol/crypto/stream.ts';
 import { laneSubtasks, subtaskItems } from '../../protocol/job/split.ts';
 import { abstainClasses, commitDigest } from '../../protocol/job/statement.ts';
+import { slotVerdict } from '../../protocol/lane/revealed/lane.ts';
+import { pickedItems } from '../../protocol/lane/revealed/order.ts';
+import { abstainedClass } from '../../protocol/lane/revealed/phases.ts';
+import { acceptableClaims } from '../../protocol/lane/revealed/votes.ts';
 import { codeOf, LaneScene, sceneRules } from '../support/lane-scene.ts';
 import { linesElsewhere } from '../support/line-shares.ts';
 import { reachEveryLine } from '../support/lines.ts';

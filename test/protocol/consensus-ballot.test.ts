@@ -1,7 +1,7 @@
 // Goal: the one place that signs refuses a block of another seat than the leader, also if intake kept it.
 // Method: a validated block is put straight into the state of an engine, once for each proposer.
 import { expect, test } from 'vitest';
-import { signVote } from '../../protocol/consensus/ballot.ts';
+import { signVote } from '../../protocol/consensus/sign-vote.ts';
 import { withBlock } from '../../protocol/consensus/state.ts';
 import { blockOf, rulesOf, seatOf, subjectOf } from '../simulation/engine/seat.ts';
 

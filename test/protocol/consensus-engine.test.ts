@@ -2,8 +2,8 @@
 // what it makes of it, and what it asks for.
 // Method: one engine of four seats, driven by hand; anybody's votes can be made.
 import { describe, expect, test } from 'vitest';
-import { signVote } from '../../protocol/consensus/ballot.ts';
 import { leaderOf } from '../../protocol/consensus/seats.ts';
+import { signVote } from '../../protocol/consensus/sign-vote.ts';
 import type { EngineEffect } from '../../protocol/consensus/state.ts';
 import { windowViews } from '../../protocol/consensus/state.ts';
 import {

@@ -4,8 +4,8 @@
 // asked to be broken at the one place that signs, which must stop us.
 import { describe, expect, test } from 'vitest';
 import { hex } from '../../protocol/brand.ts';
-import { signVote } from '../../protocol/consensus/ballot.ts';
 import type { BlockRef, Vote } from '../../protocol/consensus/message.ts';
+import { signVote } from '../../protocol/consensus/sign-vote.ts';
 import { checker } from '../simulation/engine/checker.ts';
 import {
   blockOf,

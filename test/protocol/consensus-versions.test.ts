@@ -7,12 +7,12 @@ import { hex } from '../../protocol/brand.ts';
 import { bearing, follows, parentOf, supportOf } from '../../protocol/consensus/chain.ts';
 import { step } from '../../protocol/consensus/engine.ts';
 import { certificateId } from '../../protocol/consensus/message.ts';
+import { Versions } from '../../protocol/consensus/persistent-map.ts';
 import {
   certificateOf,
   type EngineInput,
   type EngineState,
 } from '../../protocol/consensus/state.ts';
-import { Versions } from '../../protocol/consensus/versions.ts';
 import {
   blockOf,
   finalOf,

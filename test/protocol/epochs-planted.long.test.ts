@@ -5,11 +5,11 @@ import { describe, expect, test } from 'vitest';
 import { nativeSha256 } from '../../node/crypto.ts';
 import { hex } from '../../protocol/brand.ts';
 import { hash, installSha256 } from '../../protocol/crypto/hash.ts';
-import { epochCodec, type Member, type SeatChange } from '../../protocol/ledger/epoch.ts';
+import { epochCodec, type Member, type SeatChange } from '../../protocol/ledger/epochs/epoch.ts';
+import { isClosed, rulesOnParent } from '../../protocol/ledger/epochs/epoch-change.ts';
+import { changeMembers, missedViewsMax } from '../../protocol/ledger/epochs/members.ts';
 import { seatSetHash } from '../../protocol/ledger/genesis.ts';
-import { changeMembers, missedViewsMax } from '../../protocol/ledger/members.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
-import { isClosed, rulesOnParent } from '../../protocol/ledger/succession.ts';
 import { applyBlock, draftBlock } from '../../protocol/ledger/transition.ts';
 import { followHandovers, type Handover } from '../../protocol/receipt/handover.ts';
 import { loadTwin } from '../simulation/mutant.ts';
@@ -77,27 +77,27 @@ describe('where an epoch ends', () => {
   test.each([
     {
       bug: 'an epoch keeps the leader seed of the one before',
-      file: 'ledger/succession.ts',
+      file: 'ledger/epochs/epoch-change.ts',
       text: 'epoch.next, parent.header.beacon',
       by: 'epoch.next, epoch.leaderSeed',
       law: 'leaders follow from the last beacon',
     },
     {
       bug: 'the leader seed is a hash that the last leader can grind',
-      file: 'ledger/succession.ts',
+      file: 'ledger/epochs/epoch-change.ts',
       text: 'epoch.next, parent.header.beacon',
       by: 'epoch.next, parent.hash',
       law: 'leaders follow from the last beacon',
     },
     {
       bug: 'a closing block orders jobs',
-      file: 'ledger/items.ts',
+      file: 'ledger/jobs/order.ts',
       text: 'epoch !== null && block.timeMs >= epoch.endMs',
       by: 'false',
       law: 'the seats that ordered a job draw it',
     },
   ])('a planted bug is caught: $bug', async ({ law, ...cut }) => {
-    const files = ['ledger/transition.ts', 'ledger/succession.ts'];
+    const files = ['ledger/transition.ts', 'ledger/epochs/epoch-change.ts'];
     expect(forAllSeeds(boundaries, await loadTwin<typeof real>([cut], files))).toThrow(law);
   });
 });
@@ -134,7 +134,7 @@ describe('whoever joins, leaves, is convicted or falls silent', () => {
     ['the fourth seat can leave', 'members.length > seatCountMin && '],
     ['the fourth seat gives way to a stand-in', ' || members.length <= seatCountMin'],
   ])('a planted bug is caught: %s', async (_, text) => {
-    const cut = { file: 'protocol/ledger/members.ts', text, by: '' };
+    const cut = { file: 'protocol/ledger/epochs/members.ts', text, by: '' };
     const twin = await loadCutFile<{ changeMembers: typeof changeMembers }>(cut);
     expect(forAllSeeds(churn, twin.changeMembers)).toThrow(law);
   });

@@ -14,15 +14,15 @@ import {
   signedStatementCodec,
   statementMessage,
 } from '../../protocol/job/statement.ts';
-import { joinCountMax, type Member, type SeatChange } from '../../protocol/ledger/epoch.ts';
+import { joinCountMax, type Member, type SeatChange } from '../../protocol/ledger/epochs/epoch.ts';
+import { isClosed } from '../../protocol/ledger/epochs/epoch-change.ts';
+import { changeCountMax, changeMembers } from '../../protocol/ledger/epochs/members.ts';
 import { proposalMessage, sealedHeaderCodec } from '../../protocol/ledger/header.ts';
-import { changeCountMax, changeMembers } from '../../protocol/ledger/members.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
-import { isClosed } from '../../protocol/ledger/succession.ts';
 import { applyBlock, draftBlock } from '../../protocol/ledger/transition.ts';
 import { boot, nothingKept } from '../../protocol/replica/boot.ts';
-import { judgeGossip, judgeRules } from '../../protocol/replica/judge.ts';
 import { step } from '../../protocol/replica/replica.ts';
+import { judgeGossip, judgeRules } from '../../protocol/replica/validate-gossip.ts';
 import {
   acts,
   changing,

@@ -14,9 +14,9 @@ import {
   openProgram,
   sample,
 } from '../../node/executor/program.ts';
-import { admitProgram } from '../../protocol/execution/admit.ts';
 import { combineValues } from '../../protocol/execution/evaluate.ts';
 import { callFuel, fuelAtStart, wallGuardMs } from '../../protocol/execution/fuel.ts';
+import { admitProgram } from '../../protocol/wasm/admit.ts';
 import { custom, header, i32, i64, op, program, unsigned } from '../fixtures/programs/assemble.ts';
 import { linesBut } from '../support/execution-lines.ts';
 import { reachEveryLine } from '../support/lines.ts';

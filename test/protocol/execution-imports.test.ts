@@ -3,9 +3,9 @@
 // Method: the imports that compilers make, by name; names of any characters and lengths.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { admitProgram } from '../../protocol/execution/admit.ts';
-import { shownName } from '../../protocol/execution/imports.ts';
-import { instrument } from '../../protocol/execution/instrument.ts';
+import { admitProgram } from '../../protocol/wasm/admit.ts';
+import { shownName } from '../../protocol/wasm/imports.ts';
+import { instrument } from '../../protocol/wasm/instrument.ts';
 import { custom, i32, program, unsigned } from '../fixtures/programs/assemble.ts';
 
 const kinds: Readonly<Record<string, readonly number[]>> = {

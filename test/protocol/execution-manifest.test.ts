@@ -5,7 +5,9 @@ import { describe, expect, test } from 'vitest';
 import { validateModule } from '../../node/executor/engine.ts';
 import { codec, tryDecode } from '../../protocol/codec/codec.ts';
 import { type Shape, struct, text, uint, union } from '../../protocol/codec/schema.ts';
-import { admitProgram } from '../../protocol/execution/admit.ts';
+import { itemBytesMax } from '../../protocol/params.ts';
+import { admitProgram } from '../../protocol/wasm/admit.ts';
+import { ProgramError } from '../../protocol/wasm/error.ts';
 import {
   type CutRule,
   defaultManifest,
@@ -13,9 +15,7 @@ import {
   manifestSection,
   packProgram,
   programManifest,
-} from '../../protocol/execution/manifest.ts';
-import { ProgramError } from '../../protocol/execution/rejection.ts';
-import { itemBytesMax } from '../../protocol/params.ts';
+} from '../../protocol/wasm/manifest.ts';
 import { custom, program } from '../fixtures/programs/assemble.ts';
 
 const real = { validate: validateModule };

@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest';
 import { engine } from '../../node/executor/engine.ts';
 import { type CallResult, HostFailure } from '../../node/executor/instance.ts';
 import { combine, mapItem, openProgram, render } from '../../node/executor/program.ts';
-import { runOutcome } from '../../protocol/execution/outcome.ts';
+import { runOutcome } from '../../protocol/wasm/outcome.ts';
 import { type FunctionSource, i32, i64, op, program } from '../fixtures/programs/assemble.ts';
 import { linesBut } from '../support/execution-lines.ts';
 import { reachEveryLine } from '../support/lines.ts';

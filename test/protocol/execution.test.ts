@@ -5,8 +5,6 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { validateModule } from '../../node/executor/engine.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
-import { admitProgram, memoryPagesMax } from '../../protocol/execution/admit.ts';
-import { Cutter, cutInput } from '../../protocol/execution/cut.ts';
 import {
   evaluatePlan,
   isPlan,
@@ -14,14 +12,16 @@ import {
   type Step,
   type StepFailureClass,
 } from '../../protocol/execution/evaluate.ts';
+import { Cutter, cutInput } from '../../protocol/input/cut.ts';
+import { InputError } from '../../protocol/input/error.ts';
+import { itemBytesMax, itemBytesTarget, itemCountMax } from '../../protocol/params.ts';
+import { admitProgram, memoryPagesMax } from '../../protocol/wasm/admit.ts';
 import {
   type CutRule,
   defaultManifest,
   manifestSection,
   packProgram,
-} from '../../protocol/execution/manifest.ts';
-import { InputError } from '../../protocol/execution/rejection.ts';
-import { itemBytesMax, itemBytesTarget, itemCountMax } from '../../protocol/params.ts';
+} from '../../protocol/wasm/manifest.ts';
 import {
   assemble,
   custom,

@@ -1,8 +1,8 @@
 // Goal: a hidden lane takes no claim on fewer votes than its accept table, or K + 1 seats, demand.
 // Method: lanes by hand, each one vote short of a result, and then with that vote.
 import { expect, test } from 'vitest';
-import { laneTable } from '../../protocol/aggregation/walk.ts';
-import { isEnough } from '../../protocol/hidden/votes.ts';
+import { isEnough } from '../../protocol/lane/hidden/votes.ts';
+import { laneTable } from '../../protocol/lane/lane.ts';
 import { ratio } from '../../protocol/ratio.ts';
 import { claimOf, HiddenScene } from '../support/hidden-scene.ts';
 

@@ -6,17 +6,13 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { concatBytes, utf8 } from '../../protocol/brand.ts';
-import { readDecimal } from '../../protocol/execution/decimal.ts';
-import {
-  formSection,
-  type InputForm,
-  packForm,
-  programForm,
-} from '../../protocol/execution/form.ts';
-import { InputReader, linesOfFile } from '../../protocol/execution/input.ts';
-import { defaultManifest, packProgram } from '../../protocol/execution/manifest.ts';
-import { InputError, ProgramError } from '../../protocol/execution/rejection.ts';
+import { readDecimal } from '../../protocol/input/decimal.ts';
+import { InputError } from '../../protocol/input/error.ts';
+import { formSection, type InputForm, packForm, programForm } from '../../protocol/input/form.ts';
+import { InputReader, linesOfFile } from '../../protocol/input/input.ts';
 import { itemBytesMax, itemBytesTarget } from '../../protocol/params.ts';
+import { ProgramError } from '../../protocol/wasm/error.ts';
+import { defaultManifest, packProgram } from '../../protocol/wasm/manifest.ts';
 import { custom, program } from '../fixtures/programs/assemble.ts';
 import { linesBut } from '../support/execution-lines.ts';
 import { reachEveryLine } from '../support/lines.ts';

@@ -4,8 +4,8 @@
 // instructions, growth and recursion by hand.
 import { describe, expect, test } from 'vitest';
 import { engine } from '../../node/executor/engine.ts';
-import { protocolLimits } from '../../protocol/execution/limits.ts';
-import { depthLimit } from '../../protocol/execution/outcome.ts';
+import { protocolLimits } from '../../protocol/wasm/limits.ts';
+import { depthLimit } from '../../protocol/wasm/outcome.ts';
 import { op, unsigned } from '../fixtures/programs/assemble.ts';
 import { linesBut } from '../support/execution-lines.ts';
 import { reachEveryLine } from '../support/lines.ts';

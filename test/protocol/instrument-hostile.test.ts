@@ -4,9 +4,9 @@
 // nothing, calls that come back, and vectors by hand.
 import { describe, expect, test } from 'vitest';
 import { validateModule } from '../../node/executor/engine.ts';
-import { admitProgram } from '../../protocol/execution/admit.ts';
-import { instrument } from '../../protocol/execution/instrument.ts';
-import { depthLimit } from '../../protocol/execution/outcome.ts';
+import { admitProgram } from '../../protocol/wasm/admit.ts';
+import { instrument } from '../../protocol/wasm/instrument.ts';
+import { depthLimit } from '../../protocol/wasm/outcome.ts';
 import { refused } from '../fixtures/hostile/refused.ts';
 import { running } from '../fixtures/hostile/running.ts';
 import { op } from '../fixtures/programs/assemble.ts';

@@ -4,9 +4,9 @@
 // listed a second time.
 import { describe, expect, test } from 'vitest';
 import { validateModule } from '../../node/executor/engine.ts';
-import { instrument } from '../../protocol/execution/instrument.ts';
-import { protocolLimits } from '../../protocol/execution/limits.ts';
-import { costs, form, forms, pops, prefixed, pushes } from '../../protocol/execution/opcodes.ts';
+import { instrument } from '../../protocol/wasm/instrument.ts';
+import { protocolLimits } from '../../protocol/wasm/limits.ts';
+import { costs, form, forms, pops, prefixed, pushes } from '../../protocol/wasm/opcodes.ts';
 import { unsigned } from '../fixtures/programs/assemble.ts';
 import { linesBut } from '../support/execution-lines.ts';
 import { reachEveryLine } from '../support/lines.ts';

@@ -2,7 +2,7 @@
 // Method: both are called as the host calls them, with their originals beside them; every call is
 // repeated with its own fuel, with a unit less, and with nine lower limits.
 import { describe, expect, test } from 'vitest';
-import { depthLimit } from '../../protocol/execution/outcome.ts';
+import { depthLimit } from '../../protocol/wasm/outcome.ts';
 import {
   exampleProgram,
   type Metered,

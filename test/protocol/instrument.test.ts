@@ -3,8 +3,8 @@
 // Method: a broken module a rule, with the cap that decides it; small modules that are run.
 import { describe, expect, test } from 'vitest';
 import { engine, validateModule } from '../../node/executor/engine.ts';
-import { instrument } from '../../protocol/execution/instrument.ts';
-import { protocolLimits } from '../../protocol/execution/limits.ts';
+import { instrument } from '../../protocol/wasm/instrument.ts';
+import { protocolLimits } from '../../protocol/wasm/limits.ts';
 import { header, op, section, unsigned } from '../fixtures/programs/assemble.ts';
 import { linesBut } from '../support/execution-lines.ts';
 import { reachEveryLine } from '../support/lines.ts';

@@ -5,7 +5,6 @@ import { describe, expect, test } from 'vitest';
 import { fees } from '../../contracts-sim/fees.ts';
 import { none } from '../../contracts-sim/none.ts';
 import { nativeSha256 } from '../../node/crypto.ts';
-import { type LaneState, logEntryCodec, type Slot } from '../../protocol/aggregation/lane.ts';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
 import { instanceFuel } from '../../protocol/execution/fuel.ts';
 import { jobId, type SignedJob } from '../../protocol/job/job.ts';
@@ -15,11 +14,13 @@ import {
   messageHash,
   type SignedStatement,
 } from '../../protocol/job/statement.ts';
+import { logEntryCodec } from '../../protocol/lane/lane.ts';
+import type { LaneState, Slot } from '../../protocol/lane/revealed/lane.ts';
 import { blockItemCodec } from '../../protocol/ledger/block.ts';
 import { type ChainState, genesisChain, ledgerRules } from '../../protocol/ledger/chain.ts';
 import type { Contracts } from '../../protocol/ledger/contracts.ts';
-import { endLanes } from '../../protocol/ledger/end.ts';
-import { type JobRecord, type JobState, recordCodec } from '../../protocol/ledger/record.ts';
+import { endLanes } from '../../protocol/ledger/jobs/end.ts';
+import { type JobRecord, type JobState, recordCodec } from '../../protocol/ledger/jobs/record.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { listRoot } from '../../protocol/merkle/list.ts';
 import { mapEntries } from '../../protocol/merkle/map.ts';

@@ -3,11 +3,11 @@
 // Method: whole ledgers, block by block, with seats of every kind (test/support/ledger-world.ts).
 import { describe, expect, test } from 'vitest';
 import { hex } from '../../protocol/brand.ts';
-import { endHidden } from '../../protocol/hidden/phases.ts';
 import { type Job, jobId } from '../../protocol/job/job.ts';
 import type { SignedStatement } from '../../protocol/job/statement.ts';
-import { recordStayBlocks } from '../../protocol/ledger/hidden-jobs.ts';
-import { hiddenRules } from '../../protocol/ledger/record.ts';
+import { endHidden } from '../../protocol/lane/hidden/phases.ts';
+import { recordStayBlocks } from '../../protocol/ledger/jobs/hidden-jobs.ts';
+import { hiddenRules } from '../../protocol/ledger/jobs/record.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { openJobCountMax, spareCountMax } from '../../protocol/params.ts';
 import { startDuties } from '../../protocol/replica/duty.ts';

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { nativeSha256 } from '../../node/crypto.ts';
 import { hash, installSha256 } from '../../protocol/crypto/hash.ts';
 import { jobId } from '../../protocol/job/job.ts';
-import { tickMs } from '../../protocol/ledger/agenda.ts';
+import { tickMs } from '../../protocol/ledger/jobs/agenda.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { blockJobCountMax, seatCountMax } from '../../protocol/params.ts';
 import { runJobsAtLimits } from '../support/job-limits.ts';

@@ -1,4 +1,4 @@
-// Goal: as in machine-laws.test.ts, for many more seeds; random programs alone catch a bug for each law.
+// Goal: as in machine-laws.whole.test.ts, for many more seeds; random programs alone catch a bug for each law.
 // Method: the same worlds from SEED on, WORLDS of them with random programs.
 import { expect, test } from 'vitest';
 import { nativeSha256 } from '../../node/crypto.ts';

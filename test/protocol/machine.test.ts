@@ -6,7 +6,7 @@ import { signedStatementCodec } from '../../protocol/job/statement.ts';
 import { turnLossExponent } from '../../protocol/ledger/machines/task.ts';
 import { madeBy, narrowed, publicCapability } from '../../protocol/machine/capability.ts';
 import { type Capability, emptyUpdate, jsonValue } from '../../protocol/machine/value.ts';
-import { judgeGossip } from '../../protocol/replica/judge.ts';
+import { judgeGossip } from '../../protocol/replica/validate-gossip.ts';
 import { hiddenWorld, smallProgram } from '../support/ledger-world.ts';
 import { reachEveryLine } from '../support/lines.ts';
 import { builtIn, idle, logging, MachineWorld, type Step } from '../support/machine-world.ts';

@@ -24,7 +24,7 @@ import {
   treeBlockLeafCount,
   treeProof,
 } from '../../protocol/merkle/tree.ts';
-import { atOnce, type Stretches } from '../../protocol/steps.ts';
+import { atOnce, type Resumable } from '../../protocol/steps.ts';
 
 const entry = (index: number): Uint8Array => uint64(index);
 const hasher: LeafHasher = (index, target, at) => target.set(leafHash(entry(index)), at);
@@ -32,7 +32,7 @@ const entries = (count: number): Uint8Array[] =>
   Array.from({ length: count }, (_, index) => entry(index));
 
 /** Work that is done step by step, and how often it stopped. */
-function counted<T>(work: Stretches<T>): { readonly value: T; readonly stops: number } {
+function counted<T>(work: Resumable<T>): { readonly value: T; readonly stops: number } {
   for (let stops = 0; ; stops++) {
     const { done, value } = work.next();
     if (done === true) return { value, stops };

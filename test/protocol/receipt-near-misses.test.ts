@@ -1,12 +1,12 @@
 // Goal: the auditor tells a header or a program from one that differs in a single respect.
 // Method: each check on a case that only it can refuse, beside the nearest case that passes.
 import { expect, test } from 'vitest';
-import { type InputForm, packForm } from '../../protocol/execution/form.ts';
-import { type CutRule, packProgram } from '../../protocol/execution/manifest.ts';
-import { moduleMagic } from '../../protocol/execution/module.ts';
-import { packSource } from '../../protocol/execution/source.ts';
+import { type InputForm, packForm } from '../../protocol/input/form.ts';
 import { whyImpossible } from '../../protocol/receipt/chain-time.ts';
 import { compareProgram } from '../../protocol/receipt/question.ts';
+import { type CutRule, packProgram } from '../../protocol/wasm/manifest.ts';
+import { moduleMagic } from '../../protocol/wasm/outline.ts';
+import { packSource } from '../../protocol/wasm/source.ts';
 import { acts, changing, join, nextEpoch, order } from '../support/changing-world.ts';
 import { auditOf, resigned } from '../support/state-proof-scene.ts';
 

@@ -7,11 +7,11 @@ import { hash } from '../../protocol/crypto/hash.ts';
 import type { Effect } from '../../protocol/replica/effect.ts';
 import { pushedBlockCodec, type SealedBlock } from '../../protocol/replica/wire.ts';
 import {
+  type ComputedValue,
   type Laboratory,
   laboratory,
   linesBut,
   lone,
-  type Made,
   only,
 } from '../simulation/lone.ts';
 import { simulatedJob } from '../simulation/network.ts';
@@ -34,16 +34,16 @@ const asked = (effects: readonly Effect[]): string[] =>
   );
 const notarized = (effects: readonly Effect[]): string[] =>
   only(effects, 'log-vote').flatMap(({ vote }) => (vote.kind === 'notar' ? [hex(vote.block)] : []));
-const key = ({ hash: id }: Made): string => `block/${hex(id)}`;
+const key = ({ hash: id }: ComputedValue): string => `block/${hex(id)}`;
 
 /** Blocks of views 1, 2, …, each on the one before. */
-function chainOf(count: number): Made[] {
-  const blocks: Made[] = [];
+function chainOf(count: number): ComputedValue[] {
+  const blocks: ComputedValue[] = [];
   for (let view = 1; view <= count; view++)
     blocks.push(block(blocks.at(-1)?.chain ?? genesis, view));
   return blocks;
 }
-const stretchOf = (blocks: readonly Made[]) =>
+const stretchOf = (blocks: readonly ComputedValue[]) =>
   ({
     kind: 'final',
     blocks: blocks.map(({ sealed }) => sealed),
@@ -52,7 +52,7 @@ const stretchOf = (blocks: readonly Made[]) =>
 
 describe('a proposal', () => {
   test('is asked for at once, applied, and voted for; a second body teaches nothing', () => {
-    const [first] = chainOf(1) as [Made];
+    const [first] = chainOf(1) as [ComputedValue];
     const one = lone(lab, { seat: leader(2) });
     const heard = one.hear('proposals', first.proposal);
     expect(asked(heard)).toEqual([`block ${hex(first.hash)}`]);
@@ -79,7 +79,7 @@ describe('a proposal', () => {
     const heard = one.hear('proposals', empty.proposal);
     expect([asked(heard), notarized(heard)]).toEqual([[], [hex(empty.hash)]]);
 
-    const [first] = chainOf(1) as [Made];
+    const [first] = chainOf(1) as [ComputedValue];
     const pushed = pushedBlockCodec.encode({ block: first.sealed });
     const two = lone(lab, { seat: leader(2) });
     const pushedHere = two.hear('proposals', pushed);
@@ -93,7 +93,7 @@ describe('a proposal', () => {
   });
 
   test('with a body of other items stays asked for', () => {
-    const [first] = chainOf(1) as [Made];
+    const [first] = chainOf(1) as [ComputedValue];
     const one = lone(lab, { seat: leader(2) });
     one.hear('proposals', first.proposal);
     const wrong: SealedBlock = { ...first.sealed, items: [new Uint8Array(3)] };
@@ -130,7 +130,7 @@ describe('a proposal', () => {
   });
 
   test('of a final height or view is ignored', () => {
-    const [first, second] = chainOf(2) as [Made, Made];
+    const [first, second] = chainOf(2) as [ComputedValue, ComputedValue];
     const one = lone(lab, { seat: leader(2) });
     one.settle(first);
     const late = block(genesis, 2);
@@ -153,14 +153,14 @@ describe('a proposal', () => {
 });
 
 describe('junk', () => {
-  const twins = (view: number, count: number): Made[] =>
+  const twins = (view: number, count: number): ComputedValue[] =>
     Array.from({ length: count }, (_, i) =>
       block(genesis, view, { timeMs: genesis.header.timeMs + 250 + i }),
     );
 
   test('of one leader is bounded by views; what a quorum vouches for is not junk', () => {
     const one = lone(lab, { seat: leader(2) });
-    const [a, b, third] = twins(1, 3) as [Made, Made, Made];
+    const [a, b, third] = twins(1, 3) as [ComputedValue, ComputedValue, ComputedValue];
     for (const made of [a, b, third]) one.hear('proposals', made.proposal);
     expect(one.state().tree.size).toBe(2);
     expect(asked(one.certified(certificate('notar', 1, third.hash)))).toEqual([
@@ -173,7 +173,7 @@ describe('junk', () => {
 
   test('a block that consensus let go by is recalled when a certificate names it', () => {
     const one = lone(lab, { seat: leader(2) });
-    const [a, b, third] = twins(1, 3) as [Made, Made, Made];
+    const [a, b, third] = twins(1, 3) as [ComputedValue, ComputedValue, ComputedValue];
     for (const made of [a, b]) one.shown(made);
     // Vouched for by its child only: here, but for consensus one of too many.
     const child = block(third.chain, 2);
@@ -202,7 +202,7 @@ describe('junk', () => {
     expect(tree.size + orphans.size).toBeLessThanOrEqual(2 * (4 * 4 + 64));
     expect(unsure.size).toBeLessThanOrEqual(4 * 4 + 64);
     expect(wanted.size).toBeLessThanOrEqual(6);
-    const [first] = chainOf(1) as [Made];
+    const [first] = chainOf(1) as [ComputedValue];
     one.settle(first);
     expect(one.state().finalRef.height).toBe(1);
   });
@@ -227,7 +227,7 @@ describe('what is missing below', () => {
   });
 
   test('the certificates of a proposal are asked for where consensus lacks them', () => {
-    const [first, second] = chainOf(2) as [Made, Made];
+    const [first, second] = chainOf(2) as [ComputedValue, ComputedValue];
     const notar = certificate('notar', 1, first.hash);
     const rested = block(first.chain, 2, { rests: [notar] });
     const one = lone(lab, { seat: leader(3) === leader(2) ? leader(4) : leader(3) });
@@ -253,7 +253,7 @@ describe('what is missing below', () => {
 
   test('a certified block and its ancestors come one by one, from anybody, for as long as it takes', () => {
     const blocks = chainOf(3);
-    const [first, second, third] = blocks as [Made, Made, Made];
+    const [first, second, third] = blocks as [ComputedValue, ComputedValue, ComputedValue];
     const one = lone(lab, { seat: leader(2) });
     expect(asked(one.certified(certificate('notar', 3, third.hash)))).toEqual([
       `block ${hex(third.hash)}`,
@@ -262,7 +262,8 @@ describe('what is missing below', () => {
       one.answer(key(third), { kind: 'block', block: null });
       expect(asked(one.tick(300))).toEqual([`block ${hex(third.hash)}`]);
     }
-    const answer = (made: Made) => one.answer(key(made), { kind: 'block', block: made.sealed });
+    const answer = (made: ComputedValue) =>
+      one.answer(key(made), { kind: 'block', block: made.sealed });
     expect(asked(answer(third))).toEqual([`block ${hex(second.hash)}`]);
     expect(asked(answer(second))).toEqual([`block ${hex(first.hash)}`]);
     answer(first);
@@ -271,7 +272,7 @@ describe('what is missing below', () => {
   });
 
   test('a question that is lost is asked again; one whose view is over is dropped', () => {
-    const [first] = chainOf(1) as [Made];
+    const [first] = chainOf(1) as [ComputedValue];
     const one = lone(lab, { seat: leader(2) });
     one.hear('proposals', first.proposal);
     expect(asked(one.tick(5_000))).toEqual([]);
@@ -285,7 +286,7 @@ describe('what is missing below', () => {
   });
 
   test('a body that was given up is asked for again once its block is certified', () => {
-    const [first] = chainOf(1) as [Made];
+    const [first] = chainOf(1) as [ComputedValue];
     const one = lone(lab, { seat: leader(2) });
     one.hear('proposals', first.proposal);
     one.certified(certificate('skip', 1));
@@ -299,7 +300,7 @@ describe('what is missing below', () => {
 describe('an answer', () => {
   test('is no other block than the one asked for, and signed by its leader', () => {
     const blocks = chainOf(2);
-    const [first, second] = blocks as [Made, Made];
+    const [first, second] = blocks as [ComputedValue, ComputedValue];
     const one = lone(lab, { seat: leader(2) });
     one.certified(certificate('notar', 1, first.hash));
     one.answer(key(first), { kind: 'block', block: second.sealed });

@@ -19,7 +19,7 @@ import type { Duty, Effect } from '../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../protocol/replica/input.ts';
 import { runCase } from '../simulation/campaign.ts';
 import { simulateLane } from '../simulation/lane.ts';
-import { laboratory, linesBut, lone, type Made, only } from '../simulation/lone.ts';
+import { type ComputedValue, laboratory, linesBut, lone, only } from '../simulation/lone.ts';
 import { simulatedJob } from '../simulation/network.ts';
 import { reachEveryLine } from '../support/lines.ts';
 
@@ -31,7 +31,12 @@ const signed = simulatedJob(network, genesis.header, { subtasks: 1 });
 const id = jobId(signed.job);
 
 /** The next block, by a seat other than ours. */
-function next(parent: ChainState, seat: number, items: readonly BlockItem[] = [], ms = 250): Made {
+function next(
+  parent: ChainState,
+  seat: number,
+  items: readonly BlockItem[] = [],
+  ms = 250,
+): ComputedValue {
   let view = parent.header.view + 1;
   while (lab.leader(view) === seat) view += 1;
   return block(parent, view, { items, timeMs: parent.header.timeMs + ms });

@@ -4,8 +4,13 @@ import { expect, test } from 'vitest';
 import { nativeSha256 } from '../../node/crypto.ts';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
 import { genesisChain } from '../../protocol/ledger/chain.ts';
-import { offeredItems } from '../../protocol/replica/offer.ts';
-import { emptyPool, insertJob, type Pool, pooledJobCountMax } from '../../protocol/replica/pool.ts';
+import { offeredItems } from '../../protocol/replica/block-content.ts';
+import {
+  emptyPool,
+  insertJob,
+  type Pool,
+  pooledJobCountMax,
+} from '../../protocol/replica/mempool.ts';
 import { simulatedJob, simulatedNetwork } from '../simulation/network.ts';
 import { linesElsewhere } from '../support/line-shares.ts';
 import { reachEveryLine } from '../support/lines.ts';

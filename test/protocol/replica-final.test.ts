@@ -13,10 +13,10 @@ import {
 } from '../../protocol/job/statement.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { Effect } from '../../protocol/replica/effect.ts';
-import { readGossip } from '../../protocol/replica/judge.ts';
-import { takeLead } from '../../protocol/replica/lead.ts';
-import { pooledStatementsOfSeatMax } from '../../protocol/replica/pool.ts';
-import { laboratory, linesBut, lone, type Made, only } from '../simulation/lone.ts';
+import { pooledStatementsOfSeatMax } from '../../protocol/replica/mempool.ts';
+import { takeLead } from '../../protocol/replica/propose.ts';
+import { readGossip } from '../../protocol/replica/validate-gossip.ts';
+import { type ComputedValue, laboratory, linesBut, lone, only } from '../simulation/lone.ts';
 import { simulatedJob, strangerJob } from '../simulation/network.ts';
 import { reachEveryLine } from '../support/lines.ts';
 
@@ -141,7 +141,7 @@ describe('the pool', () => {
     const first = block(genesis, 1);
     const second = block(first.chain, 2);
     const one = lone(lab, { seat: leader(3) });
-    const anchored = (made: Made, nonce: bigint): SignedJob =>
+    const anchored = (made: ComputedValue, nonce: bigint): SignedJob =>
       simulatedJob(network, made.sealed.header, { nonce });
     expect(jobsHeard(one, anchored(first, 1n))).toBe(0);
     one.shown(first);

@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest';
 import { hex } from '../../protocol/brand.ts';
 import type { Certificate, Vote } from '../../protocol/consensus/message.ts';
 import type { Kept } from '../../protocol/replica/boot.ts';
-import { laboratory, lone, type Made } from '../simulation/lone.ts';
+import { type ComputedValue, laboratory, lone } from '../simulation/lone.ts';
 import { mapSteps } from '../support/map-steps.ts';
 
 const lab = laboratory(4);
@@ -18,7 +18,7 @@ const linear = 5;
 /** The clock of whoever was away: no block is from the future. */
 const startMs = lab.network.startMs + 3_600_000;
 
-const chain: Made[] = [];
+const chain: ComputedValue[] = [];
 for (let view = 1; view <= long; view++) chain.push(block(chain.at(-1)?.chain ?? genesis, view));
 const skips = Array.from({ length: long }, (_, place) => certificate('skip', place + 1));
 const notars = chain.map(({ view, hash }) => certificate('notar', view, hash));
@@ -30,7 +30,7 @@ function growth(live: (length: number) => void): number {
   return mapSteps(() => live(long)) / less;
 }
 
-const answered = (one: ReturnType<typeof lone>, { hash, sealed }: Made): void => {
+const answered = (one: ReturnType<typeof lone>, { hash, sealed }: ComputedValue): void => {
   if (one.state().wanted.has(`block/${hex(hash)}`))
     one.answer(`block/${hex(hash)}`, { kind: 'block', block: sealed });
 };
@@ -121,7 +121,7 @@ describe.each([
     const live = (length: number): void => {
       const one = lone(lab, { seat, startMs });
       for (const each of notars.slice(0, length)) one.certified(each);
-      const bringAll = (blocks: readonly Made[]): void => {
+      const bringAll = (blocks: readonly ComputedValue[]): void => {
         for (const each of blocks) answered(one, each);
       };
       // Every third block is missing, so that many short pieces wait for one block each.

@@ -11,7 +11,7 @@ import {
 } from '../../protocol/job/statement.ts';
 import { proposalCodec, proposalMessage } from '../../protocol/ledger/header.ts';
 import type { Topic } from '../../protocol/replica/input.ts';
-import { judgeGossip, readGossip } from '../../protocol/replica/judge.ts';
+import { judgeGossip, readGossip } from '../../protocol/replica/validate-gossip.ts';
 import { type Ballot, ballotCodec, pushedBlockCodec } from '../../protocol/replica/wire.ts';
 import { laboratory, linesBut } from '../simulation/lone.ts';
 import { simulatedJob } from '../simulation/network.ts';

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { hex } from '../../protocol/brand.ts';
 import { jobId, type SignedJob } from '../../protocol/job/job.ts';
 import { headerHash, proposalMessage } from '../../protocol/ledger/header.ts';
-import { wantFinal } from '../../protocol/replica/want.ts';
+import { wantFinal } from '../../protocol/replica/block-requests.ts';
 import { laboratory, linesBut, lone, only } from '../simulation/lone.ts';
 import { simulatedJob } from '../simulation/network.ts';
 import { reachEveryLine } from '../support/lines.ts';

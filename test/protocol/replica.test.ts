@@ -10,13 +10,13 @@ import { hash } from '../../protocol/crypto/hash.ts';
 import { type SignedJob, signedJobCodec } from '../../protocol/job/job.ts';
 import { statementMessage } from '../../protocol/job/statement.ts';
 import { gossipBytesMax } from '../../protocol/params.ts';
+import { publishBallot } from '../../protocol/replica/consensus-effects.ts';
 import type { Effect } from '../../protocol/replica/effect.ts';
-import { publishBallot } from '../../protocol/replica/follow.ts';
 import type { Topic } from '../../protocol/replica/input.ts';
-import { readGossip } from '../../protocol/replica/judge.ts';
 import { serveFromMemory } from '../../protocol/replica/sync.ts';
+import { readGossip } from '../../protocol/replica/validate-gossip.ts';
 import { ballotCodec } from '../../protocol/replica/wire.ts';
-import { laboratory, linesBut, lone, type Made, only } from '../simulation/lone.ts';
+import { type ComputedValue, laboratory, linesBut, lone, only } from '../simulation/lone.ts';
 import { simulatedJob } from '../simulation/network.ts';
 import { reachEveryLine } from '../support/lines.ts';
 
@@ -41,7 +41,7 @@ const announced = (effects: readonly Effect[]): number[] =>
     return [message.proposal.header.view];
   });
 /** A block with a body that must be asked for. */
-const full = (view: number): Made =>
+const full = (view: number): ComputedValue =>
   block(genesis, view, { items: [{ kind: 'job', signed: job(1n) }] });
 
 describe('saying it again', () => {
@@ -328,7 +328,7 @@ describe('a new start', () => {
 });
 
 test('any input has an answer in any state, and holds little', () => {
-  const made: Made[] = [block(genesis, 1), block(genesis, 2)];
+  const made: ComputedValue[] = [block(genesis, 1), block(genesis, 2)];
   const messages: [Topic, Uint8Array][] = [
     ...made.map(({ proposal }): [Topic, Uint8Array] => ['proposals', proposal]),
     ['jobs', signedJobCodec.encode(job(1n))],

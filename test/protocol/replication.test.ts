@@ -40,8 +40,8 @@ import { reachEveryLine } from '../support/lines.ts';
 
 reachEveryLine('replication', {
   P17: 'test/simulation/peers.test.ts',
-  P18: 'test/node/collections.test.ts',
-  P21: 'test/integration/collections-proved.test.ts',
+  P18: 'test/node/replicate/collections.whole.test.ts',
+  P21: 'test/integration/collections-proved.whole.test.ts',
 });
 
 /** P10, as it is written. */

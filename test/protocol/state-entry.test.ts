@@ -5,14 +5,14 @@ import { describe, expect, test } from 'vitest';
 import { stateKeyOf } from '../../node/api/chain.ts';
 import { concatBytes, hex, unhex, utf8 } from '../../protocol/brand.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
+import { machineKeys } from '../../protocol/ledger/machines/store.ts';
+import { StateCursor, stateKeys } from '../../protocol/ledger/state.ts';
 import {
   formatStateKey,
   readStateEntry,
   readStateKey,
   stateKeyKinds,
-} from '../../protocol/ledger/entry.ts';
-import { machineKeys } from '../../protocol/ledger/machines/store.ts';
-import { StateCursor, stateKeys } from '../../protocol/ledger/state.ts';
+} from '../../protocol/ledger/state-entry.ts';
 import { mapEntries, mapGet } from '../../protocol/merkle/map.ts';
 import { fakeWorld, smallProgram } from '../support/ledger-world.ts';
 

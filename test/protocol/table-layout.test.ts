@@ -5,10 +5,10 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { utf8 } from '../../protocol/brand.ts';
-import { type InputForm, packForm, programForm } from '../../protocol/execution/form.ts';
-import { everyRowParameters, InputReader, linesOfFile } from '../../protocol/execution/input.ts';
-import { defaultManifest, packProgram } from '../../protocol/execution/manifest.ts';
+import { type InputForm, packForm, programForm } from '../../protocol/input/form.ts';
+import { everyRowParameters, InputReader, linesOfFile } from '../../protocol/input/input.ts';
 import { itemBytesTarget } from '../../protocol/params.ts';
+import { defaultManifest, packProgram } from '../../protocol/wasm/manifest.ts';
 import { program } from '../fixtures/programs/assemble.ts';
 import { linesBut } from '../support/execution-lines.ts';
 import { reachEveryLine } from '../support/lines.ts';

@@ -12,7 +12,7 @@ import {
   proposalMessage,
 } from '../../protocol/ledger/header.ts';
 import type { Topic } from '../../protocol/replica/input.ts';
-import { readGossip } from '../../protocol/replica/judge.ts';
+import { readGossip } from '../../protocol/replica/validate-gossip.ts';
 import { ballotCodec, pushedBlockCodec, type SealedBlock } from '../../protocol/replica/wire.ts';
 import type { SimulatedNetwork } from './network.ts';
 

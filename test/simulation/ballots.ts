@@ -1,7 +1,7 @@
 /** Count the votes of a simulated world, honest or not, and look for quorums that must not be. */
 import { hex } from '../../protocol/brand.ts';
 import { type Certificate, type Vote, voteMessage } from '../../protocol/consensus/message.ts';
-import { readGossip } from '../../protocol/replica/judge.ts';
+import { readGossip } from '../../protocol/replica/validate-gossip.ts';
 import type { SimulatedNetwork } from './network.ts';
 import type { Violate } from './oaths.ts';
 

@@ -1,8 +1,8 @@
 /** Plan a world from a seed, run it, and say what went wrong. */
 
-import { sameClaim } from '../../protocol/aggregation/lane.ts';
 import { type Job, jobId, type SignedJob } from '../../protocol/job/job.ts';
-import type { JobRecord } from '../../protocol/ledger/record.ts';
+import { sameClaim } from '../../protocol/lane/revealed/lane.ts';
+import type { JobRecord } from '../../protocol/ledger/jobs/record.ts';
 import type { Role } from './adversaries.ts';
 import { type Behaviour, modelClaim } from './lane.ts';
 import { simulatedJob } from './network.ts';

@@ -2,9 +2,9 @@
 import { hex } from '../../protocol/brand.ts';
 import { codec } from '../../protocol/codec/codec.ts';
 import { bigUint } from '../../protocol/codec/schema.ts';
-import { changesCodec, heldBondsCodec, membersCodec } from '../../protocol/ledger/epoch.ts';
+import { changesCodec, heldBondsCodec, membersCodec } from '../../protocol/ledger/epochs/epoch.ts';
 import { headerHash } from '../../protocol/ledger/header.ts';
-import { recordCodec } from '../../protocol/ledger/record.ts';
+import { recordCodec } from '../../protocol/ledger/jobs/record.ts';
 import { mapEntries } from '../../protocol/merkle/map.ts';
 import type { Effect, Notice } from '../../protocol/replica/effect.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';

@@ -57,14 +57,14 @@ type PlantedBug = Cut & {
 const bugs: readonly PlantedBug[] = [
   {
     bug: 'the next seats are announced, and the old ones go on',
-    file: 'ledger/succession.ts',
+    file: 'ledger/epochs/epoch-change.ts',
     text: 'number, epoch.next, parent',
     by: 'number, epoch.seats, parent',
     told: /notice: /,
   },
   {
     bug: 'nobody proposes above the end of an epoch',
-    file: 'replica/lead.ts',
+    file: 'replica/propose.ts',
     text: '  const due = isClosed(chain)',
     by: '  if (isClosed(chain)) return null;\n  const due = isClosed(chain)',
     told: /does not end/,
@@ -72,35 +72,35 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     bug: 'a job does not keep the seats that drew it',
-    file: 'ledger/succession.ts',
+    file: 'ledger/epochs/epoch-change.ts',
     text: 'if (sameBytes(digest, rules.seatSet)) return rules.seats;',
     by: 'if (digest) return rules.seats;',
     told: /duty: /,
   },
   {
     bug: 'any number of seats join at once',
-    file: 'ledger/members.ts',
+    file: 'ledger/epochs/members.ts',
     text: 'Math.max(1, Math.floor(seats / 10))',
     by: 'seats',
     told: /churn: /,
   },
   {
     bug: 'a bond is free at once',
-    file: 'ledger/succession.ts',
+    file: 'ledger/epochs/epoch-change.ts',
     text: 'if (until >= number) return true;',
     by: '',
     told: /stake: /,
   },
   {
     bug: 'a bond never comes back',
-    file: 'ledger/succession.ts',
+    file: 'ledger/epochs/epoch-change.ts',
     text: 'cursor.setTokens(owner, cursor.tokens(owner) + tokens);',
     by: '',
     told: /wealth: /,
   },
   {
     bug: 'nobody brings evidence',
-    file: 'replica/accuse.ts',
+    file: 'replica/evidence.ts',
     text: 'insertTransaction(transactions, signed, true);',
     by: '',
     told: /evidence: /,
@@ -108,7 +108,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     bug: 'evidence convicts whoever brings it',
-    file: 'ledger/seat-actions.ts',
+    file: 'ledger/epochs/seat-actions.ts',
     text: 'heirOf(cursor, offender.key)',
     by: 'account',
     told: /justice: /,
@@ -135,7 +135,11 @@ test.each(bugs)('a planted bug is caught: $bug', async ({ told, world, ...cut })
 });
 
 test('a planted bug is caught: a silent seat keeps its place', async () => {
-  const cut = { file: 'ledger/succession.ts', text: 'missedViews >= missedViewsMax', by: 'false' };
+  const cut = {
+    file: 'ledger/epochs/epoch-change.ts',
+    text: 'missedViews >= missedViewsMax',
+    by: 'false',
+  };
   const machine = await loadMachine([cut]);
   expect(replaceDying(4, 1, { machine }).join()).toMatch(/has not taken the place/);
 });

@@ -33,7 +33,7 @@ import { type SimulatedNetwork, simulatedNetwork } from './network.ts';
 
 installSha256(nativeSha256);
 
-export type Made = {
+export type ComputedValue = {
   readonly chain: ChainState;
   readonly sealed: SealedBlock;
   readonly hash: Digest;
@@ -57,9 +57,9 @@ export type Laboratory = {
   readonly leader: (view: number) => number;
   /** A view from `from` on that a seat leads. */
   readonly viewOf: (seat: number, from?: number) => number;
-  readonly block: (parent: ChainState, view: number, choice?: Choice) => Made;
+  readonly block: (parent: ChainState, view: number, choice?: Choice) => ComputedValue;
   /** A made block with another header, signed by its leader. */
-  readonly resealed: (made: Made, change: Partial<Header>) => Made;
+  readonly resealed: (made: ComputedValue, change: Partial<Header>) => ComputedValue;
   readonly vote: (seat: number, kind: VoteKind, view: number, block?: Digest) => Vote;
   /** Of the highest q seats, or of those given. */
   readonly certificate: (
@@ -143,11 +143,11 @@ export type Lone = {
   readonly certified: (certificate: Certificate) => readonly Effect[];
   readonly voted: (vote: Vote) => readonly Effect[];
   /** Announces a block and answers the question for its body. */
-  readonly shown: (made: Made) => readonly Effect[];
+  readonly shown: (made: ComputedValue) => readonly Effect[];
   /** Answers the question that is out for `key`. */
   readonly answer: (key: string, response: SyncResponse | null) => readonly Effect[];
   /** Makes a chain of final blocks, one a view, each shown, notarized and made final. */
-  readonly settle: (made: Made) => readonly Effect[];
+  readonly settle: (made: ComputedValue) => readonly Effect[];
 };
 
 export function lone(
@@ -184,12 +184,12 @@ export function lone(
     if (id == null) throw new Error(`nothing asks for ${key}`);
     return feed({ kind: 'answered', id, response });
   };
-  const given = ({ sealed, hash }: Made): readonly Effect[] => {
+  const given = ({ sealed, hash }: ComputedValue): readonly Effect[] => {
     const key = `block/${hex(hash)}`;
     if (state.wanted.get(key)?.out == null) return [];
     return answer(key, { kind: 'block', block: sealed });
   };
-  const shown = (made: Made): readonly Effect[] => [
+  const shown = (made: ComputedValue): readonly Effect[] => [
     ...hear('proposals', made.proposal),
     ...given(made),
   ];

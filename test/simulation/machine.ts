@@ -1,10 +1,10 @@
 /** A simulated machine: the replica that runs on it, its disk and its state. */
 import type { SignedJob } from '../../protocol/job/job.ts';
 import { boot } from '../../protocol/replica/boot.ts';
-import { judgeGossip } from '../../protocol/replica/judge.ts';
 import { step } from '../../protocol/replica/replica.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
 import { serveFromMemory } from '../../protocol/replica/sync.ts';
+import { judgeGossip } from '../../protocol/replica/validate-gossip.ts';
 import type { Adversary, Role } from './adversaries.ts';
 import type { Disk } from './disk.ts';
 

@@ -9,18 +9,11 @@ import type { Machine } from './machine.ts';
 export type Cut = { readonly file: string; readonly text: string; readonly by: string };
 
 /** Rooms that are copied, so that a cut in one of them is seen by all. */
-const replicaRooms = [
-  'consensus',
-  'aggregation',
-  'machine',
-  'ledger',
-  'ledger/machines',
-  'replica',
-];
+const replicaRooms = ['consensus', 'lane', 'machine', 'ledger', 'replica'];
 
 /** The replica without some rules. @throws if the source no longer says what is cut out. */
 export async function loadMachine(cuts: readonly Cut[]): Promise<Machine> {
-  const files = ['boot', 'replica', 'judge', 'sync'].map((name) => `replica/${name}.ts`);
+  const files = ['boot', 'replica', 'validate-gossip', 'sync'].map((name) => `replica/${name}.ts`);
   const { boot, step, judgeGossip, serveFromMemory } = await loadTwin<Machine>(cuts, files);
   return { boot, step, judgeGossip, serveFromMemory };
 }
@@ -36,8 +29,10 @@ export async function loadTwin<T>(
   try {
     const pending = [...cuts];
     for (const room of rooms) {
-      mkdirSync(join(folder, room));
-      for (const name of readdirSync(new URL(`${room}/`, protocol))) {
+      for (const name of readdirSync(new URL(`${room}/`, protocol), {
+        recursive: true,
+        encoding: 'utf8',
+      })) {
         if (!name.endsWith('.ts')) continue;
         const file = `${room}/${name}`;
         let source = readFileSync(new URL(file, protocol), 'utf8');
@@ -48,11 +43,12 @@ export async function loadTwin<T>(
           pending.splice(pending.indexOf(cut), 1);
         }
         // The copy imports other rooms from where they are.
-        const linked = source.replace(/from '(\.[^']*)'/g, (all, path) =>
-          rooms.includes(dirname(join(room, path)))
-            ? all
-            : `from '${new URL(join(room, path), protocol).href}'`,
-        );
+        const linked = source.replace(/from '(\.[^']*)'/g, (all, path) => {
+          const target = join(dirname(file), path);
+          const isCopied = rooms.includes(target.split('/')[0]!);
+          return isCopied ? all : `from '${new URL(target, protocol).href}'`;
+        });
+        mkdirSync(dirname(join(folder, file)), { recursive: true });
         writeFileSync(join(folder, file), linked);
       }
     }

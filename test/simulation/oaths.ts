@@ -5,7 +5,7 @@ import { sha256 } from '../../protocol/crypto/hash.ts';
 import { type SignedStatement, signedStatementCodec } from '../../protocol/job/statement.ts';
 import { headerHash } from '../../protocol/ledger/header.ts';
 import type { Effect } from '../../protocol/replica/effect.ts';
-import { readGossip } from '../../protocol/replica/judge.ts';
+import { readGossip } from '../../protocol/replica/validate-gossip.ts';
 
 /** Hears of a violated invariant: its name, and what violated it. */
 export type Violate = (name: string, detail: string) => void;

@@ -7,19 +7,19 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { nativeSha256 } from '../../node/crypto.ts';
 import type { Executor } from '../../node/ports.ts';
 import { type LaneParts, runLane } from '../../node/runtime/execute.ts';
-import { jobBytesPerSecondMax, judgeByChain } from '../../node/runtime/relay.ts';
+import { jobBytesPerSecondMax, judgeByChain } from '../../node/runtime/gossip-admission.ts';
 import { hex } from '../../protocol/brand.ts';
 import { hash, installSha256, sha256, uint64 } from '../../protocol/crypto/hash.ts';
 import { evaluatePlan } from '../../protocol/execution/evaluate.ts';
 import { jobId, signedJobCodec } from '../../protocol/job/job.ts';
 import type { SignedStatement } from '../../protocol/job/statement.ts';
 import { genesisChain } from '../../protocol/ledger/chain.ts';
-import { recordStayBlocks } from '../../protocol/ledger/hidden-jobs.ts';
+import { recordStayBlocks } from '../../protocol/ledger/jobs/hidden-jobs.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { boot, nothingKept } from '../../protocol/replica/boot.ts';
 import type { LaneOutcome } from '../../protocol/replica/input.ts';
-import { judgeGossip } from '../../protocol/replica/judge.ts';
+import { judgeGossip } from '../../protocol/replica/validate-gossip.ts';
 import { loadCutFile } from '../support/cut-file.ts';
 import { HiddenScene } from '../support/hidden-scene.ts';
 import { fakeWorld, hiddenWorld, type LedgerWorld, smallProgram } from '../support/ledger-world.ts';
@@ -225,7 +225,7 @@ describe('a relay', () => {
 
   const without = async (text: string, by: string) =>
     (await loadCutFile<{ judgeByChain: typeof judgeByChain }>({ file, text, by })).judgeByChain;
-  const file = 'node/runtime/relay.ts';
+  const file = 'node/runtime/gossip-admission.ts';
 
   test.each([0, 1, 2])('needs the balance and a rate for each peer: seed %i', async (seed) => {
     const noBalance = await without('paymentFault(state(), item.signed.job)', 'null');

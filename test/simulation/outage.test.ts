@@ -31,7 +31,7 @@ test.each([
 test('leaders that let chain time catch up at once lose it', async () => {
   const hasty = await loadMachine([
     {
-      file: 'replica/lead.ts',
+      file: 'replica/propose.ts',
       text: 'return chain !== null && openJobs(chain).size > 0;',
       by: 'return false;',
     },

@@ -2,7 +2,7 @@
 import { hex } from '../../protocol/brand.ts';
 import { sha256, uint64 } from '../../protocol/crypto/hash.ts';
 import { guessOf, sum } from '../../protocol/replication/algebras.ts';
-import type { EntryWish } from '../../protocol/replication/collection.ts';
+import type { EntryDraft } from '../../protocol/replication/collection.ts';
 import type { CollectionCut } from '../../protocol/replication/cut.ts';
 import { stampsPerMs } from '../../protocol/replication/entry.ts';
 import type { ReactionRule } from '../../protocol/replication/rules.ts';
@@ -40,7 +40,7 @@ export function violationsOf(seed: number, core: PeerCore = realCore): string[] 
   let serial = 0;
   const act = (peer: SimulatedPeer): void => {
     const id = ++serial;
-    const fact = (kind: string, body: unknown): EntryWish =>
+    const fact = (kind: string, body: unknown): EntryDraft =>
       putWish(`fact${id}`, JSON.stringify([kind, body]));
     const amount = 1 + below(100);
     const kind = below(10);

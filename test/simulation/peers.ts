@@ -127,7 +127,7 @@ export class PeerWorld {
       });
   }
 
-  write(peer: SimulatedPeer, wishes: readonly collection.EntryWish[]): collection.WrittenEntries {
+  write(peer: SimulatedPeer, wishes: readonly collection.EntryDraft[]): collection.WrittenEntries {
     const written = peer.transact((scope) => this.core.writeEntries(scope, wishes));
     for (const news of peer.transact(({ draft }) => this.core.newsOf(draft, written.added)))
       for (const to of this.neighbours(peer)) this.send(peer, to, news);

@@ -4,23 +4,23 @@ import type { Certificate } from '../../protocol/consensus/message.ts';
 import { hash, sha256 } from '../../protocol/crypto/hash.ts';
 import { headerHash } from '../../protocol/ledger/header.ts';
 import type { SealedBlock, SyncRequest, SyncResponse } from '../../protocol/replica/wire.ts';
-import type { Laboratory, Made } from './lone.ts';
+import type { ComputedValue, Laboratory } from './lone.ts';
 import { simulatedJob } from './network.ts';
 
 /** What really happened: final blocks, one a view but for gaps, and their certificates. */
 export type Past = {
-  readonly made: readonly Made[];
+  readonly made: readonly ComputedValue[];
   readonly finals: readonly Certificate[];
   readonly places: ReadonlyMap<Hex, number>;
   /** A block that its leader, the liar, signed beside that of the chain. */
-  readonly fork: Made;
+  readonly fork: ComputedValue;
 };
 
 export const liarSeat = 3;
 
 /** Some tens of blocks with gaps between their views, some with jobs. */
 export function past(lab: Laboratory, length: number): Past {
-  const made: Made[] = [];
+  const made: ComputedValue[] = [];
   let view = 0;
   let parent = lab.genesis;
   for (let place = 0; place < length; place++) {
@@ -69,7 +69,7 @@ const changed = (
 });
 const resealed = (lab: Laboratory, block: SealedBlock, change: object): SealedBlock => {
   const header = { ...block.header, ...change };
-  const made = { sealed: block, hash: headerHash(header) } as Made;
+  const made = { sealed: block, hash: headerHash(header) } as ComputedValue;
   return lab.resealed(made, change).sealed;
 };
 const bent = (said: Stretch, change: Partial<Certificate>): Stretch => ({

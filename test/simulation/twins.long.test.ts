@@ -8,7 +8,7 @@ const twins: readonly Twin[] = [
     name: 'a plain majority accepts what K liars say',
     cuts: [
       {
-        file: 'aggregation/walk.ts',
+        file: 'lane/revealed/votes.ts',
         text: 'count >= table.needed(place + 1 - count)',
         by: '2 * count > lane.slots.length',
       },
@@ -19,7 +19,7 @@ const twins: readonly Twin[] = [
   },
   {
     name: 'a claim that is the same with another fuel lets a minority set what is paid',
-    cuts: [{ file: 'aggregation/lane.ts', text: '    a.mapFuel === b.mapFuel &&\n', by: '' }],
+    cuts: [{ file: 'lane/revealed/lane.ts', text: '    a.mapFuel === b.mapFuel &&\n', by: '' }],
     one: { seats: 7, role: 'miscounting', weather: 'calm' },
     pattern: /I12 soundness/,
     from: 2,
@@ -33,7 +33,7 @@ const twins: readonly Twin[] = [
         by: '',
       },
       {
-        file: 'replica/follow.ts',
+        file: 'replica/consensus-effects.ts',
         text: "for (const vote of effect.votes) publishBallot(state, { kind: 'vote', vote });",
         by: '',
       },

@@ -21,7 +21,7 @@ const twins: readonly Twin[] = [
     name: 'a vote that is published before it is logged is seen',
     cuts: [
       {
-        file: 'replica/follow.ts',
+        file: 'replica/consensus-effects.ts',
         text: "state.effects.push({ kind: 'log-vote', vote: effect.vote });",
         by: '',
       },
@@ -33,7 +33,7 @@ const twins: readonly Twin[] = [
     name: 'a block that is announced without being logged is seen',
     cuts: [
       {
-        file: 'replica/lead.ts',
+        file: 'replica/propose.ts',
         text: "state.effects.push({ kind: 'log-proposal', block });",
         by: '',
       },
@@ -45,7 +45,7 @@ const twins: readonly Twin[] = [
     name: 'a refund that is not paid is seen',
     cuts: [
       {
-        file: 'ledger/end.ts',
+        file: 'ledger/jobs/end.ts',
         text: 'cursor.setTokens(submitter, cursor.tokens(submitter) + refund);',
         by: '',
       },
@@ -68,8 +68,8 @@ test('a copy without a cut is the real one, and a cut that fits nothing is told'
   const copy = runCase(one, { machine: await loadMachine([]) });
   expect(copy.violations).toEqual([]);
   expect(copy.world.trace).toBe(runCase(one).world.trace);
-  await expect(loadMachine([{ file: 'replica/want.ts', text: 'no such', by: '' }])).rejects.toThrow(
-    'does not say once',
-  );
+  await expect(
+    loadMachine([{ file: 'replica/block-requests.ts', text: 'no such', by: '' }]),
+  ).rejects.toThrow('does not say once');
   await expect(loadMachine([{ file: 'nowhere.ts', text: '', by: '' }])).rejects.toThrow('no file');
 });

@@ -5,7 +5,7 @@ import { type App, createApi } from '../../node/api/app.ts';
 import type { StreamLimits } from '../../node/api/events.ts';
 import type { ApiEvent, ApiParts } from '../../node/api/parts.ts';
 import type { Executor } from '../../node/ports.ts';
-import type { AnwansiNode } from '../../node/runtime/types.ts';
+import type { AnwansiNode } from '../../node/runtime/node-interface.ts';
 
 type Lent = { node: AnwansiNode; executor: Executor; scratch: string };
 

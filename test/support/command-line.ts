@@ -1,6 +1,6 @@
 /** Run commands in made-up surroundings and tell all that could be seen of them. */
-import type { Command } from '../../node/cli/command.ts';
-import { type Interruption, runCommandLine } from '../../node/cli/frame.ts';
+import type { Command } from '../../node/cli/frame/command.ts';
+import { type Interruption, runCommandLine } from '../../node/cli/frame/frame.ts';
 
 /** What may differ from an empty environment, /home/me, and no terminal. */
 export type World = {

@@ -1,16 +1,16 @@
 /** Judge a book of duties by the blocks alone: what was drawn, said and paid. */
 
+import type { DutyView } from '../../node/contract/duty-view.ts';
 import type { Store } from '../../node/ports.ts';
 import { type dutyChanges, readDuties } from '../../node/runtime/duty-history.ts';
-import type { DutyView } from '../../node/runtime/duty-view.ts';
-import { sameClaim } from '../../protocol/aggregation/lane.ts';
 import { hex, unhex } from '../../protocol/brand.ts';
 import { tryDecode } from '../../protocol/codec/codec.ts';
 import { jobId } from '../../protocol/job/job.ts';
 import type { Statement } from '../../protocol/job/statement.ts';
+import { sameClaim } from '../../protocol/lane/revealed/lane.ts';
 import { blockItemCodec } from '../../protocol/ledger/block.ts';
 import type { ChainState, LedgerRules } from '../../protocol/ledger/chain.ts';
-import type { EndedJob } from '../../protocol/ledger/end.ts';
+import type { EndedJob } from '../../protocol/ledger/jobs/end.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { SealedBlock } from '../../protocol/replica/wire.ts';
 import type { LedgerWorld } from './ledger-world.ts';

@@ -1,8 +1,5 @@
 /** Play one lane that hides its claims by hand: its draws, what its seats say, the ends of its blocks. */
 import { hash } from '../../protocol/crypto/hash.ts';
-import { emptyHiddenLane, type HiddenLane, type HiddenRules } from '../../protocol/hidden/lane.ts';
-import { type HiddenOrdered, orderHidden } from '../../protocol/hidden/order.ts';
-import { drawHidden, endHidden, type HiddenPhase } from '../../protocol/hidden/phases.ts';
 import {
   type AbstainClass,
   claimName,
@@ -12,6 +9,13 @@ import {
   messageHash,
   type Statement,
 } from '../../protocol/job/statement.ts';
+import {
+  emptyHiddenLane,
+  type HiddenLane,
+  type HiddenRules,
+} from '../../protocol/lane/hidden/lane.ts';
+import { type HiddenOrdered, orderHidden } from '../../protocol/lane/hidden/order.ts';
+import { drawHidden, endHidden, type HiddenPhase } from '../../protocol/lane/hidden/phases.ts';
 import { sceneRules } from './lane-scene.ts';
 
 const job = hash('dev', 'a hidden job');

@@ -1,10 +1,10 @@
 /** A program that returns a constant under the name of the example `mean`, and a receipt of it. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { startNetwork } from '../../node/client/embedded.ts';
+import { buildProgram } from '../../node/authoring/build.ts';
+import { openProject } from '../../node/authoring/project.ts';
 import { runJob } from '../../node/client/run.ts';
-import { buildProgram } from '../../node/program/build.ts';
-import { openProject } from '../../node/program/project.ts';
+import { startNetwork } from '../../node/embedded/embedded.ts';
 import { utf8 } from '../../protocol/brand.ts';
 import { newPlace } from './anwansi-process.ts';
 

@@ -1,8 +1,8 @@
 /** Open a program in a sandbox for a test, and run whole jobs there. */
 
-import { type LocalJob, runLocally } from '../../node/program/local-job.ts';
-import type { SandboxedProgram } from '../../node/program/sandboxed.ts';
-import { openItems, sandboxProgram } from '../../node/program/workspace.ts';
+import { type LocalJob, runLocally } from '../../node/authoring/local-job.ts';
+import { openItems, sandboxProgram } from '../../node/authoring/workspace.ts';
+import type { SandboxedProgram } from '../../node/program/program.ts';
 
 export type OpenGround = SandboxedProgram & { readonly close: () => Promise<void> };
 

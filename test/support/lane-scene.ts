@@ -1,12 +1,5 @@
 /** Play one lane by hand: its draws, what its seats say, the ends of its blocks. */
-import {
-  emptyLane,
-  findSlot,
-  type LaneRules,
-  type LaneState,
-} from '../../protocol/aggregation/lane.ts';
-import { type Ordered, orderStatement, pickedItems } from '../../protocol/aggregation/order.ts';
-import { drawWave, endBlock } from '../../protocol/aggregation/phases.ts';
+
 import { saltInput } from '../../protocol/algebra/noise.ts';
 import { openItem } from '../../protocol/algebra/transcript.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
@@ -18,6 +11,10 @@ import {
   type Reveal,
   type Statement,
 } from '../../protocol/job/statement.ts';
+import type { LaneRules } from '../../protocol/lane/lane.ts';
+import { emptyLane, findSlot, type LaneState } from '../../protocol/lane/revealed/lane.ts';
+import { type Ordered, orderStatement, pickedItems } from '../../protocol/lane/revealed/order.ts';
+import { drawWave, endBlock } from '../../protocol/lane/revealed/phases.ts';
 import { genesisChain } from '../../protocol/ledger/chain.ts';
 import { ratio } from '../../protocol/ratio.ts';
 import { type Lie, simulatedLimits, simulateLane } from '../simulation/lane.ts';

@@ -5,8 +5,8 @@ import { validateModule } from '../../node/executor/engine.ts';
 import type { Executor } from '../../node/ports.ts';
 import { folderFiles } from '../../node/program/files.ts';
 import type { Items } from '../../node/program/laws/runner.ts';
-import type { SandboxedProgram } from '../../node/program/sandboxed.ts';
-import { admitProgram } from '../../protocol/execution/admit.ts';
+import type { SandboxedProgram } from '../../node/program/program.ts';
+import { admitProgram } from '../../protocol/wasm/admit.ts';
 
 /** Floats of eight bytes as items, in files of a folder of their own below `directory`. */
 export function floatItems(values: readonly number[], directory: string): Items {

@@ -1,9 +1,10 @@
 /** Take single steps on a bare ledger: a seal, a busy block, a job to its end. */
-import { laneCodec } from '../../protocol/aggregation/lane.ts';
+
 import { hex } from '../../protocol/brand.ts';
 import { leaderOf } from '../../protocol/consensus/seats.ts';
 import { hash, sha256 } from '../../protocol/crypto/hash.ts';
 import { jobId, type SignedJob } from '../../protocol/job/job.ts';
+import { laneCodec } from '../../protocol/lane/revealed/lane.ts';
 import type { BlockItem } from '../../protocol/ledger/block.ts';
 import type { ChainState } from '../../protocol/ledger/chain.ts';
 import type { BlockContext } from '../../protocol/ledger/context.ts';

@@ -2,8 +2,6 @@
 
 import { fees } from '../../contracts-sim/fees.ts';
 import { nativeKeys, nativeSuite, rememberingSuite } from '../../node/crypto.ts';
-import type { LaneState, Slot } from '../../protocol/aggregation/lane.ts';
-import { pickedItems } from '../../protocol/aggregation/order.ts';
 import { foldPlan, noiseSeed, saltInput } from '../../protocol/algebra/noise.ts';
 import {
   type ItemFailureClass,
@@ -25,7 +23,6 @@ import { hash, sha256, uint64 } from '../../protocol/crypto/hash.ts';
 import { signedMessage } from '../../protocol/crypto/signature.ts';
 import type { CryptoSuite, SeatKeys } from '../../protocol/crypto/suite.ts';
 import { vrfPossession } from '../../protocol/crypto/vrf.ts';
-import type { HiddenLane, HiddenSlot } from '../../protocol/hidden/lane.ts';
 import { itemCount, type Job, jobCodec, jobId, type SignedJob } from '../../protocol/job/job.ts';
 import { laneSubtasks, subtaskItems } from '../../protocol/job/split.ts';
 import {
@@ -39,6 +36,9 @@ import {
   type Statement,
   statementMessage,
 } from '../../protocol/job/statement.ts';
+import type { HiddenLane, HiddenSlot } from '../../protocol/lane/hidden/lane.ts';
+import type { LaneState, Slot } from '../../protocol/lane/revealed/lane.ts';
+import { pickedItems } from '../../protocol/lane/revealed/order.ts';
 import type { BlockItem } from '../../protocol/ledger/block.ts';
 import {
   type ChainState,
@@ -46,12 +46,12 @@ import {
   type LedgerRules,
   ledgerRules,
 } from '../../protocol/ledger/chain.ts';
-import { type EndedJob, proveEnd } from '../../protocol/ledger/end.ts';
+import { isClosed, rulesOnParent, seatsOf } from '../../protocol/ledger/epochs/epoch-change.ts';
 import { devParameters, type Genesis, type Seat } from '../../protocol/ledger/genesis.ts';
-import { rulesOfLane } from '../../protocol/ledger/items.ts';
-import { hidesClaims, type JobRecord } from '../../protocol/ledger/record.ts';
+import { type EndedJob, proveEnd } from '../../protocol/ledger/jobs/end.ts';
+import { rulesOfLane } from '../../protocol/ledger/jobs/order.ts';
+import { hidesClaims, type JobRecord } from '../../protocol/ledger/jobs/record.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
-import { isClosed, rulesOnParent, seatsOf } from '../../protocol/ledger/succession.ts';
 import { applyBlock, type BlockSeal, draftBlock } from '../../protocol/ledger/transition.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { costTableVersion, protocolVersion, rewriterVersion } from '../../protocol/params.ts';

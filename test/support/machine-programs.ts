@@ -1,6 +1,6 @@
 /** Builds the programs of machines, for tests and benchmarks. */
 import { fileURLToPath } from 'node:url';
-import { buildProgram } from '../../node/program/build.ts';
+import { buildProgram } from '../../node/authoring/build.ts';
 
 /** @param folder - From the root of the project; it has a `program.ts`. */
 export function buildMachine(folder: string): Promise<Uint8Array> {

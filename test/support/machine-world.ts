@@ -6,11 +6,11 @@ import { createMachineIndex } from '../../node/runtime/machine-index.ts';
 import { hex, utf8 } from '../../protocol/brand.ts';
 import { codec } from '../../protocol/codec/codec.ts';
 import type { BlockItem } from '../../protocol/ledger/block.ts';
+import { rulesOnParent } from '../../protocol/ledger/epochs/epoch-change.ts';
 import type { Genesis } from '../../protocol/ledger/genesis.ts';
+import { recordCodec } from '../../protocol/ledger/jobs/record.ts';
 import { type MachineStore, machineCodec } from '../../protocol/ledger/machines/store.ts';
 import { turnInput } from '../../protocol/ledger/machines/turns.ts';
-import { recordCodec } from '../../protocol/ledger/record.ts';
-import { rulesOnParent } from '../../protocol/ledger/succession.ts';
 import {
   type BuiltInName,
   builtInAddress,

@@ -1,9 +1,9 @@
 /** Assemble modules for the rewriter from lists of bytes, and run what it makes of them. */
 import { readFileSync } from 'node:fs';
 import { type Exports, engine } from '../../node/executor/engine.ts';
-import { type InstrumentOptions, instrument } from '../../protocol/execution/instrument.ts';
-import { type InstrumentLimits, protocolLimits } from '../../protocol/execution/limits.ts';
-import { depthLimit, type RunOutcome, runOutcome } from '../../protocol/execution/outcome.ts';
+import { type InstrumentOptions, instrument } from '../../protocol/wasm/instrument.ts';
+import { type InstrumentLimits, protocolLimits } from '../../protocol/wasm/limits.ts';
+import { depthLimit, type RunOutcome, runOutcome } from '../../protocol/wasm/outcome.ts';
 import { header, section, unsigned } from '../fixtures/programs/assemble.ts';
 
 export const i32 = 0x7f;

@@ -1,5 +1,5 @@
 /** Forge receipts as a quorum of colluding seats could: everything signed and proved, but untrue. */
-import { logEntryCodec } from '../../protocol/aggregation/lane.ts';
+
 import { tryDecode } from '../../protocol/codec/codec.ts';
 import type { Wire } from '../../protocol/codec/schema.ts';
 import { type VoteKind, voteMessage } from '../../protocol/consensus/message.ts';
@@ -7,9 +7,10 @@ import { quorum } from '../../protocol/consensus/seats.ts';
 import { signedMessage } from '../../protocol/crypto/signature.ts';
 import { type Job, jobCodec, jobId } from '../../protocol/job/job.ts';
 import { messageHash } from '../../protocol/job/statement.ts';
+import { logEntryCodec } from '../../protocol/lane/lane.ts';
 import { blockItemCodec } from '../../protocol/ledger/block.ts';
 import { type Header, headerHash } from '../../protocol/ledger/header.ts';
-import { type ClosedLane, type JobRecord, recordCodec } from '../../protocol/ledger/record.ts';
+import { type ClosedLane, type JobRecord, recordCodec } from '../../protocol/ledger/jobs/record.ts';
 import { stateKeys } from '../../protocol/ledger/state.ts';
 import { listRoot } from '../../protocol/merkle/list.ts';
 import { mapRoot, mapUpdate } from '../../protocol/merkle/map.ts';

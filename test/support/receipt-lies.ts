@@ -1,7 +1,7 @@
 /** Lies about one job that a quorum signed, each with the code that refutes it. */
 import { utf8 } from '../../protocol/brand.ts';
 import { hash, zeroDigest } from '../../protocol/crypto/hash.ts';
-import type { ClosedLane, JobRecord } from '../../protocol/ledger/record.ts';
+import type { ClosedLane, JobRecord } from '../../protocol/ledger/jobs/record.ts';
 import {
   type LoggedStatement,
   parseReceipt,

@@ -14,12 +14,12 @@ import {
 } from '../../protocol/crypto/signature.ts';
 import { stream } from '../../protocol/crypto/stream.ts';
 import { vrfProve, vrfProver, vrfVerify } from '../../protocol/crypto/vrf.ts';
-import { type AdversaryWord, adversaryDenominator, jobId } from '../../protocol/job/job.ts';
+import { type AdversaryName, adversaryDenominator, jobId } from '../../protocol/job/job.ts';
 import { messageHash } from '../../protocol/job/statement.ts';
 import { blockItemCodec } from '../../protocol/ledger/block.ts';
 import { networkId, seatSetHash } from '../../protocol/ledger/genesis.ts';
 import { headerHash } from '../../protocol/ledger/header.ts';
-import { recordCodec } from '../../protocol/ledger/record.ts';
+import { recordCodec } from '../../protocol/ledger/jobs/record.ts';
 import { stateKeys } from '../../protocol/ledger/state.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { inclusionProof, leafHash, listRoot } from '../../protocol/merkle/list.ts';
@@ -222,7 +222,7 @@ function merkleVectors(): Readonly<Record<string, Vectors>> {
 function samplingVectors(): Readonly<Record<string, Vectors>> {
   const [network, beacon] = [some('network'), some('beacon')];
   const words = (of: {
-    adversary: AdversaryWord;
+    adversary: AdversaryName;
     seats: number;
     lossExponent: number;
     skippedViews: number;

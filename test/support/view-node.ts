@@ -1,7 +1,7 @@
 /** Stand in for a running node where views look at it: a real replica's state, nothing runs. */
 
 import { createMachineIndex } from '../../node/runtime/machine-index.ts';
-import type { AnwansiNode, NodeFailure, UnknownVote } from '../../node/runtime/types.ts';
+import type { AnwansiNode, NodeFailure, UnknownVote } from '../../node/runtime/node-interface.ts';
 import type { Submission } from '../../node/storage/jobs.ts';
 import { hex } from '../../protocol/brand.ts';
 import { jobId } from '../../protocol/job/job.ts';

@@ -4,12 +4,6 @@ import {
   type SignedTransaction,
   signedTransactionCodec,
 } from '../../protocol/account/transaction.ts';
-import {
-  type LaneState,
-  laneCodec,
-  laneOutcomes,
-  logEntryCodec,
-} from '../../protocol/aggregation/lane.ts';
 import { itemFailureClasses, type LaneLeaf, laneLeafCodec } from '../../protocol/algebra/result.ts';
 import type { Opening } from '../../protocol/algebra/transcript.ts';
 import { itemOutcomes } from '../../protocol/algebra/work.ts';
@@ -22,7 +16,6 @@ import {
 } from '../../protocol/consensus/message.ts';
 import { type Digest, hash } from '../../protocol/crypto/hash.ts';
 import { type Stream, stream } from '../../protocol/crypto/stream.ts';
-import { type HiddenLane, hiddenLaneCodec } from '../../protocol/hidden/lane.ts';
 import {
   adversaryWords,
   cutRules,
@@ -39,6 +32,9 @@ import {
   type Statement,
   signedStatementCodec,
 } from '../../protocol/job/statement.ts';
+import { type HiddenLane, hiddenLaneCodec } from '../../protocol/lane/hidden/lane.ts';
+import { laneOutcomes, logEntryCodec } from '../../protocol/lane/lane.ts';
+import { type LaneState, laneCodec } from '../../protocol/lane/revealed/lane.ts';
 import { blockItemCodec } from '../../protocol/ledger/block.ts';
 import {
   changesCodec,
@@ -48,7 +44,7 @@ import {
   keptSetsCodec,
   membersCodec,
   type SeatChange,
-} from '../../protocol/ledger/epoch.ts';
+} from '../../protocol/ledger/epochs/epoch.ts';
 import {
   contractNames,
   devParameters,
@@ -61,7 +57,7 @@ import {
   proposalCodec,
   sealedHeaderCodec,
 } from '../../protocol/ledger/header.ts';
-import { jobStates, recordCodec } from '../../protocol/ledger/record.ts';
+import { jobStates, recordCodec } from '../../protocol/ledger/jobs/record.ts';
 import { seatCodec } from '../../protocol/ledger/state.ts';
 import { listBlobCodec, manifestCodec } from '../../protocol/merkle/blob.ts';
 import { rawCid } from '../../protocol/merkle/cid.ts';

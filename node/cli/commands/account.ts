@@ -4,12 +4,12 @@ import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { publicKeyBytes } from '../../../protocol/params.ts';
 import { shellWord } from '../../text.ts';
-import { type Context, defineCommand } from '../command.ts';
-import { askNode, nodeOptions, shortened } from '../connect.ts';
-import { usageError } from '../error.ts';
-import { checkTarget } from '../options.ts';
-import { bondText, turnText } from '../seat-text.ts';
-import { catalogued, costText, orderActions } from '../transaction.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
+import { checkTarget } from '../frame/options.ts';
+import { bondText, turnText } from '../print/seats.ts';
+import { askNode, nodeOptions, shortened } from '../shared/connect.ts';
+import { catalogued, costText, orderActions } from '../shared/transaction.ts';
 
 export const keyFile = {
   kind: 'source',
@@ -143,7 +143,7 @@ export async function keysIn(file: string): Promise<SeatKeys> {
 
 export async function ownKeys(genesis: Genesis, file: string | undefined, context: Context) {
   if (file !== undefined) return keysIn(file);
-  const { submitterKeys } = await import('../remote-job.ts');
+  const { submitterKeys } = await import('../shared/remote-job.ts');
   return submitterKeys(genesis, file, context);
 }
 

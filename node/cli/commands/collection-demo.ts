@@ -1,6 +1,6 @@
 /** The command `collection demo`: sensors average their readings through a partition. */
 import { wait } from '../../async.ts';
-import { type Context, defineCommand } from '../command.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
 import { nodeFor } from './collection-prove.ts';
 
 /** Whole degrees, one for each sensor. */
@@ -27,7 +27,7 @@ async function demonstrate(context: Context): Promise<void> {
       import('../../replicate/host.ts'),
       import('../../replicate/react.ts'),
       import('../../replicate/prove.ts'),
-      import('../../program/program.ts'),
+      import('../../authoring/load-program.ts'),
     ]);
   const { output, signal } = context;
   const average = rules({

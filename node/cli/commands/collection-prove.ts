@@ -2,10 +2,17 @@
 import type { Trust } from '../../../protocol/receipt/trust.ts';
 import type { Client } from '../../client/http.ts';
 import type { Sequencer } from '../../replicate/cuts.ts';
-import { type Context, defineCommand } from '../command.ts';
-import { askNode, findNode, nodeOptions, openClient, shortened, toldError } from '../connect.ts';
-import { usageError } from '../error.ts';
-import { checkTarget, parseLoss, programArgument, writeTarget } from '../options.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
+import { checkTarget, parseLoss, programArgument, writeTarget } from '../frame/options.ts';
+import {
+  askNode,
+  findNode,
+  nodeOptions,
+  openClient,
+  shortened,
+  toldError,
+} from '../shared/connect.ts';
 import { keyFile, ownKeys } from './account.ts';
 import {
   entriesText,
@@ -38,7 +45,7 @@ async function accessTo(
   context: Context,
 ): Promise<NetworkAccess> {
   const [{ chosenTrust }, { openAccount }, { machineOrder }] = await Promise.all([
-    import('../remote-job.ts'),
+    import('../shared/remote-job.ts'),
     import('../../client/machines.ts'),
     import('../../replicate/prove.ts'),
   ]);
@@ -103,10 +110,10 @@ export const collectionProve = defineCommand({
     if (values.receipt !== undefined) await checkTarget(values.receipt);
     const [{ loadProgram }, { prove }, { sandboxFor }, { provedDocument, provedLines }] =
       await Promise.all([
-        import('../../program/program.ts'),
+        import('../../authoring/load-program.ts'),
         import('../../replicate/prove.ts'),
-        import('../answer.ts'),
-        import('../proved.ts'),
+        import('../shared/machine-answer.ts'),
+        import('../shared/collection-proof.ts'),
       ]);
     const { bytes: program } = await loadProgram(values.program, resolvePath);
     const collection = await openNamed(context, values);
@@ -148,8 +155,8 @@ export async function nodeFor(
     if (node !== null) return { node, failed: context.signal };
   }
   const [{ startNetwork }, { localNode }] = await Promise.all([
-    import('../run-job.ts'),
-    import('../../client/local-node.ts'),
+    import('../shared/run-job.ts'),
+    import('../../embedded/local-node.ts'),
   ]);
   const wish = { seats: 7, faulty: 0, fault: null, seed: null, looking: true };
   return localNode(await startNetwork(wish, context));

@@ -5,11 +5,17 @@ import { fired } from '../../async.ts';
 import type { Collection } from '../../replicate/collection.ts';
 import { systemReason } from '../../system-error.ts';
 import { withoutControls } from '../../text.ts';
-import { type Context, defineCommand } from '../command.ts';
-import { dataDirectory, dataDirOption, nodeOptions, openClient, shortened } from '../connect.ts';
-import { usageError } from '../error.ts';
-import { checkTarget, unwritable } from '../options.ts';
-import { catalogued } from '../transaction.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
+import { checkTarget, unwritable } from '../frame/options.ts';
+import {
+  dataDirectory,
+  dataDirOption,
+  nodeOptions,
+  openClient,
+  shortened,
+} from '../shared/connect.ts';
+import { catalogued } from '../shared/transaction.ts';
 import { keyFile, ownKeys } from './account.ts';
 
 export const name = { kind: 'text', describe: 'Name of the collection.' } as const;
@@ -35,7 +41,7 @@ export const machineOption = {
 type LocalValues = { readonly dataDir: string | undefined; readonly name: string };
 
 export async function openNamed(context: Context, values: LocalValues): Promise<Collection> {
-  const { commandPeer } = await import('../peer.ts');
+  const { commandPeer } = await import('../shared/peer.ts');
   return (await commandPeer(context, values)).open(values.name);
 }
 
@@ -99,7 +105,7 @@ const collectionNew = defineCommand({
     if (values.order !== undefined && values.machine !== undefined)
       throw usageError('--order and --machine exclude each other', 'Use one of them.');
     const [{ commandPeer }, { openDefined }] = await Promise.all([
-      import('../peer.ts'),
+      import('../shared/peer.ts'),
       import('../../replicate/host.ts'),
     ]);
     const { peer } = await commandPeer(context, values);
@@ -129,7 +135,7 @@ const collectionList = defineCommand({
   examples: [['anwansi collection list', 'Name, algebra and number of entries of each.']],
   options: local,
   run: async (context, values) => {
-    const { peer, open } = await (await import('../peer.ts')).commandPeer(context, values);
+    const { peer, open } = await (await import('../shared/peer.ts')).commandPeer(context, values);
     const collections = [];
     for (const definition of await peer.definitions()) {
       const { id, status } = await open(definition.name);
@@ -159,7 +165,7 @@ const collectionShow = defineCommand({
   },
   run: async (context, values) => {
     const collection = await openNamed(context, values);
-    const { provedSummary } = await import('../proved.ts');
+    const { provedSummary } = await import('../shared/collection-proof.ts');
     const { id, definition } = collection;
     const { root, entries, bytes } = await collection.status();
     const { document, lines } = await provedSummary(collection, values, context);
@@ -320,7 +326,7 @@ const collectionGet = defineCommand({
       throw usageError('--params needs --program', 'Add --program, or leave --params out.');
     const collection = await openNamed(context, values);
     if (program !== undefined) {
-      const result = await (await import('../proved.ts')).guessed(
+      const result = await (await import('../shared/collection-proof.ts')).guessed(
         collection,
         program,
         params,
@@ -355,7 +361,7 @@ const collectionWatch = defineCommand({
   stopMsMax: 5_000,
   run: async (context, values) => {
     const { output, signal } = context;
-    const { commandPeer, noteStatus } = await import('../peer.ts');
+    const { commandPeer, noteStatus } = await import('../shared/peer.ts');
     const collection = await (await commandPeer(context, values, true)).open(values.name);
     const shown = new Map<string, string>();
     const show = (key: string, value: unknown): void => {
@@ -394,7 +400,10 @@ const collectionSync = defineCommand({
   options: { ...local, peer: peerOption },
   run: async (context, values) => {
     if (values.peer === undefined) throw usageError('missing --peer', 'Add --peer ws://HOST:PORT.');
-    const { open, exchange } = await (await import('../peer.ts')).commandPeer(context, values);
+    const { open, exchange } = await (await import('../shared/peer.ts')).commandPeer(
+      context,
+      values,
+    );
     const collection = await open(values.name);
     await exchange(collection);
     const { root, entries } = await collection.status();
@@ -439,7 +448,7 @@ const collectionServe = defineCommand({
         import('../../replicate/host.ts'),
         import('../../operator/files.ts'),
         import('../../api/app.ts'),
-        import('../peer.ts'),
+        import('../shared/peer.ts'),
       ]);
     const token = tokenFile === undefined ? undefined : await readTokenFile(tokenFile);
     const store = storeOfDataDirectory(await operatorPaths(dataDirectory(context, dataDir)));

@@ -7,10 +7,10 @@ import { type Cid, parseCid } from '../../../protocol/merkle/cid.ts';
 import { blobBytesMax } from '../../../protocol/params.ts';
 import type { Client } from '../../client/http.ts';
 import { isMissing, systemReason } from '../../system-error.ts';
-import { type Context, defineCommand } from '../command.ts';
-import { askNode, nodeOptions } from '../connect.ts';
-import { CliError, exitCodes, usageError } from '../error.ts';
-import { checkTarget, unwritable } from '../options.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import { CliError, exitCodes, usageError } from '../frame/error.ts';
+import { checkTarget, unwritable } from '../frame/options.ts';
+import { askNode, nodeOptions } from '../shared/connect.ts';
 
 export const dataPut = defineCommand({
   name: 'data put',

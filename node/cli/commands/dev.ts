@@ -5,19 +5,19 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { hex, utf8 } from '../../../protocol/brand.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
+import { hasEpochs } from '../../../protocol/ledger/epochs/epoch-change.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
-import { hasEpochs } from '../../../protocol/ledger/succession.ts';
 import { fired } from '../../async.ts';
-import type { Wish } from '../../client/job.ts';
+import { bundledProgram, loadProgram } from '../../authoring/load-program.ts';
+import type { JobOptions } from '../../client/job.ts';
 import type { DevLayout } from '../../operator/dev.ts';
 import { usualFee } from '../../program/fuel.ts';
-import { bundledProgram, loadProgram } from '../../program/program.ts';
 import { shellWord } from '../../text.ts';
-import { type Context, defineCommand } from '../command.ts';
-import { scratchFolder } from '../connect.ts';
-import { CliError, exitCodes, usageError } from '../error.ts';
-import { parseEpoch } from '../options.ts';
-import type { FinishedJob, Ground } from '../run-job.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import { CliError, exitCodes, usageError } from '../frame/error.ts';
+import { parseEpoch } from '../frame/options.ts';
+import { scratchFolder } from '../shared/connect.ts';
+import type { FinishedJob, JobConnection } from '../shared/run-job.ts';
 import { orphaned } from './node-start.ts';
 import { verifyFile } from './verify.ts';
 
@@ -160,7 +160,7 @@ export const demo = defineCommand({
   summary: 'Count primes, then the words of the specification, and verify both receipts.',
   examples: [['anwansi demo', 'Seven validators in one process; takes half a minute.']],
   run: async (context) => {
-    const { embeddedGround, startNetwork } = await import('../run-job.ts');
+    const { embeddedGround, startNetwork } = await import('../shared/run-job.ts');
     const { output } = context;
     const folder = scratchFolder(context);
     const text = join(folder, 'spec.md');
@@ -206,13 +206,13 @@ export const demo = defineCommand({
 });
 
 async function runAndVerify(
-  wish: Wish,
+  wish: JobOptions,
   receiptFile: string,
-  ground: Ground,
+  ground: JobConnection,
   context: Context,
 ): Promise<{ readonly job: FinishedJob; readonly text: string }> {
-  const { finishAndPrint, submitAndPrint } = await import('../run-job.ts');
-  const { passLaws } = await import('../law-gate.ts');
+  const { finishAndPrint, submitAndPrint } = await import('../shared/run-job.ts');
+  const { passLaws } = await import('../shared/law-check.ts');
   const named = { program: wish.program.name, input: wish.inputPath ?? undefined };
   await passLaws(wish, ground, { ...named, params: wish.parameters }, context);
   const job = await finishAndPrint(await submitAndPrint(wish, ground, context), ground, context);

@@ -5,13 +5,13 @@ import { isAbsolute, relative, resolve, sep } from 'node:path';
 import type { CollectionError } from '../../../protocol/replication/error.ts';
 import { wait } from '../../async.ts';
 import type { Collection } from '../../replicate/collection.ts';
-import type { FolderEvent } from '../../replicate/folder.ts';
-import type { FileHistory, StoredVersion } from '../../replicate/folder-history.ts';
+import type { FolderEvent } from '../../replicate/folder/folder.ts';
+import type { FileHistory, StoredVersion } from '../../replicate/folder/history.ts';
 import { nearestWord, withoutControls } from '../../text.ts';
-import { type Context, defineCommand } from '../command.ts';
-import { exitCodes, usageError } from '../error.ts';
-import type { CommandPeer } from '../peer.ts';
-import { catalogued } from '../transaction.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import { exitCodes, usageError } from '../frame/error.ts';
+import type { CommandPeer } from '../shared/peer.ts';
+import { catalogued } from '../shared/transaction.ts';
 import { local, peerOption, printLines, writeBlob } from './collection.ts';
 
 const pauseMs = 1_000;
@@ -44,9 +44,9 @@ async function collectionToSync(
   { output }: Context,
 ): Promise<{ readonly collection: Collection; readonly isKnown: boolean }> {
   const [{ differingTerms }, { makeOwnFolder }, { chooseCollection, isBound }] = await Promise.all([
-    import('../peer.ts'),
-    import('../../replicate/folder-files.ts'),
-    import('../../replicate/folder-identity.ts'),
+    import('../shared/peer.ts'),
+    import('../../replicate/folder/files.ts'),
+    import('../../replicate/folder/identity.ts'),
   ]);
   const { name, noted, fresh } = await chooseCollection(
     { peer, data: paths.data },
@@ -124,10 +124,10 @@ const folderSync = defineCommand({
       { checkPresent },
       { bindFolder, chooseCollection },
     ] = await Promise.all([
-      import('../peer.ts'),
-      import('../../replicate/folder.ts'),
-      import('../../replicate/folder-files.ts'),
-      import('../../replicate/folder-identity.ts'),
+      import('../shared/peer.ts'),
+      import('../../replicate/folder/folder.ts'),
+      import('../../replicate/folder/files.ts'),
+      import('../../replicate/folder/identity.ts'),
     ]);
     if (values.peer !== undefined && (await contains(folder, context.resolvePath(values.peer))))
       throw usageError(
@@ -205,9 +205,9 @@ async function findHistory(context: Context, values: HistoryValues): Promise<Fou
     { chooseCollection, earlierCollections },
     { openDefined },
   ] = await Promise.all([
-    import('../peer.ts'),
-    import('../../replicate/folder-history.ts'),
-    import('../../replicate/folder-identity.ts'),
+    import('../shared/peer.ts'),
+    import('../../replicate/folder/history.ts'),
+    import('../../replicate/folder/identity.ts'),
     import('../../replicate/host.ts'),
   ]);
   const { folder, file = '.' } = values;
@@ -333,7 +333,7 @@ const folderRestore = defineCommand({
       }
       [collection, files] = [source.collection, [{ path, versions: [version] }]];
     }
-    const { restoreFiles } = await import('../../replicate/folder-history.ts');
+    const { restoreFiles } = await import('../../replicate/folder/history.ts');
     const restored = [];
     for await (const { path, version } of restoreFiles(collection, folder, files, !isOneFile)) {
       restored.push({ path, id: versionId(version) });

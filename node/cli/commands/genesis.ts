@@ -4,9 +4,9 @@ import { basename } from 'node:path';
 import { hex } from '../../../protocol/brand.ts';
 import { contractNames, genesisCodec, networkId } from '../../../protocol/ledger/genesis.ts';
 import { usualRules } from '../../../protocol/params.ts';
-import { defineCommand } from '../command.ts';
-import { usageError } from '../error.ts';
-import { checkAbsent, checkTarget, parseEpoch, writeNew, writeTarget } from '../options.ts';
+import { defineCommand } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
+import { checkAbsent, checkTarget, parseEpoch, writeNew, writeTarget } from '../frame/options.ts';
 
 export const genesisNew = defineCommand({
   name: 'genesis new',

@@ -1,11 +1,12 @@
 /** The commands under `job`: list, show, watch, result, receipt, cancel. */
-import { jobStates } from '../../../protocol/ledger/record.ts';
+import { jobStates } from '../../../protocol/ledger/jobs/record.ts';
 import type { Client, JobEvent, JobView } from '../../client/http.ts';
 import { plainText } from '../../text.ts';
-import { type Context, defineCommand } from '../command.ts';
-import { agoText, askNode, everyJob, findJob, nodeOptions, shortened } from '../connect.ts';
-import { exitCodes, usageError } from '../error.ts';
-import type { FailureWords } from '../fuel-text.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import { exitCodes, usageError } from '../frame/error.ts';
+import { checkTarget, writeTarget } from '../frame/options.ts';
+import { table } from '../frame/output.ts';
+import type { FailureWords } from '../print/fuel.ts';
 import {
   badEnd,
   guessText,
@@ -14,9 +15,8 @@ import {
   programText,
   progressView,
   toldAway,
-} from '../job-text.ts';
-import { checkTarget, writeTarget } from '../options.ts';
-import { table } from '../output.ts';
+} from '../print/job.ts';
+import { agoText, askNode, everyJob, findJob, nodeOptions, shortened } from '../shared/connect.ts';
 
 export const jobList = defineCommand({
   name: 'job list',
@@ -106,7 +106,7 @@ export const jobShow = defineCommand({
 
 /** The failure of a job according to its receipt; null if the node has no receipt. */
 async function failureOf(client: Client, id: string, { signal, output }: Context) {
-  const { receiptFailure } = await import('../remote-job.ts');
+  const { receiptFailure } = await import('../shared/remote-job.ts');
   return receiptFailure(client, id, signal).catch((error: unknown) => {
     signal.throwIfAborted();
     output.detail(`its receipt does not tell why: ${(error as Error).message}`);
@@ -158,7 +158,7 @@ async function* sightings(
 ): AsyncGenerator<JobEvent, void, undefined> {
   const [{ isEnd }, { outlastEach }] = await Promise.all([
     import('../../client/gateway.ts'),
-    import('../../client/patience.ts'),
+    import('../../client/retry.ts'),
   ]);
   if (isEnd(first)) return yield { kind: 'ended', job: first };
   yield { kind: 'seen', job: first };
@@ -248,13 +248,13 @@ export const jobResult = defineCommand({
     askNode(values, context, async (client) => {
       const { output, signal } = context;
       if (values.out !== undefined) await checkTarget(values.out);
-      const { auditRemote, receiptBill, resultOf } = await import('../remote-job.ts');
+      const { auditRemote, receiptBill, resultOf } = await import('../shared/remote-job.ts');
       const id = await findJob(client, values.job, signal);
       const audited = await auditRemote(client, id, values.trust, context);
       const result = resultOf(audited);
       const out = values.out ?? null;
       if (out !== null) await writeTarget(out, result);
-      const { resultDocument } = await import('../audit-text.ts');
+      const { resultDocument } = await import('../print/audit.ts');
       const fuel = receiptBill(audited.audit);
       output.result(
         { job: id, result: resultDocument(result, out), fuel, verdict: 'verified' },
@@ -294,8 +294,8 @@ export const jobReceipt = defineCommand({
       if (out === undefined)
         throw usageError('no file for the receipt was given', 'Add --out FILE.');
       await checkTarget(out);
-      const { auditRemote, checkVerified, trustWord } = await import('../remote-job.ts');
-      const { tellCertainty } = await import('../audit-text.ts');
+      const { auditRemote, checkVerified, trustWord } = await import('../shared/remote-job.ts');
+      const { tellCertainty } = await import('../print/audit.ts');
       const id = await findJob(client, values.job, signal);
       const audited = await auditRemote(client, id, values.trust, context);
       const { receipt, audit, trust } = audited;

@@ -4,19 +4,19 @@ import { hex } from '../../../protocol/brand.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { machineKeys } from '../../../protocol/ledger/machines/store.ts';
+import { loadProgram } from '../../authoring/load-program.ts';
 import { capabilityText } from '../../client/capability-text.ts';
 import type { Client, EntryView, Page } from '../../client/http.ts';
 import type { MachineAccount } from '../../client/machines.ts';
 import { type Adapter, dataOf } from '../../program/machine.ts';
 import { sentJson, typedValue } from '../../program/machine-json.ts';
-import { loadProgram } from '../../program/program.ts';
 import { cutText, plainText, withoutControls } from '../../text.ts';
-import { type Context, defineCommand } from '../command.ts';
-import { askNode, everyPage, type NodeValues, nodeOptions, shortened } from '../connect.ts';
-import { usageError } from '../error.ts';
-import { toldAway } from '../job-text.ts';
-import { checkAbsent, checkTarget, durationMs, parseLoss, writeTarget } from '../options.ts';
-import { catalogued, orderActions } from '../transaction.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
+import { checkAbsent, checkTarget, durationMs, parseLoss, writeTarget } from '../frame/options.ts';
+import { toldAway } from '../print/job.ts';
+import { askNode, everyPage, type NodeValues, nodeOptions, shortened } from '../shared/connect.ts';
+import { catalogued, orderActions } from '../shared/transaction.ts';
 import { accountKey, keyFile, keyForms, ownKeys, parseTokens } from './account.ts';
 import { proved } from './state.ts';
 
@@ -241,8 +241,8 @@ const ask = defineCommand({
   run: (context, values) =>
     acting(context, values, async ({ account, client }) => {
       const [{ sandboxFor }, { chosenTrust }] = await Promise.all([
-        import('../answer.ts'),
-        import('../remote-job.ts'),
+        import('../shared/machine-answer.ts'),
+        import('../shared/remote-job.ts'),
       ]);
       if (values.proof !== undefined) await checkTarget(values.proof);
       const { proof: bytes, ...told } = await account.ask(

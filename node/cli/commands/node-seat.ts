@@ -9,12 +9,18 @@ import { wait } from '../../async.ts';
 import type { Client, EpochSeat, EpochView } from '../../client/http.ts';
 import type { SeatOffer } from '../../operator/offer.ts';
 import { shellWord } from '../../text.ts';
-import { type Context, defineCommand } from '../command.ts';
-import { askNode, dataDirectory, dataDirOption, nodeOptions, shortened } from '../connect.ts';
-import { usageError } from '../error.ts';
-import { writeTarget } from '../options.ts';
-import { returnText, turnText } from '../seat-text.ts';
-import { catalogued, costText, orderActions } from '../transaction.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
+import { writeTarget } from '../frame/options.ts';
+import { returnText, turnText } from '../print/seats.ts';
+import {
+  askNode,
+  dataDirectory,
+  dataDirOption,
+  nodeOptions,
+  shortened,
+} from '../shared/connect.ts';
+import { catalogued, costText, orderActions } from '../shared/transaction.ts';
 import { accountKey, keysIn, parseTokens } from './account.ts';
 
 const seatOptions = {
@@ -97,7 +103,7 @@ async function withSeats(
       'this machine has no key of a validator, and no key of an owner was named',
       'As the owner of a seat, add --key-file FILE. On the machine of a validator, name its --data-dir, or run `anwansi node init`.',
     );
-  const { settledApi } = await import('../own-node.ts');
+  const { settledApi } = await import('../shared/own-node.ts');
   const api =
     values.api ??
     (await settledApi(dataDirectory(context, dataDir), context.environment)) ??

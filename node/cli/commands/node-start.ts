@@ -3,9 +3,9 @@ import { hex } from '../../../protocol/brand.ts';
 import { fired } from '../../async.ts';
 import type { Validator } from '../../operator/start.ts';
 import { shellWord } from '../../text.ts';
-import { type Context, defineCommand } from '../command.ts';
-import { dataDirectory, dataDirOption } from '../connect.ts';
-import { usageError } from '../error.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
+import { dataDirectory, dataDirOption } from '../shared/connect.ts';
 
 /** Timeout for stopping; slightly more than that of the node's parts. */
 const stopMsMax = 22_000;

@@ -3,7 +3,10 @@ import { hex } from '../../../protocol/brand.ts';
 import type { Client, DutyView, EpochView, Finding, Peer, Status } from '../../client/http.ts';
 import { ApiError } from '../../program/error.ts';
 import { plainText, shellWord } from '../../text.ts';
-import { type Context, defineCommand } from '../command.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import { exitCodes } from '../frame/error.ts';
+import { table } from '../frame/output.ts';
+import { epochLines, ownState } from '../print/seats.ts';
 import {
   agoText,
   askNode,
@@ -13,10 +16,7 @@ import {
   nodeOptions,
   openClient,
   shortened,
-} from '../connect.ts';
-import { exitCodes } from '../error.ts';
-import { table } from '../output.ts';
-import { epochLines, ownState } from '../seat-text.ts';
+} from '../shared/connect.ts';
 
 export const nodeInit = defineCommand({
   name: 'node init',
@@ -250,8 +250,8 @@ export const nodeDoctor = defineCommand({
   run: async (context, values) => {
     const { output, environment } = context;
     const [{ diagnose }, { settledApi }] = await Promise.all([
-      import('../doctor.ts'),
-      import('../own-node.ts'),
+      import('../shared/doctor.ts'),
+      import('../shared/own-node.ts'),
     ]);
     const directory = dataDirectory(context, values.dataDir);
     const api =

@@ -1,11 +1,13 @@
 /** The command `program bench`: measures the fuel, time and memory of a program. */
 import { fuelUnit, guardPicosecondsPerFuel, itemCountMax } from '../../../protocol/params.ts';
-import type { Bench, Spread } from '../../program/bench.ts';
+import type { Bench, Spread } from '../../authoring/bench.ts';
 import { itemText, linesText } from '../../program/forecast.ts';
 import { formatFuel } from '../../program/fuel.ts';
-import { type Context, defineCommand } from '../command.ts';
-import { exitCodes, usageError } from '../error.ts';
-import { foreseenDocument, linesDocument } from '../forecast-text.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import { exitCodes, usageError } from '../frame/error.ts';
+import { fuelOptions, fuelWish, programArgument } from '../frame/options.ts';
+import { table } from '../frame/output.ts';
+import { foreseenDocument, linesDocument } from '../print/forecast.ts';
 import {
   estimateExit,
   estimateWarnings,
@@ -15,9 +17,7 @@ import {
   limitWords,
   measuredDocument,
   rangeText,
-} from '../fuel-text.ts';
-import { fuelOptions, fuelWish, programArgument } from '../options.ts';
-import { table } from '../output.ts';
+} from '../print/fuel.ts';
 
 export const programBench = defineCommand({
   name: 'program bench',
@@ -66,8 +66,8 @@ export const programBench = defineCommand({
         'Leave one of them away.',
       );
     // Loaded on demand, so that help is fast.
-    const { sandboxProgram } = await import('../../program/workspace.ts');
-    const { benchProgram } = await import('../../program/bench.ts');
+    const { sandboxProgram } = await import('../../authoring/workspace.ts');
+    const { benchProgram } = await import('../../authoring/bench.ts');
     const wished = fuelWish(values);
     const sandboxed = await sandboxProgram(context, program, params ?? '');
     const itemCount = items ?? itemCountUsual;

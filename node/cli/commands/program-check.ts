@@ -1,21 +1,21 @@
 /** The command `program check`: tests the laws of a program and shows the smallest counterexample. */
 import { randomBytes } from 'node:crypto';
-import type { Foreseen } from '../../program/failure.ts';
+import type { PredictedFailure } from '../../program/failure.ts';
 import { foreseenCode, foreseenSentence } from '../../program/forecast.ts';
 import type { Program } from '../../program/program.ts';
 import { shellWord } from '../../text.ts';
-import { defineCommand } from '../command.ts';
-import { exitCodes, usageError } from '../error.ts';
+import { defineCommand } from '../frame/command.ts';
+import { exitCodes, usageError } from '../frame/error.ts';
+import { checkTarget, programArgument, writeTarget } from '../frame/options.ts';
 import {
   closerLine,
   failureHints,
   foreseenDocument,
   jobWords,
   type NamedJob,
-} from '../forecast-text.ts';
-import { foreseenOf } from '../fuel-text.ts';
-import { checkProgress } from '../law-gate.ts';
-import { checkTarget, programArgument, writeTarget } from '../options.ts';
+} from '../print/forecast.ts';
+import { foreseenOf } from '../print/fuel.ts';
+import { checkProgress } from '../shared/law-check.ts';
 
 export const programCheck = defineCommand({
   name: 'program check',
@@ -58,11 +58,11 @@ export const programCheck = defineCommand({
   },
   run: async (context, { program, runs, seed: given, input, params, report: file }) => {
     // Loaded on demand, so that help is fast.
-    const { sandboxProgram } = await import('../../program/workspace.ts');
-    const { openItems } = await import('../../program/workspace.ts');
-    const { estimateItems, sizedItems } = await import('../../program/workspace.ts');
+    const { sandboxProgram } = await import('../../authoring/workspace.ts');
+    const { openItems } = await import('../../authoring/workspace.ts');
+    const { estimateItems, sizedItems } = await import('../../authoring/workspace.ts');
     const { checkLaws } = await import('../../program/laws/check.ts');
-    const { rememberCheck } = await import('../law-gate.ts');
+    const { rememberCheck } = await import('../shared/law-check.ts');
     const { seedLengthMax } = await import('../../program/laws/report.ts');
     const { combinesNothing, refusedText, renderValues, reportDocument, reportLines } =
       await import('../../program/laws/text.ts');
@@ -132,7 +132,7 @@ function valuelessLines(refused: string, { input, params }: NamedJob): readonly 
 
 /** Reports that the program fails on the given items, and what to check. */
 function failedLines(
-  failures: readonly Foreseen[],
+  failures: readonly PredictedFailure[],
   job: NamedJob,
   program: Program,
 ): readonly string[] {

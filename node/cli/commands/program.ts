@@ -4,16 +4,16 @@ import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { ProtocolError } from '../../../protocol/errors.ts';
+import { type Language, languageNames, languages } from '../../authoring/languages/languages.ts';
+import { bundledProgram } from '../../authoring/load-program.ts';
+import type { TestedCase } from '../../authoring/test-case.ts';
 import { makeFolder } from '../../folders.ts';
-import { type Language, languageNames, languages } from '../../program/languages/languages.ts';
-import { bundledProgram } from '../../program/program.ts';
-import type { TestedCase } from '../../program/test-case.ts';
 import { systemReason } from '../../system-error.ts';
 import { plainText, shellWord } from '../../text.ts';
-import { resultDocument } from '../audit-text.ts';
-import { defineCommand } from '../command.ts';
-import { exitCodes, usageError } from '../error.ts';
-import { unwritable, writeTarget } from '../options.ts';
+import { defineCommand } from '../frame/command.ts';
+import { exitCodes, usageError } from '../frame/error.ts';
+import { unwritable, writeTarget } from '../frame/options.ts';
+import { resultDocument } from '../print/audit.ts';
 
 export const programNew = defineCommand({
   name: 'program new',
@@ -41,7 +41,7 @@ export const programNew = defineCommand({
   },
   run: async ({ output, resolvePath }, { name: folder, machine, table, lang: given }) => {
     if (machine && table) throw usageError('--machine and --table exclude each other', 'Use one.');
-    const { hasAssemblyScript } = await import('../../program/languages/assemblyscript.ts');
+    const { hasAssemblyScript } = await import('../../authoring/languages/assemblyscript.ts');
     const lang = given ?? (!machine && !table && hasAssemblyScript(folder) ? 'as' : 'ts');
     if (machine && lang !== 'ts')
       throw usageError(`there is no template of a machine for --lang ${lang}`, 'Use --lang ts.');
@@ -51,7 +51,7 @@ export const programNew = defineCommand({
         'Use --lang ts or js.',
       );
     const kind = machine ? 'machine' : table ? 'table' : 'lines';
-    const { beginProject } = await import('../../program/project.ts');
+    const { beginProject } = await import('../../authoring/project.ts');
     const { recipe } = await beginProject(folder, lang as Language, kind).catch(
       (error: unknown) => {
         const { code } = error as NodeJS.ErrnoException;
@@ -87,11 +87,11 @@ export const programBuild = defineCommand({
   ],
   arguments: { folder: { kind: 'path', describe: 'A folder created by `program new`.' } },
   run: async ({ environment, output, signal }, { folder }) => {
-    const { buildProgram } = await import('../../program/build.ts');
+    const { buildProgram } = await import('../../authoring/build.ts');
     const { KitError } = await import('../../program/error.ts');
-    const { openProject } = await import('../../program/project.ts');
+    const { openProject } = await import('../../authoring/project.ts');
     const { asidePath, setAside, sourcesHash, stampPath, stampText } = await import(
-      '../../program/stamp.ts'
+      '../../authoring/stamp.ts'
     );
     const { formatCid } = await import('../../../protocol/merkle/cid.ts');
     const { blobCid } = await import('../../../protocol/merkle/blob.ts');
@@ -141,11 +141,11 @@ export const programTest = defineCommand({
     },
   },
   run: async (context, { folder, seed: given, keep = null }) => {
-    const { sandboxProgram } = await import('../../program/workspace.ts');
-    const { openProject, readCases } = await import('../../program/project.ts');
-    const { builtModule } = await import('../../program/stamp.ts');
-    const { testCase } = await import('../../program/test-case.ts');
-    const { testMachine } = await import('../../program/machine-test.ts');
+    const { sandboxProgram } = await import('../../authoring/workspace.ts');
+    const { openProject, readCases } = await import('../../authoring/project.ts');
+    const { builtModule } = await import('../../authoring/stamp.ts');
+    const { testCase } = await import('../../authoring/test-case.ts');
+    const { testMachine } = await import('../../authoring/machine-test.ts');
     const { output } = context;
     const seed = given ?? randomBytes(4).toString('hex');
     const project = await openProject(folder);

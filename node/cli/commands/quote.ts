@@ -9,19 +9,10 @@ import {
   defaultAdversary,
   drawPlan,
 } from '../../../protocol/sampling/plan.ts';
+import type { Estimate } from '../../authoring/workspace.ts';
 import { formatFuel, usualFee } from '../../program/fuel.ts';
-import type { Estimate } from '../../program/workspace.ts';
-import { type Context, defineCommand } from '../command.ts';
-import { exitCodes, usageError } from '../error.ts';
-import {
-  entryFeeOf,
-  estimateExit,
-  failureLines,
-  type JobPrice,
-  jobLines,
-  jobPrice,
-  measuredJob,
-} from '../fuel-text.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import { exitCodes, usageError } from '../frame/error.ts';
 import {
   type FuelValues,
   formatAdversary,
@@ -30,8 +21,17 @@ import {
   parseAdversary,
   parseLoss,
   programArgument,
-} from '../options.ts';
-import { table } from '../output.ts';
+} from '../frame/options.ts';
+import { table } from '../frame/output.ts';
+import {
+  entryFeeOf,
+  estimateExit,
+  failureLines,
+  type JobPrice,
+  jobLines,
+  jobPrice,
+  measuredJob,
+} from '../print/fuel.ts';
 
 /** The network sizes that are shown by default. */
 const seatCounts = [4, 7, 13, 16, 31, 64, 128, 256, 1_024, 4_096];
@@ -135,8 +135,8 @@ async function estimateOf(values: QuoteValues, context: Context): Promise<FoundE
     );
   }
   // Loaded on demand, so that the table alone is fast.
-  const { sandboxProgram } = await import('../../program/workspace.ts');
-  const { estimateJob } = await import('../../program/workspace.ts');
+  const { sandboxProgram } = await import('../../authoring/workspace.ts');
+  const { estimateJob } = await import('../../authoring/workspace.ts');
   const sandboxed = await sandboxProgram(context, program, params ?? '');
   const estimate = await estimateJob(sandboxed, input ?? null, wished);
   if (estimate.reading != null) context.output.note(estimate.reading);

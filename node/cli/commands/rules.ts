@@ -5,9 +5,9 @@ import { pathToFileURL } from 'node:url';
 import type { Confluence } from '../../../protocol/replication/confluence.ts';
 import type { NamedRule, StatedFact } from '../../../protocol/replication/rules.ts';
 import { systemReason } from '../../system-error.ts';
-import { defineCommand } from '../command.ts';
-import { exitCodes } from '../error.ts';
-import { catalogued } from '../transaction.ts';
+import { defineCommand } from '../frame/command.ts';
+import { exitCodes } from '../frame/error.ts';
+import { catalogued } from '../shared/transaction.ts';
 import { printLines } from './collection.ts';
 
 export const rulesCheck = defineCommand({

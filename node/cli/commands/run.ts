@@ -2,35 +2,24 @@
 import { rm } from 'node:fs/promises';
 import { hex } from '../../../protocol/brand.ts';
 import {
-  type AdversaryWord,
+  type AdversaryName,
   adversaryDenominators,
   adversaryWords,
 } from '../../../protocol/job/job.ts';
 import { spareCountMax } from '../../../protocol/params.ts';
 import { defaultAdversary } from '../../../protocol/sampling/plan.ts';
+import { loadProgram } from '../../authoring/load-program.ts';
 import type { Client } from '../../client/http.ts';
-import type { Wish } from '../../client/job.ts';
+import type { JobOptions } from '../../client/job.ts';
 import { jobNameMax } from '../../ports.ts';
 import { ClientError } from '../../program/error.ts';
 import { usualFee } from '../../program/fuel.ts';
-import { loadProgram } from '../../program/program.ts';
 import type { Embedded } from '../../runtime/embedded.ts';
 import { type FaultName, faultNames } from '../../runtime/faults.ts';
 import { isMissing } from '../../system-error.ts';
 import { plainText } from '../../text.ts';
-import { type Command, type Context, defineCommand } from '../command.ts';
-import {
-  findNode,
-  type NodeValues,
-  nodeOptions,
-  openClient,
-  retriesOf,
-  shortened,
-  toldError,
-  usualApi,
-} from '../connect.ts';
-import { CliError, exitCodes, usageError } from '../error.ts';
-import { attachLine, leaving } from '../job-text.ts';
+import { type Command, type Context, defineCommand } from '../frame/command.ts';
+import { CliError, exitCodes, usageError } from '../frame/error.ts';
 import {
   checkReceiptFolder,
   checkTarget,
@@ -43,10 +32,21 @@ import {
   unwritable,
   writeNew,
   writeTarget,
-} from '../options.ts';
-import type { RemoteValues } from '../remote-job.ts';
-import type { FinishedJob, Ground, NetworkWish } from '../run-job.ts';
-import { failureOf, tellRun } from '../run-text.ts';
+} from '../frame/options.ts';
+import { attachLine, leaving } from '../print/job.ts';
+import { failureOf, tellRun } from '../print/run.ts';
+import {
+  findNode,
+  type NodeValues,
+  nodeOptions,
+  openClient,
+  retriesOf,
+  shortened,
+  toldError,
+  usualApi,
+} from '../shared/connect.ts';
+import type { RemoteValues } from '../shared/remote-job.ts';
+import type { EmbeddedJobOptions, FinishedJob, JobConnection } from '../shared/run-job.ts';
 
 /** Default number of validators of an embedded network. */
 const usualNodes = 7;
@@ -169,7 +169,7 @@ const options = {
 } as const;
 
 /** Starts an embedded network. */
-type Start = (wish: NetworkWish, context: Context) => Promise<Embedded>;
+type Start = (wish: EmbeddedJobOptions, context: Context) => Promise<Embedded>;
 
 /** Finds a running node; null if there is none. */
 type Find = (values: NodeValues, context: Context, patient: boolean) => Promise<Client | null>;
@@ -222,7 +222,7 @@ export function runOn(start: Start, find: Find = async () => null): Command {
 }
 
 export const run = runOn(async (wish, context) => {
-  const { startNetwork } = await import('../run-job.ts');
+  const { startNetwork } = await import('../shared/run-job.ts');
   return startNetwork(wish, context);
 }, findNode);
 
@@ -317,10 +317,10 @@ async function chosenNode(
 }
 
 /** The requested job, checked as far as possible without a network. */
-async function wishOf(values: JobValues, seats: number, context: Context): Promise<Wish> {
-  const { checkWish } = await import('../run-job.ts');
+async function wishOf(values: JobValues, seats: number, context: Context): Promise<JobOptions> {
+  const { checkWish } = await import('../shared/run-job.ts');
   const { resolvePath } = context;
-  const wish: Wish = {
+  const wish: JobOptions = {
     program: await loadProgram(values.program, resolvePath),
     parameters: values.params ?? '',
     inputPath: values.input ?? null,
@@ -361,7 +361,7 @@ async function runEmbedded(
   context: Context,
 ): Promise<number> {
   // Imported late, so that help and errors appear immediately.
-  const { embeddedGround } = await import('../run-job.ts');
+  const { embeddedGround } = await import('../shared/run-job.ts');
   const { nodes: seats, faulty, fault, seed = null, rules } = values;
   const wish = await wishOf(values, seats, context);
   if (rules === 1 && wish.tier === 'none')
@@ -378,7 +378,7 @@ async function runRemote(
   values: JobValues & ChosenValues,
   context: Context,
 ): Promise<number> {
-  const { remoteGround } = await import('../remote-job.ts');
+  const { remoteGround } = await import('../shared/remote-job.ts');
   const started = Date.now();
   const status = await ask({ signal: context.signal });
   context.output.note(
@@ -392,14 +392,14 @@ async function runRemote(
 
 /** Runs the job through a node, in this process or another, and saves its receipt. */
 async function runThrough(
-  ground: Ground,
-  { wish, networkMs }: { readonly wish: Wish; readonly networkMs: number },
+  ground: JobConnection,
+  { wish, networkMs }: { readonly wish: JobOptions; readonly networkMs: number },
   values: RunValues,
   context: Context,
 ): Promise<number> {
-  const { finishAndPrint, submitAndPrint } = await import('../run-job.ts');
-  const { passLaws, unlookedLine } = await import('../law-gate.ts');
-  const { trustWord } = await import('../remote-job.ts');
+  const { finishAndPrint, submitAndPrint } = await import('../shared/run-job.ts');
+  const { passLaws, unlookedLine } = await import('../shared/law-check.ts');
+  const { trustWord } = await import('../shared/remote-job.ts');
   const { output } = context;
   const { url } = ground;
   const doubts = values.unchecked ? [unlookedLine] : await passLaws(wish, ground, values, context);
@@ -429,12 +429,12 @@ async function runThrough(
 
 /** Reports why a job would fail; nothing was submitted. */
 function refusing(
-  { program }: Wish,
+  { program }: JobOptions,
   values: JobValues,
   { output }: Context,
 ): (error: unknown) => Promise<never> {
   return async (error) => {
-    const { foreseenDocument, refusedJob } = await import('../forecast-text.ts');
+    const { foreseenDocument, refusedJob } = await import('../print/forecast.ts');
     if (output.json && error instanceof ClientError && 'failure' in error.detail) {
       const failure = foreseenDocument(error.detail.failure);
       output.result({ job: null, state: 'refused', result: null, failure }, '');
@@ -466,7 +466,7 @@ async function keepAndTell(
   values: JobValues,
   context: Context,
 ): Promise<number> {
-  const { shortId } = await import('../run-job.ts');
+  const { shortId } = await import('../shared/run-job.ts');
   const receiptFile =
     values.receipt ?? context.resolvePath(`${name}-${shortId(job.prepared.id)}.receipt`);
   const unkept = await failureOf(writeTarget(receiptFile, job.receipt), again);
@@ -479,7 +479,7 @@ function adversaryWord(
   text: string | undefined,
   seats: number,
   { output }: Context,
-): AdversaryWord {
+): AdversaryName {
   const denominator = text === undefined ? defaultAdversary(seats) : parseAdversary(text);
   const word = adversaryWords[adversaryDenominators.indexOf(denominator)]!;
   if (text === undefined) output.detail(`adversary ${word} (default)`);

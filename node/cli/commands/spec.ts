@@ -1,9 +1,9 @@
 /** The command `spec`: prints a page of spec/desiderata/. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { nearestWord } from '../../text.ts';
-import { defineCommand } from '../command.ts';
-import { CliError, exitCodes } from '../error.ts';
-import { table } from '../output.ts';
+import { defineCommand } from '../frame/command.ts';
+import { CliError, exitCodes } from '../frame/error.ts';
+import { table } from '../frame/output.ts';
 
 const folder = new URL('../../../spec/desiderata/', import.meta.url);
 

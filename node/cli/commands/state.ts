@@ -1,14 +1,14 @@
 /** The command `state get`: a state entry, with its proof. */
 import { sameBytes, unhex } from '../../../protocol/brand.ts';
-import { formatStateKey } from '../../../protocol/ledger/entry.ts';
 import { machineKeys } from '../../../protocol/ledger/machines/store.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
+import { formatStateKey } from '../../../protocol/ledger/state-entry.ts';
 import type { Client } from '../../client/http.ts';
-import { type Context, defineCommand } from '../command.ts';
-import { askNode, nodeOptions } from '../connect.ts';
-import { CliError, exitCodes, usageError } from '../error.ts';
-import { checkTarget, writeTarget } from '../options.ts';
-import { entryDocument, entryWords } from '../state-text.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import { CliError, exitCodes, usageError } from '../frame/error.ts';
+import { checkTarget, writeTarget } from '../frame/options.ts';
+import { entryDocument, entryWords } from '../print/state.ts';
+import { askNode, nodeOptions } from '../shared/connect.ts';
 
 export const stateGet = defineCommand({
   name: 'state get',
@@ -108,10 +108,10 @@ export async function proved(
   await checkTarget(file);
   const [{ chosenTrust, trustWord }, { auditStateProof }, { nativeSuite }, { stateDocument }] =
     await Promise.all([
-      import('../remote-job.ts'),
+      import('../shared/remote-job.ts'),
       import('../../../protocol/receipt/state-audit.ts'),
       import('../../crypto.ts'),
-      import('../state-text.ts'),
+      import('../print/state.ts'),
     ]);
   const { output, signal } = context;
   const trust = await chosenTrust(client, trustName, context);

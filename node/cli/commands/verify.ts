@@ -19,18 +19,18 @@ import { createExecutor } from '../../executor/pool.ts';
 import { checkInput, folderFiles, openFile } from '../../program/files.ts';
 import { readInputCopy } from '../../program/input-copy.ts';
 import { foldWork } from '../../program/result.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
+import { checkTarget, writeTarget } from '../frame/options.ts';
+import { type ConcludedAudit, tellReceipt, tellStateProof } from '../print/audit.ts';
 import {
   type ProgramCopy,
   readProof,
   readTrust,
   refuseJobOptions,
   writeProved,
-} from '../audit-files.ts';
-import { type Audited, tellReceipt, tellStateProof } from '../audit-text.ts';
-import { type Context, defineCommand } from '../command.ts';
-import { scratchFolder } from '../connect.ts';
-import { usageError } from '../error.ts';
-import { checkTarget, writeTarget } from '../options.ts';
+} from '../shared/audit-files.ts';
+import { scratchFolder } from '../shared/connect.ts';
 
 export const verify = defineCommand({
   name: 'verify',
@@ -107,7 +107,7 @@ export const verify = defineCommand({
     const bytes = await readProof(file);
     const readProgram = async (ran: Uint8Array | undefined): Promise<ProgramCopy | null> => {
       if (values.program === undefined) return null;
-      const { programCopy } = await import('../program-copy.ts');
+      const { programCopy } = await import('../shared/program-copy.ts');
       return programCopy(values.program, ran ?? new Uint8Array(), context);
     };
     if (isAnswerProof(bytes)) {
@@ -116,7 +116,7 @@ export const verify = defineCommand({
           `${file} proves the answer of a machine`,
           'It takes only --trust and --program.',
         );
-      const { verifyAnswer } = await import('../answer.ts');
+      const { verifyAnswer } = await import('../shared/machine-answer.ts');
       const program = await readProgram(tryDecode(answerProofCodec, bytes)?.program);
       return verifyAnswer(bytes, await readTrust(trustName, context), program, context);
     }
@@ -176,7 +176,7 @@ export async function verifyFile(
   file: string,
   trustName: string | null,
   context: Context,
-): Promise<Audited> {
+): Promise<ConcludedAudit> {
   const nothing = { count: 0, inputPath: null, program: null };
   return verifyReceipt(
     await readProof(file),
@@ -191,7 +191,7 @@ async function verifyReceipt(
   trust: Trust | null,
   context: Context,
   { count, inputPath: path, program }: Extras,
-): Promise<Audited> {
+): Promise<ConcludedAudit> {
   const { signal } = context;
   const scratch = scratchFolder(context);
   const files = folderFiles(scratch);

@@ -14,8 +14,7 @@ import type { Executor } from '../../ports.ts';
 import { nameBlob } from '../../storage/blob-files.ts';
 import { folderFiles, openFile } from '../files.ts';
 import { type InputOf, readInput } from '../input.ts';
-import type { Program } from '../program.ts';
-import type { SandboxedProgram } from '../sandboxed.ts';
+import type { Program, SandboxedProgram } from '../program.ts';
 import { type Check, checkLaws, quickBounds, quickRunCount } from './check.ts';
 import {
   type LawBlob,
@@ -30,26 +29,26 @@ import { type Items, noItems } from './runner.ts';
 const rememberedCountMax = 1_024;
 
 /** Reports of earlier checks. They only save time: an unreadable report counts as missing. */
-export type Remembered = {
+export type ReportCache = {
   /**
    * The report that decides whether a program with these parameters may run; null if there is none.
    */
   readonly read: (program: Cid, parameters: Uint8Array) => Promise<LawReport | null>;
   /** The latest report that refutes it only for the items that the report names; null if there is none. */
-  readonly readForItems: Remembered['read'];
+  readonly readForItems: ReportCache['read'];
   /** Stores a report with a verdict. Never replaces a counterexample by a report without one. */
   readonly write: (program: Cid, parameters: Uint8Array, blob: LawBlob) => Promise<void>;
 };
 
 /** Remembers nothing. */
-export const forgetful: Remembered = {
+export const forgetful: ReportCache = {
   read: async () => null,
   readForItems: async () => null,
   write: async () => undefined,
 };
 
 /** Remembers reports in a folder, which is created when needed. */
-export function rememberedIn(folder: string): Remembered {
+export function rememberedIn(folder: string): ReportCache {
   const fileOf = (program: Cid, digest: Uint8Array, isForItems: boolean): string =>
     join(
       folder,
@@ -64,7 +63,7 @@ export function rememberedIn(folder: string): Remembered {
     return report.verdict === 'untested' ? null : report;
   };
   const reader =
-    (isForItems: boolean): Remembered['read'] =>
+    (isForItems: boolean): ReportCache['read'] =>
     async (program, parameters) => {
       const digest = nativeSha256(parameters);
       const file = fileOf(program, digest, isForItems);
@@ -148,7 +147,7 @@ export const shrinkMsMax = 3_000;
 const lastCallsMsMax = 2_000;
 
 /** What is known about the laws of a program before its job. */
-export type LawWord = {
+export type LawStatus = {
   readonly report: LawReport;
   /** Null if the report was remembered. */
   readonly check: Check | null;
@@ -160,7 +159,7 @@ export type LawCheckParts = {
   readonly executor: Executor;
   /** A folder that the executor may read. */
   readonly scratch: string;
-  readonly remembered: Remembered;
+  readonly remembered: ReportCache;
   readonly signal: AbortSignal;
   /**
    * Called when a law is broken, before its counterexample is shrunk within {@link shrinkMsMax}.
@@ -183,7 +182,7 @@ export async function lawsBefore(
     readonly inputPath: string | null;
   },
   { executor, scratch, remembered, signal, broke: tell = () => {} }: LawCheckParts,
-): Promise<LawWord | null> {
+): Promise<LawStatus | null> {
   const cid = nameBlob(program.bytes).cid as Cid;
   const passed = new TextEncoder().encode(parameters);
   const narrow = await remembered.readForItems(cid, passed);

@@ -25,14 +25,14 @@ import { listRoot } from '../../../protocol/merkle/list.ts';
 import { costTableVersion, rewriterVersion } from '../../../protocol/params.ts';
 import { nativeSha256 } from '../../crypto.ts';
 import { nameBlob } from '../../storage/blob-files.ts';
-import type { SandboxedProgram } from '../sandboxed.ts';
+import type { SandboxedProgram } from '../program.ts';
 import {
   drawnIndices,
   drawStatement,
   emptyPool,
+  type FailedOrigin,
   fillPool,
   type OriginPool,
-  type Refused,
   seededStream,
 } from './generate.ts';
 import { numberFault } from './numbers.ts';
@@ -60,17 +60,17 @@ import {
   treeNodes,
 } from './report.ts';
 import {
+  type ComputedValue,
   compared,
-  type Held,
   type Items,
-  type Made,
   ofSubtask,
+  type StatementOutcome,
   sameMade,
   subtaskText,
 } from './runner.ts';
 import {
-  type Broken,
   type CheckWork,
+  type Counterexample,
   openWork,
   shrink,
   smallerStatements,
@@ -125,7 +125,7 @@ export type Check = {
   readonly foundLaw: LawName | null;
   /** Number of failed items of the job, and the first failure of any origin. */
   readonly failedItems: number;
-  readonly refused: Refused | null;
+  readonly refused: FailedOrigin | null;
 };
 
 /** Statements that are evaluated at the same time. */
@@ -143,7 +143,7 @@ export async function checkLaws(
   const work = openWork(subject, items, bounds);
   const { bench, tally } = work;
   let pool = emptyPool();
-  let broken: Broken | null = null;
+  let broken: Counterexample | null = null;
   try {
     pool = await fillPool(work, places, draw);
     broken =
@@ -211,7 +211,7 @@ async function tryItems(
   work: CheckWork,
   places: readonly number[],
   draw: Stream,
-): Promise<Broken | null> {
+): Promise<Counterexample | null> {
   const { bench, tally, enough } = work;
   if (places.length === 0 || enough()) return null;
   const left = leftTree(places.length);
@@ -247,13 +247,14 @@ async function tryItems(
   return judged(work, allOfThree(operands.slice(0, 3)));
 }
 
-const bothRan = (a: Made, b: Made): boolean => a.kind !== 'unrun' && b.kind !== 'unrun';
+const bothRan = (a: ComputedValue, b: ComputedValue): boolean =>
+  a.kind !== 'unrun' && b.kind !== 'unrun';
 
 /**
  * Whether a statement of which one side failed refutes the program: only if the job could produce
  * both sides. The author may have excluded other values.
  */
-function counts({ items, tally }: CheckWork, broken: Broken): boolean {
+function counts({ items, tally }: CheckWork, broken: Counterexample): boolean {
   mark('T14');
   if ((items.together ?? true) && isOfJob(broken.statement)) return true;
   tally.oneSided += 1;
@@ -262,7 +263,7 @@ function counts({ items, tally }: CheckWork, broken: Broken): boolean {
 }
 
 /** Whether the sides differ only by numbers above 2^53, which the job's own items do not reach. */
-function isBeyondRange(held: Held, statement: Statement): boolean {
+function isBeyondRange(held: StatementOutcome, statement: Statement): boolean {
   if (held.kind !== 'broken' || held.left.kind !== 'value' || held.right.kind !== 'value')
     return false;
   // Rounding cannot tell a + b from b + a.
@@ -270,15 +271,15 @@ function isBeyondRange(held: Held, statement: Statement): boolean {
   return numberFault(held.left.value, held.right.value, held.values ?? []) === 'large';
 }
 
-function isDoubtful(held: Held, statement: Statement): boolean {
+function isDoubtful(held: StatementOutcome, statement: Statement): boolean {
   return held.kind === 'one-sided' || isBeyondRange(held, statement);
 }
 
 /** Whether a smaller example refutes as much as the original one. */
 function refutes(
   { items }: CheckWork,
-  { left, right, statement: found }: Broken,
-): (held: Held, statement: Statement) => boolean {
+  { left, right, statement: found }: Counterexample,
+): (held: StatementOutcome, statement: Statement) => boolean {
   const oneSided = left.kind !== right.kind && (items.together ?? true);
   return (held, statement) =>
     held.kind === 'broken'
@@ -290,7 +291,7 @@ async function tryStatements(
   work: CheckWork,
   { groups }: OriginPool,
   { runs, seed, trying = () => {} }: CheckOptions,
-): Promise<Broken | null> {
+): Promise<Counterexample | null> {
   const { tally, enough } = work;
   const pool = [...groups.values()];
   if (pool.length === 0) return null;
@@ -312,7 +313,10 @@ async function tryStatements(
 }
 
 /** Evaluates statements in parallel, counts them, and returns the first broken one. */
-async function judged(work: CheckWork, batch: readonly Statement[]): Promise<Broken | null> {
+async function judged(
+  work: CheckWork,
+  batch: readonly Statement[],
+): Promise<Counterexample | null> {
   const { bench, tally } = work;
   const held = await Promise.all(batch.map(bench.judge));
   for (const [at, one] of held.entries()) {
@@ -345,8 +349,8 @@ type Smallest = {
 /** Shrinks a broken statement, and returns it with its values. */
 async function smallest(
   work: CheckWork,
-  { statement, left, right }: Broken,
-  isEnough: (held: Held, statement: Statement) => boolean,
+  { statement, left, right }: Counterexample,
+  isEnough: (held: StatementOutcome, statement: Statement) => boolean,
   isSmallEnough: () => boolean,
 ): Promise<Smallest> {
   const { subject, items, bench, bounds, enough } = work;
@@ -357,7 +361,7 @@ async function smallest(
   for (const operand of statement.operands.flatMap(itemsIn))
     if (!bytes.has(operand)) bytes.set(operand, await items.bytes(operand));
   // Candidates that cannot be run are skipped; after some of them, shrinking ends.
-  const calmly = (one: Statement): Promise<Held> =>
+  const calmly = (one: Statement): Promise<StatementOutcome> =>
     bench.judge(one).catch((error: unknown) => {
       if (!(error instanceof Unrunnable)) throw error;
       return { kind: 'unrun', reason: error.message };
@@ -365,7 +369,7 @@ async function smallest(
   const again = await calmly(statement);
   if (!isEnough(again, statement)) return exampleOf(work, { statement, left, right });
   // Keeps the outcome, in case the statement cannot be run again at the end.
-  const seen = new WeakMap<Statement, Held>([[statement, again]]);
+  const seen = new WeakMap<Statement, StatementOutcome>([[statement, again]]);
   const shrunk = await shrink(
     statement,
     (one) => smallerStatements(one, cut, (index) => bytes.get(index) ?? null),
@@ -388,10 +392,10 @@ async function smallest(
 
 async function exampleOf(
   { bench, tally }: CheckWork,
-  { statement, left, right, values: known }: Broken,
+  { statement, left, right, values: known }: Counterexample,
 ): Promise<Smallest> {
   const values = new Map<string, Uint8Array>();
-  const side = (made: Made): Side => {
+  const side = (made: ComputedValue): Side => {
     if (made.kind === 'failed') return { kind: 'failed', class: made.class };
     if (made.kind === 'unrun') {
       tally.unrun += 1;
@@ -402,7 +406,7 @@ async function exampleOf(
     const head = made.value.slice(0, headBytesMax);
     return { kind: 'value', bytes: made.value.length, hash, head };
   };
-  const unrunnable = (error: unknown): Made => ({ kind: 'unrun', reason: String(error) });
+  const unrunnable = (error: unknown): ComputedValue => ({ kind: 'unrun', reason: String(error) });
   const operands = statement.operands.map(async (operand, place) => {
     const made = await bench.make(operand).catch(unrunnable);
     const value = known?.[place];

@@ -2,10 +2,10 @@
 import { hash } from 'node:crypto';
 import { concatBytes } from '../../../protocol/brand.ts';
 import { type Stream, stream } from '../../../protocol/crypto/stream.ts';
-import { programForm } from '../../../protocol/execution/form.ts';
-import { titleBytes } from '../../../protocol/execution/input.ts';
-import type { CutRule } from '../../../protocol/execution/manifest.ts';
-import type { SandboxedProgram } from '../sandboxed.ts';
+import { programForm } from '../../../protocol/input/form.ts';
+import { titleBytes } from '../../../protocol/input/input.ts';
+import type { CutRule } from '../../../protocol/wasm/manifest.ts';
+import type { SandboxedProgram } from '../program.ts';
 import {
   agrees,
   associates,
@@ -16,7 +16,7 @@ import {
   type Statement,
 } from './property.ts';
 import type { CheckBounds, PoolGroup } from './report.ts';
-import type { Items, Made, Workbench } from './runner.ts';
+import type { ComputedValue, Items, LawRunner } from './runner.ts';
 
 /** The random stream for a seed and a purpose. */
 export function seededStream(seed: string, purpose: string): Stream {
@@ -257,13 +257,13 @@ export type OriginPool = {
   refusedItems: number;
   heavy: number;
   /** The first one that failed, for display. */
-  refused: Refused | null;
+  refused: FailedOrigin | null;
 };
 
 /** An origin that failed, and why. */
-export type Refused = {
+export type FailedOrigin = {
   readonly origin: Origin;
-  readonly made: Extract<Made, { readonly kind: 'failed' }>;
+  readonly made: Extract<ComputedValue, { readonly kind: 'failed' }>;
 };
 
 /** A pool without values. */
@@ -272,10 +272,10 @@ export function emptyPool(): OriginPool {
 }
 
 /** The context of filling a pool; `enough` returns true when the fuel limit is reached. */
-export type Gathering = {
+export type PoolContext = {
   readonly subject: SandboxedProgram;
   readonly items: Items;
-  readonly bench: Workbench;
+  readonly bench: LawRunner;
   readonly bounds: CheckBounds;
   readonly enough: () => boolean;
 };
@@ -284,7 +284,7 @@ export type Gathering = {
  * Collects origins whose values can be computed and are small. Deterministic for the same stream.
  */
 export async function fillPool(
-  gathering: Gathering,
+  gathering: PoolContext,
   places: readonly number[],
   draw: Stream,
 ): Promise<OriginPool> {
@@ -353,7 +353,7 @@ async function fillFolds(
 
 /** Adds the origins that have a small value. */
 async function keepLight(
-  { bench, enough }: Gathering,
+  { bench, enough }: PoolContext,
   pool: OriginPool,
   group: PoolGroup,
   origins: readonly Origin[],

@@ -1,7 +1,7 @@
 /** The laws that `combine` must obey, as pairs of trees that must give the same bytes. */
 import { hex } from '../../../protocol/brand.ts';
 import type { Stream } from '../../../protocol/crypto/stream.ts';
-import type { CutRule } from '../../../protocol/execution/manifest.ts';
+import type { CutRule } from '../../../protocol/wasm/manifest.ts';
 
 export const lawNames = [
   'commutative',

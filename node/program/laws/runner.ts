@@ -4,13 +4,13 @@ import { hex, sameBytes } from '../../../protocol/brand.ts';
 import { semaphore } from '../../async.ts';
 import { placeStates } from '../../executor/task.ts';
 import type { CallOutcome, ItemSource, SubtaskOutcome } from '../../ports.ts';
-import type { SandboxedProgram } from '../sandboxed.ts';
+import type { SandboxedProgram } from '../program.ts';
 import { type Origin, originKey, type Statement, type Tree } from './property.ts';
 
 /**
  * The outcome of computing a value: its bytes, a failure on every machine, or one of this machine.
  */
-export type Made =
+export type ComputedValue =
   | { readonly kind: 'value'; readonly value: Uint8Array }
   /** `said` is the engine's message, which is not part of a report. */
   | { readonly kind: 'failed'; readonly class: FailedClass; readonly said?: string }
@@ -28,13 +28,13 @@ export const failedClasses = [
 export type FailedClass = (typeof failedClasses)[number];
 
 /** The outcome of evaluating a statement. */
-export type Held =
+export type StatementOutcome =
   | { readonly kind: 'held' | 'failed-alike' }
   /** Both sides gave different bytes, or only one side failed. */
   | {
       readonly kind: 'broken' | 'one-sided';
-      readonly left: Made;
-      readonly right: Made;
+      readonly left: ComputedValue;
+      readonly right: ComputedValue;
       /** The values of the operands, if they are known. */
       readonly values?: readonly Uint8Array[];
     }
@@ -45,9 +45,9 @@ export type Held =
   /** This machine could not run it. */
   | { readonly kind: 'unrun'; readonly reason: string };
 
-export type Workbench = {
-  readonly make: (origin: Origin) => Promise<Made>;
-  readonly judge: (statement: Statement) => Promise<Held>;
+export type LawRunner = {
+  readonly make: (origin: Origin) => Promise<ComputedValue>;
+  readonly judge: (statement: Statement) => Promise<StatementOutcome>;
   /** Runs items as one subtask in one sandbox process, combined according to the plan. */
   readonly subtask: (
     indices: readonly number[],
@@ -67,31 +67,31 @@ const keptBytesMax = 65_536;
  */
 const failedShare = 256n;
 
-const failed = (failedClass: FailedClass, said?: string): Made => ({
+const failed = (failedClass: FailedClass, said?: string): ComputedValue => ({
   ...{ kind: 'failed', class: failedClass },
   ...(said === undefined ? {} : { said }),
 });
-const unrun = (reason: string): Made => ({ kind: 'unrun', reason });
+const unrun = (reason: string): ComputedValue => ({ kind: 'unrun', reason });
 
 /** Opens a workbench; `callFuel` limits each call, and a fold is one call. */
 export function openWorkbench(
   subject: SandboxedProgram,
   items: Items,
   callFuel: bigint,
-): Workbench {
+): LawRunner {
   const { files } = subject;
   const calls = meteredCalls(subject, callFuel);
   // Caches promises, so that parallel requests compute a value once and use the same fuel.
-  const kept = new Map<string, Promise<Made>>();
+  const kept = new Map<string, Promise<ComputedValue>>();
   // A value that was evicted and computed again counts once, so that the fuel is deterministic.
   const everMade = new Set<string>();
-  const mapBytes = async (bytes: Uint8Array, by: Calls): Promise<Made> => {
+  const mapBytes = async (bytes: Uint8Array, by: Calls): Promise<ComputedValue> => {
     const file = await files.write(bytes);
     const result = await map({ kind: 'file', path: file }, by);
     await files.remove(file);
     return result;
   };
-  const makeAnew = async (origin: Origin, by: Calls): Promise<Made> => {
+  const makeAnew = async (origin: Origin, by: Calls): Promise<ComputedValue> => {
     switch (origin.kind) {
       case 'empty':
         return { kind: 'value', value: new Uint8Array(0) };
@@ -118,7 +118,7 @@ export function openWorkbench(
       }
     }
   };
-  const make = (origin: Origin): Promise<Made> => {
+  const make = (origin: Origin): Promise<ComputedValue> => {
     const key = hash('sha256', originKey(origin));
     const known = kept.get(key);
     if (known !== undefined) return known;
@@ -133,7 +133,7 @@ export function openWorkbench(
     }, forget);
     return making;
   };
-  const combine = async (tree: Tree, values: readonly Uint8Array[]): Promise<Made> => {
+  const combine = async (tree: Tree, values: readonly Uint8Array[]): Promise<ComputedValue> => {
     if (typeof tree === 'number') return { kind: 'value', value: values[tree]! };
     // A left-leaning tree is one call, which folds the values in order.
     const behind: Tree[] = [];
@@ -150,7 +150,7 @@ export function openWorkbench(
     }
     return ofCall(await calls.counted.fold(folded));
   };
-  const judge = async ({ operands, left, right }: Statement): Promise<Held> => {
+  const judge = async ({ operands, left, right }: Statement): Promise<StatementOutcome> => {
     const values: Uint8Array[] = [];
     for (const operand of operands) {
       const made = await make(operand);
@@ -162,13 +162,13 @@ export function openWorkbench(
     const held = compared(one, other);
     return held.kind === 'broken' || held.kind === 'one-sided' ? { ...held, values } : held;
   };
-  const subtask: Workbench['subtask'] = (indices, plan) =>
+  const subtask: LawRunner['subtask'] = (indices, plan) =>
     calls.counted.subtask(indices.map(items.source), plan);
   return { make, judge, subtask, spent: () => ({ ...calls.sum }) };
 }
 
 /** Compares the two sides of a statement. */
-export function compared(one: Made, other: Made): Held {
+export function compared(one: ComputedValue, other: ComputedValue): StatementOutcome {
   if (one.kind === 'unrun') return one;
   if (other.kind === 'unrun') return other;
   // A higher cost does not break a law, and the limit of a job may be higher.
@@ -180,7 +180,8 @@ export function compared(one: Made, other: Made): Held {
   return { kind: isOneSided ? 'one-sided' : 'broken', left: one, right: other };
 }
 
-const isDear = (made: Made): boolean => made.kind === 'failed' && made.class === 'out-of-fuel';
+const isDear = (made: ComputedValue): boolean =>
+  made.kind === 'failed' && made.class === 'out-of-fuel';
 
 /** The calls of a check, with limits for their number and fuel. */
 type Calls = {
@@ -192,7 +193,7 @@ type Calls = {
   readonly sample: (seed: Uint8Array) => Promise<CallOutcome>;
 };
 
-const map = async (source: ItemSource, by: Calls): Promise<Made> =>
+const map = async (source: ItemSource, by: Calls): Promise<ComputedValue> =>
   ofSubtask(await by.subtask([source], [0]));
 
 function meteredCalls(subject: SandboxedProgram, callFuel: bigint) {
@@ -252,14 +253,14 @@ function countSubtask(sum: Sum, outcome: SubtaskOutcome, callFuel: bigint): Subt
 
 type FailedState = 2 | 3 | 4 | 5;
 
-export function sameMade(a: Made, b: Made): boolean {
+export function sameMade(a: ComputedValue, b: ComputedValue): boolean {
   return a.kind === 'value' && b.kind === 'value'
     ? sameBytes(a.value, b.value)
     : a.kind === 'failed' && b.kind === 'failed';
 }
 
 /** The value of a subtask. */
-export function ofSubtask(outcome: SubtaskOutcome): Made {
+export function ofSubtask(outcome: SubtaskOutcome): ComputedValue {
   if (outcome.kind === 'local') return unrun(`${outcome.class}: ${outcome.reason}`);
   if (outcome.value !== null) return { kind: 'value', value: outcome.value };
   const state = outcome.states.find((one) => one > 1);
@@ -267,7 +268,7 @@ export function ofSubtask(outcome: SubtaskOutcome): Made {
   return failed(placeStates[state as FailedState], outcome.said);
 }
 
-function ofCall(outcome: CallOutcome): Made {
+function ofCall(outcome: CallOutcome): ComputedValue {
   switch (outcome.kind) {
     case 'ok':
       return { kind: 'value', value: outcome.value };

@@ -1,7 +1,7 @@
 /** Shrinks a counterexample: searches for a smaller statement that is still broken. */
 import { mark } from '../../../protocol/assert.ts';
-import type { CutRule } from '../../../protocol/execution/manifest.ts';
-import type { SandboxedProgram } from '../sandboxed.ts';
+import type { CutRule } from '../../../protocol/wasm/manifest.ts';
+import type { SandboxedProgram } from '../program.ts';
 import {
   type ItemBytes,
   type LawName,
@@ -13,7 +13,7 @@ import {
   withoutOperand,
 } from './property.ts';
 import type { CheckBounds } from './report.ts';
-import { type Items, type Made, openWorkbench, type Workbench } from './runner.ts';
+import { type ComputedValue, type Items, type LawRunner, openWorkbench } from './runner.ts';
 
 /** The next smaller statements, the smallest first. */
 export function smallerStatements(
@@ -125,10 +125,10 @@ const dearMax = 8;
 /** This machine could not run the program, so the check has no result. */
 export class Unrunnable extends Error {}
 
-export type Broken = {
+export type Counterexample = {
   readonly statement: Statement;
-  readonly left: Made;
-  readonly right: Made;
+  readonly left: ComputedValue;
+  readonly right: ComputedValue;
   /** The values of its operands, if they are known. */
   readonly values?: readonly Uint8Array[];
 };
@@ -139,7 +139,7 @@ export type Tally = {
   failedAlike: number;
   oneSided: number;
   /** The first of these. */
-  doubtful: Broken | null;
+  doubtful: Counterexample | null;
   dear: number;
   /** Items of the job that failed, and were only compared by their failure. */
   failedItems: number;
@@ -154,7 +154,7 @@ export type Tally = {
 export type CheckWork = {
   readonly subject: SandboxedProgram;
   readonly items: Items;
-  readonly bench: Workbench;
+  readonly bench: LawRunner;
   readonly bounds: CheckBounds;
   readonly tally: Tally;
   readonly enough: () => boolean;
@@ -182,7 +182,7 @@ export function openWork(subject: SandboxedProgram, items: Items, bounds: CheckB
  * Aborts the check when too many calls cannot be run, so that a program that hangs does not block
  * it.
  */
-function impatient(bench: Workbench, tally: Tally): Workbench {
+function impatient(bench: LawRunner, tally: Tally): LawRunner {
   const minded = <T extends { readonly kind: string }>(result: T, reason: string): T => {
     tally.unrun += 1;
     if (tally.unrun >= unrunMax) throw new Unrunnable(reason);

@@ -3,9 +3,9 @@ import { isUtf8 } from 'node:buffer';
 import { hex } from '../../../protocol/brand.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
 import { nativeSha256 } from '../../crypto.ts';
-import type { SandboxedProgram } from '../sandboxed.ts';
+import type { SandboxedProgram } from '../program.ts';
 import type { Check } from './check.ts';
-import type { Refused } from './generate.ts';
+import type { FailedOrigin } from './generate.ts';
 import { numberFault } from './numbers.ts';
 import { formula, type LawName, lawNames, lawTexts, letter, shownBytes } from './property.ts';
 import {
@@ -18,9 +18,9 @@ import {
 } from './report.ts';
 
 /** Renders a value with the program itself; null if it cannot, or not in one line. */
-export type Shown = (side: Side) => string | null;
+export type ValueRenderer = (side: Side) => string | null;
 
-const nothingShown: Shown = () => null;
+const nothingShown: ValueRenderer = () => null;
 
 /** The error code of a refuted law. */
 export function lawCode(law: LawName): `LAW_${Uppercase<LawName>}` {
@@ -35,7 +35,7 @@ const renderFuel = 2n ** 28n;
 export async function renderValues(
   { program, programPath, parameters, executor, signal }: SandboxedProgram,
   { values }: Check,
-): Promise<Shown> {
+): Promise<ValueRenderer> {
   const shown = new Map<string, string>();
   for (const [hash, value] of program.exports.render ? values : []) {
     const outcome = await executor.render(programPath, parameters, value, renderFuel, signal);
@@ -50,7 +50,12 @@ export async function renderValues(
  * The report as lines of text, with the verdict last.
  * @param fails - Whether the program failed on the items themselves; then the check says little.
  */
-export function reportLines(check: Check, shown: Shown, again: string, fails = false): string[] {
+export function reportLines(
+  check: Check,
+  shown: ValueRenderer,
+  again: string,
+  fails = false,
+): string[] {
   const { report, blob, notTried, warning } = check;
   const { tried, pool, refusedItems, failedAlike, oneSided, dear, example, seed, runs } = report;
   const nothing = combinesNothing(report);
@@ -134,7 +139,7 @@ function missedShare(count: number): string {
 }
 
 /** An example as lines of text, with the remedy last. */
-export function exampleLines(example: Example, shown: Shown = nothingShown): string[] {
+export function exampleLines(example: Example, shown: ValueRenderer = nothingShown): string[] {
   const { operands, law, left, right, leftValue, rightValue } = example;
   const lines = operands.map(
     ({ origin, value }, place) =>
@@ -199,7 +204,7 @@ export function remedyOf(example: Example): string {
 }
 
 /** A value as the program renders it, or as text or a number. */
-function sideText(side: Side, shown: Shown): string {
+function sideText(side: Side, shown: ValueRenderer): string {
   if (side.kind === 'failed') return `failed: ${side.class}`;
   const { head, bytes } = side;
   const rendered = shown(side);
@@ -242,7 +247,7 @@ export function describeOrigin(nodes: readonly OriginNode[]): string {
 }
 
 /** Describes a failed origin, in one line. */
-export function refusedText({ origin, made }: Refused): string {
+export function refusedText({ origin, made }: FailedOrigin): string {
   const said = made.said === undefined ? '' : ` (${made.said})`;
   return `${describeOrigin(originNodes(origin, nativeSha256))}: ${made.class}${said}`;
 }
@@ -250,7 +255,7 @@ export function refusedText({ origin, made }: Refused): string {
 /** The report as JSON. */
 export function reportDocument(
   { report, blob, notTried, warning, failedItems, refused }: Check,
-  shown: Shown,
+  shown: ValueRenderer,
   again: string,
 ) {
   const { example } = report;
@@ -278,7 +283,7 @@ export function reportDocument(
 }
 
 /** An example as JSON. */
-export function exampleDocument(example: Example, shown: Shown = nothingShown) {
+export function exampleDocument(example: Example, shown: ValueRenderer = nothingShown) {
   const { law, operands } = example;
   const side = (one: Side) =>
     one.kind === 'value' ? { bytes: one.bytes, hex: hex(one.head), shown: shown(one) } : one;

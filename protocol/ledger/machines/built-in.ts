@@ -31,7 +31,7 @@ import {
 } from '../../machine/value.ts';
 import { type Cid, cidCodec, cidDigest, listCodec, parseCid } from '../../merkle/cid.ts';
 import { itemCountMax, lossExponentMax, timeMsMax } from '../../params.ts';
-import { jobEscrow } from '../items.ts';
+import { jobEscrow } from '../jobs/order.ts';
 import {
   changeMachine,
   enqueue,

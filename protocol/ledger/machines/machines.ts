@@ -27,13 +27,13 @@ import { type CarriedValue, jsonValue, textBytesMax, textOf } from '../../machin
 import { blockJobCountMax, openJobCountMax } from '../../params.ts';
 import type { LedgerRules } from '../chain.ts';
 import { type BlockContext, leadersSince } from '../context.ts';
-import { planOf } from '../draw.ts';
-import type { EndedJob } from '../end.ts';
-import { paidHiddenSlots } from '../hidden-jobs.ts';
-import { jobEscrow, openJob } from '../items.ts';
-import { hiddenRules } from '../record.ts';
+import { seatsOf } from '../epochs/epoch-change.ts';
+import { planOf } from '../jobs/draw.ts';
+import type { EndedJob } from '../jobs/end.ts';
+import { paidHiddenSlots } from '../jobs/hidden-jobs.ts';
+import { jobEscrow, openJob } from '../jobs/order.ts';
+import { hiddenRules } from '../jobs/record.ts';
 import type { StateCursor } from '../state.ts';
-import { seatsOf } from '../succession.ts';
 import { deliver, failureOf } from './delivery.ts';
 import {
   changeMachine,

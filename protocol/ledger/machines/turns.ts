@@ -1,4 +1,4 @@
-/** Begins the turn of a machine, and applies what it came to. Who runs it is not decided here. */
+/** Begins the turn of a machine, and applies its outcome. */
 import { mark } from '../../assert.ts';
 import { jobId } from '../../job/job.ts';
 import {

@@ -19,8 +19,8 @@ export const mutants = {
   withoutI2: {
     name: 'without I2: Final beside Skip',
     cuts: [
-      { file: 'ballot.ts', text: "kind !== 'final' || own.skip === null", by: 'true' },
-      { file: 'ballot.ts', text: "kind !== 'skip' || own.final === null", by: 'true' },
+      { file: 'sign-vote.ts', text: "kind !== 'final' || own.skip === null", by: 'true' },
+      { file: 'sign-vote.ts', text: "kind !== 'skip' || own.final === null", by: 'true' },
       { file: 'timer.ts', text: 'skip !== null || final !== null', by: 'skip !== null' },
       {
         file: 'advance.ts',
@@ -43,7 +43,7 @@ export const mutants = {
     name: 'without I1: a Notar vote for every block',
     cuts: [
       {
-        file: 'ballot.ts',
+        file: 'sign-vote.ts',
         text: 'own[kind] === null',
         by: "kind === 'notar' || own[kind] === null",
       },

@@ -1,0 +1,164 @@
+/** Identifies the unnamed imports and exports of the published JavaScript engine. */
+import { readFile } from 'node:fs/promises';
+import { createRequire } from 'node:module';
+import { pathToFileURL } from 'node:url';
+import { assert } from '../../../protocol/assert.ts';
+import { parseModule } from '../../../protocol/wasm/parse.ts';
+import { Reader } from '../../../protocol/wasm/reader.ts';
+import { type Exports, engine as host } from '../../executor/engine.ts';
+import { type LinkableEngine, prepareEngine } from './link.ts';
+import { generous } from './tree.ts';
+
+/** QuickJS, as WebAssembly, with the C functions that quickjs-emscripten calls it by. */
+const enginePackage = '@jitl/quickjs-wasmfile-release-sync';
+
+/**
+ * The C stack lies between the engine's data and its heap. The published engine has 5 MiB of it,
+ * and every call of a program would pay for each page.
+ */
+const publishedStackBytes = 5 * 2 ** 20;
+export const stackBytes = 2 ** 19;
+
+/** The engine, ready to be linked to a program. */
+export type OpenedEngine = {
+  readonly linkable: LinkableEngine;
+  /** Indexes of its functions, by their names in C. */
+  readonly functions: ReadonlyMap<string, number>;
+  /** Where its stack ends and its heap begins. */
+  readonly heapAt: number;
+};
+
+/** Code that takes the place of an import. */
+const trap = [0x00];
+const nothing: readonly number[] = [];
+/** `f64.const 0` */
+const zero = [0x44, 0, 0, 0, 0, 0, 0, 0, 0];
+/** The field `tm_gmtoff` of its second argument becomes 0: every time is in UTC. */
+const localTime = [0x20, 1, 0x41, 0, 0x36, 2, 36];
+/** `memory.grow` costs a million units whatever it adds: so 128 pages at once, or what is needed. */
+const grow = [
+  // pages missing = (bytes + 65535 >> 16) - memory.size
+  ...[0x20, 0, 0x41, 0xff, 0xff, 0x03, 0x6a, 0x41, 16, 0x76, 0x3f, 0, 0x6b, 0x22, 0],
+  // the larger one of both: it, if it is greater than 128
+  ...[0x41, 0x80, 0x01, 0x20, 0, 0x41, 0x80, 0x01, 0x4b, 0x1b],
+  // memory.grow(it) != -1
+  ...[0x40, 0, 0x41, 0x7f, 0x47],
+];
+
+type Loaded = Readonly<Record<string, (...values: (number | string)[]) => number>>;
+
+let opened: Promise<OpenedEngine> | undefined;
+
+/** @throws Error if the package is missing, or is another version than the one that is expected. */
+export function openEngine(): Promise<OpenedEngine> {
+  return (opened ??= readEngine());
+}
+
+async function readEngine(): Promise<OpenedEngine> {
+  const require = createRequire(import.meta.url);
+  const bytes = new Uint8Array(await readFile(require.resolve(`${enginePackage}/wasm`)));
+  const module = new host.Module(bytes);
+  const names = functionImports(bytes);
+  /** The imports that were called since it was emptied. */
+  let asked: string[] = [];
+  const recording = Object.fromEntries(
+    names.map((name) => {
+      const record = (): number => {
+        asked.push(name);
+        return 0;
+      };
+      return [name, record];
+    }),
+  );
+  const loader = pathToFileURL(require.resolve(`${enginePackage}/emscripten-module`)).href;
+  const { default: load } = await import(loader);
+  const loaded: Loaded = await load({
+    instantiateWasm(
+      theirs: { readonly a: object },
+      receive: (instance: { readonly exports: Exports }) => void,
+    ) {
+      receive(new host.Instance(module, { a: { ...theirs.a, ...recording } }));
+    },
+  });
+  // The name of a function of a module is its index, says the JavaScript API of WebAssembly.
+  const functions = new Map<string, number>();
+  for (const [name, value] of Object.entries(loaded))
+    if (/^_(QTS_|malloc$|free$)/.test(name)) functions.set(name.slice(1), Number(value.name));
+  const importsOf = (call: () => unknown): string[] => {
+    asked = [];
+    call();
+    return [...new Set(asked)];
+  };
+  const context = loaded._QTS_NewContext!(loaded._QTS_NewRuntime!(), 0);
+  const evaluate = evaluator(loaded, context);
+  const [resize] = importsOf(() => loaded._malloc!(2 ** 30));
+  const [clock] = importsOf(() => evaluate('Date.now()'));
+  const [zone, local] = importsOf(() => evaluate('new Date(0).getTimezoneOffset()'));
+  const stubs = new Map([
+    [resize, grow],
+    [clock, zero],
+    [zone, nothing],
+    [local, localTime],
+  ]);
+  assert(stubs.size === 4 && !stubs.has(undefined), 'the engine is the version that is expected');
+  const { smaller, heapAt } = shrinkStack(bytes);
+  const code = names.map((name) => stubs.get(name) ?? trap);
+  return { linkable: prepareEngine(smaller, code), functions, heapAt };
+}
+
+function functionImports(bytes: Uint8Array): string[] {
+  const { sections } = parseModule(bytes, generous, 'any');
+  const { start, end } = sections.get(2)!;
+  const reader = new Reader(bytes, start, end);
+  const names: string[] = [];
+  reader.each((entry) => {
+    entry.name();
+    const name = entry.name();
+    // Kind 0 is a function, with its type; the only other one is the memory, with its limits.
+    const isFunction = entry.byte() === 0;
+    if (isFunction) names.push(name);
+    else entry.byte();
+    entry.u32();
+    if (!isFunction) entry.u32();
+  });
+  return names;
+}
+
+/** Evaluates a script in the engine as its loader runs it. */
+function evaluator(loaded: Loaded, context: number) {
+  const call = loaded.cwrap as unknown as (
+    name: string,
+    result: string,
+    types: readonly string[],
+  ) => (...values: (number | string)[]) => number;
+  const types = ['number', 'string', 'number', 'string', 'number', 'number'];
+  const run = call('QTS_Eval', 'number', types);
+  return (source: string): number => run(context, source, source.length, 'probe.js', 0, 0);
+}
+
+/** The engine with a smaller stack. Where that ends and the heap begins stands in three places. */
+function shrinkStack(bytes: Uint8Array): { smaller: Uint8Array; heapAt: number } {
+  const changed = Buffer.from(bytes);
+  const { sections } = parseModule(changed, generous, 'any');
+  // The first global is the stack pointer: a count, its type, mutable, i32.const, the address.
+  const global = new Reader(changed, sections.get(6)!.start + 4, sections.get(6)!.end);
+  const before = global.u32();
+  const after = before - publishedStackBytes + stackBytes;
+  const constant = (value: number) => [
+    ...[0x41, (value & 0x7f) | 0x80, ((value >> 7) & 0x7f) | 0x80],
+    ...[((value >> 14) & 0x7f) | 0x80, value >> 21],
+  ];
+  const word = (value: number) => [0, 8, 16, 24].map((shift) => (value >> shift) & 0xff);
+  const replace = (section: number, from: readonly number[], to: readonly number[]): void => {
+    const { start, end } = sections.get(section)!;
+    const part = changed.subarray(start, end);
+    const at = part.indexOf(Buffer.from(from));
+    const again = part.indexOf(Buffer.from(from), at + 1);
+    assert(at !== -1 && again === -1, 'the stack of the engine lies where it is expected');
+    part.set(to, at);
+  };
+  replace(6, constant(before), constant(after));
+  replace(10, constant(before), constant(after));
+  replace(11, word(before), word(after));
+  return { smaller: new Uint8Array(changed), heapAt: after };
+}

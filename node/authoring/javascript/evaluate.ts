@@ -1,0 +1,189 @@
+/** Evaluates a bundle in the engine, and returns the memory as it is then. */
+import { readFile } from 'node:fs/promises';
+import { assert } from '../../../protocol/assert.ts';
+import { depthExport, fuelExport } from '../../../protocol/wasm/abi.ts';
+import { instrument } from '../../../protocol/wasm/instrument.ts';
+import { depthLimit } from '../../../protocol/wasm/outcome.ts';
+import { type Global, engine as host, type Memory } from '../../executor/engine.ts';
+import { buildFailed } from '../languages/compiler.ts';
+import type { Bundle } from './bundle.ts';
+import { type OpenedEngine, stackBytes } from './engine.ts';
+import { type GlueAddresses, stackReserveBytes } from './glue.ts';
+import { link, pageBytes } from './link.ts';
+
+/** The script that the build evaluates, and one that calls evaluate. With both, `now` combines and renders. */
+export type Scripts = { readonly now: Bundle | null; readonly later: Bundle | null };
+
+export type ScriptSetting = {
+  readonly entry: string;
+  /** Whether `map` gets rows with named cells. */
+  readonly takesRows: boolean;
+  readonly polyfills: string;
+  /** Globals that the script uses, and those of them whose absence no `catch` may hide. */
+  readonly used: readonly string[];
+  readonly needed: readonly string[];
+};
+
+export type Evaluated = {
+  readonly memory: Uint8Array;
+  readonly addresses: GlueAddresses;
+  /** The used globals that do not exist, each with its reason or an empty text. */
+  readonly missing: Readonly<Record<string, string>>;
+  readonly warnings: readonly string[];
+};
+
+/** Fuel for the statements outside of functions: a few seconds. */
+const evaluationFuel = 2n ** 34n;
+
+/**
+ * Pages that a call finds free: each costs 2,000 units of fuel at the start of every call, but
+ * adding any number of them during a call costs a million.
+ */
+const sparePages = 16;
+
+/** What the language has, by the bits of `QTS_NewContext`. */
+const intrinsics = [
+  'BaseObjects',
+  'Date',
+  'Eval',
+  'StringNormalize',
+  'RegExp',
+  'RegExpCompiler',
+  'JSON',
+  'Proxy',
+  'MapSet',
+  'TypedArrays',
+  'Promise',
+  'BigInt',
+].reduce((flags, _, bit) => flags | (1 << bit), 0);
+
+/** What the engine calls the scripts in its stack traces. */
+const [nowTitle, laterTitle] = ['program.js', 'later.js'];
+
+const prelude = new URL('../../../programs/javascript/prelude.js', import.meta.url);
+
+type EngineFunction = (...values: number[]) => number;
+
+/** @throws KitError PROGRAM_BUILD_FAILED with what the author's code threw */
+export async function evaluate(
+  { linkable, functions, heapAt }: OpenedEngine,
+  { now, later }: Scripts,
+  { entry, takesRows, polyfills, used, needed }: ScriptSetting,
+): Promise<Evaluated> {
+  const pages = Math.ceil(heapAt / pageBytes) + sparePages;
+  const linked = instrument(link(linkable, { pages, exported: functions }));
+  assert(linked.kind === 'ok', 'the engine is within the limits of programs');
+  const { exports } = new host.Instance(new host.Module(linked.bytes), {});
+  const c = exports as Readonly<Record<string, EngineFunction>>;
+  const memory = exports.memory as Memory;
+  const [fuel, depth] = [fuelExport, depthExport].map((name) => exports[name] as Global);
+  const refuel = (): void => {
+    fuel!.value = evaluationFuel;
+    depth!.value = depthLimit;
+  };
+  refuel();
+
+  const keepText = (text: string): { readonly at: number; readonly length: number } => {
+    const bytes = Buffer.from(`${text}\0`);
+    const at = c.malloc!(bytes.length);
+    new Uint8Array(memory.buffer).set(bytes, at);
+    return { at, length: bytes.length - 1 };
+  };
+  const withText = <T>(text: string, use: (at: number, length: number) => T): T => {
+    const { at, length } = keepText(text);
+    const made = use(at, length);
+    // Free memory is part of the program, and costs nothing if it is empty.
+    new Uint8Array(memory.buffer).fill(0, at, at + length);
+    c.free!(at);
+    return made;
+  };
+  const readText = (at: number): string => {
+    const bytes = new Uint8Array(memory.buffer);
+    return Buffer.from(bytes.subarray(at, bytes.indexOf(0, at))).toString();
+  };
+
+  const runtime = c.QTS_NewRuntime!();
+  c.QTS_RuntimeSetMaxStackSize!(runtime, stackBytes - stackReserveBytes);
+  const context = c.QTS_NewContext!(runtime, intrinsics);
+  const operands = c.malloc!(12);
+  const nothing = c.QTS_GetUndefined!();
+  const newText = (text: string) => withText(text, (at) => c.QTS_NewString!(context, at));
+  const property = (object: number, name: string) => {
+    const key = newText(name);
+    const value = c.QTS_GetProp!(context, object, key);
+    c.QTS_FreeValuePointer!(context, key);
+    return value;
+  };
+  /** Calls a function of the prelude; an exception is the second value. */
+  const call = (value: number, ...given: readonly number[]): readonly [number, number] => {
+    const view = new DataView(memory.buffer);
+    for (const [at, one] of given.entries()) view.setUint32(operands + 4 * at, one, true);
+    const result = c.QTS_Call!(context, value, nothing, given.length, operands);
+    return [result, c.QTS_ResolveException!(context, result)];
+  };
+  const run = (name: string, source: string, isModule: boolean): readonly [number, number] => {
+    const result = withText(source, (at, length) =>
+      withText(name, (title) => c.QTS_Eval!(context, at, length, title, 0, Number(isModule))),
+    );
+    return [result, c.QTS_ResolveException!(context, result)];
+  };
+
+  // Before the prelude takes away `Math.random`, by which polyfills name their own keys.
+  assert(run('polyfills.js', polyfills, false)[1] === 0, 'the polyfills are right');
+  const [kit, broken] = run('prelude.js', await readFile(prelude, 'utf8'), false);
+  assert(broken === 0, 'the prelude is right');
+  const failed = (reason: string) => buildFailed(`the evaluation of ${entry}`, reason);
+  const textOf = (name: string, ...given: readonly number[]): string =>
+    readText(c.QTS_GetString!(context, call(property(kit, name), ...given)[0]));
+  /** A result, or the author's exception. */
+  const orFail = ([value, thrown]: readonly [number, number]): number => {
+    if (thrown === 0) return value;
+    throw failed(textOf('explain', thrown));
+  };
+  const places = Object.entries({ [nowTitle]: now, [laterTitle]: later }).flatMap(([title, one]) =>
+    one === null ? [] : [[title, { files: one.files, pieces: one.pieces }]],
+  );
+  const setting = { entry, takesRows, needed, places: Object.fromEntries(places) };
+  call(property(kit, 'prepare'), newText(JSON.stringify(setting)));
+  let hidden = '';
+  try {
+    if (now !== null) {
+      const author = orFail(run(nowTitle, now.code, true));
+      hidden = textOf('hidden');
+      orFail(call(property(kit, 'connect'), author));
+    }
+  } catch (error) {
+    if (!(error instanceof host.RuntimeError)) throw error;
+    const isEndless = BigInt(fuel!.value) < 0n;
+    refuel();
+    const where = textOf('where');
+    throw failed(
+      isEndless
+        ? `a statement outside of functions did not end within ${evaluationFuel} units of fuel, ${where} or below`
+        : `${error.message} ${where}`,
+    );
+  }
+  const missing = JSON.parse(textOf('missing', newText(JSON.stringify(used))));
+  const generates = later?.exports.includes('count') ?? textOf('generates') === 'true';
+  const names = ['map', 'combine', 'render', 'connect', 'explain', 'where'];
+  const entries = [...names, ...(generates ? ['count'] : [])].map(
+    (name) => [name, property(kit, name)] as const,
+  );
+  const script =
+    later === null
+      ? null
+      : {
+          ...keepText(later.code),
+          title: keepText(laterTitle).at,
+          callers: ['map', 'count', ...(now === null ? ['combine', 'render'] : [])],
+        };
+  const image = new Uint8Array(memory.buffer);
+  // What calls left on the stack says nothing.
+  image.fill(0, heapAt - stackBytes, heapAt);
+  return {
+    memory: image,
+    addresses: { runtime, context, nothing, operands, functions: new Map(entries), script },
+    missing,
+    warnings: hidden === '' ? [] : [`a catch outside of functions hid this: ${hidden}`],
+  };
+}

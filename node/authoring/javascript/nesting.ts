@@ -1,0 +1,131 @@
+/** Makes nested blocks shallower: compilers write a `switch` as one block inside another per case. */
+import { form } from '../../../protocol/wasm/opcodes.ts';
+import { Writer } from '../../../protocol/wasm/writer.ts';
+import type { Construct, ParsedBody, PlacedInstruction } from './tree.ts';
+
+const i32 = 0x7f;
+const op = {
+  block: 0x02,
+  end: 0x0b,
+  br: 0x0c,
+  brIf: 0x0d,
+  brTable: 0x0e,
+  select: 0x1b,
+  localGet: 0x20,
+  localSet: 0x21,
+  localTee: 0x22,
+  i32Const: 0x41,
+  ltU: 0x49,
+  add: 0x6a,
+} as const;
+
+/** The longest chain of blocks, each of which begins right after the one around it. */
+function longestChain({ constructs, instructions }: ParsedBody): Construct[] {
+  let longest: Construct[] = [];
+  for (const top of constructs) {
+    const chain: Construct[] = [];
+    for (let at: Construct | undefined = top; at?.plain; at = instructions[at.first + 1]?.opens)
+      chain.push(at);
+    if (chain.length > longest.length) longest = chain;
+  }
+  return longest;
+}
+
+/**
+ * The body, with the outermost `count` blocks of its longest chain moved behind what was inside them:
+ *
+ *     block c0 block c1 INSIDE end REST1 end REST0
+ *     block H INSIDE' selector = 1 end  block c0 block c1 (br_table selector) end REST1 end REST0
+ *
+ * where INSIDE' leaves H with the number of its target in `selector` wherever INSIDE branched to c0
+ * or c1.
+ */
+export function flatten(bytes: Uint8Array, body: ParsedBody, count: number): Uint8Array {
+  const outer = longestChain(body).slice(0, count);
+  const [top, last] = [outer[0]!, outer.at(-1)!];
+  const place = new Map(outer.map((construct, at) => [construct, at]));
+  const isOuter = (target: Construct | null) => target !== null && place.has(target);
+  const selector = body.parameters + body.locals.reduce((sum, [many]) => sum + many, 0);
+  const kept = selector + 1;
+  const out = new Writer(bytes.length >> 4);
+  out.unsigned(body.locals.length + 1);
+  for (const [many, type] of body.locals) {
+    out.unsigned(many);
+    out.byte(type);
+  }
+  out.op(2, i32);
+  const hoisted = Symbol();
+  const open: (Construct | symbol)[] = [];
+  const label = (target: Construct | null | symbol): number =>
+    target === null ? open.length : open.length - 1 - open.lastIndexOf(target);
+  const local = (code: number, index: number) => {
+    out.byte(code);
+    out.unsigned(index);
+  };
+  const constant = (value: number) => {
+    out.byte(op.i32Const);
+    out.signed(value);
+  };
+  /** Where the selector leads behind the hoisted part, by its value. */
+  const selected: Construct[] = [...outer];
+
+  const table = (targets: readonly (Construct | null)[], aim: (t: Construct | null) => number) => {
+    out.byte(op.brTable);
+    out.unsigned(targets.length - 1);
+    for (const target of targets) out.unsigned(aim(target));
+  };
+  const branchOut = ({ kind, targets = [] }: PlacedInstruction) => {
+    if (kind !== form.branchTable) {
+      if (kind === form.branchIf) local(op.localSet, kept);
+      constant(place.get(targets[0]!)!);
+      local(op.localSet, selector);
+      if (kind === form.branchIf) local(op.localGet, kept);
+      out.byte(kind === form.branchIf ? op.brIf : op.br);
+      out.unsigned(label(hoisted));
+      return;
+    }
+    const base = selected.length;
+    selected.push(...targets.map((target) => (isOuter(target) ? target! : top)));
+    local(op.localTee, kept);
+    if (isOuter(targets.at(-1)!)) {
+      // An index beyond the table has to be that of the default.
+      constant(targets.length - 1);
+      local(op.localGet, kept);
+      constant(targets.length - 1);
+      out.op(op.ltU, op.select);
+    }
+    constant(base);
+    out.byte(op.add);
+    local(op.localSet, selector);
+    local(op.localGet, kept);
+    table(targets, (target) => label(isOuter(target) ? hoisted : target));
+  };
+  const write = (from: number, to: number) => {
+    for (const instruction of body.instructions.slice(from, to)) {
+      const { start, end, kind, targets, opens } = instruction;
+      if (targets === undefined) out.copy(bytes, start, end);
+      else if (open.includes(hoisted) && targets.some(isOuter)) branchOut(instruction);
+      else if (kind === form.branchTable) table(targets, label);
+      else {
+        out.byte(kind === form.branchIf ? op.brIf : op.br);
+        out.unsigned(label(targets[0]!));
+      }
+      if (opens) open.push(opens);
+      if (kind === form.end) open.pop();
+    }
+  };
+
+  write(0, top.first);
+  out.op(op.block, 0x40);
+  open.push(hoisted);
+  write(last.first + 1, last.last);
+  constant(outer.length - 1);
+  local(op.localSet, selector);
+  out.byte(op.end);
+  open.pop();
+  write(top.first, last.first + 1);
+  local(op.localGet, selector);
+  table(selected, label);
+  write(last.last, body.instructions.length);
+  return out.written.slice();
+}

@@ -1,0 +1,179 @@
+/** Tests the program of a machine in a world in memory: the real ledger, without blocks or seats. */
+import { readFile } from 'node:fs/promises';
+import { fees } from '../../contracts-sim/fees.ts';
+import { utf8 } from '../../protocol/brand.ts';
+import { hash } from '../../protocol/crypto/hash.ts';
+import { genesisChain, ledgerRules } from '../../protocol/ledger/chain.ts';
+import { applyUpdate } from '../../protocol/ledger/machines/delivery.ts';
+import {
+  dequeue,
+  drawRandom,
+  failComputation,
+  wake,
+} from '../../protocol/ledger/machines/machines.ts';
+import { machineLedger } from '../../protocol/ledger/machines/store.ts';
+import { closeTurn, openTurn, turnInput } from '../../protocol/ledger/machines/turns.ts';
+import { StateCursor } from '../../protocol/ledger/state.ts';
+import { Unexpected, within } from '../../protocol/machine/json.ts';
+import {
+  emptyUpdate,
+  heldIn,
+  jsonValue,
+  plainMessage,
+  type Update,
+  updateShape,
+} from '../../protocol/machine/value.ts';
+import { blobCid, formatCid } from '../../protocol/merkle/blob.ts';
+import { machineRules } from '../../protocol/params.ts';
+import { devGenesis } from '../../protocol/receipt/dev.ts';
+import { nativeSuite } from '../crypto.ts';
+import {
+  dataOf,
+  draftUpdate,
+  driveTurn,
+  endpointOf,
+  MachineError,
+  noticeOf,
+  replyTo,
+  unpacking,
+} from '../program/machine.ts';
+import { sentJson, typedValue } from '../program/machine-json.ts';
+import type { SandboxedProgram } from '../program/program.ts';
+import { savedText } from '../saved-text.ts';
+import type { Case } from './project.ts';
+import { differenceText, type TestedCase } from './test-case.ts';
+
+/** Tokens of the machine, and of each message's budget. */
+const tokens = 2_000n;
+
+/** Sends each line of the input, `[@NAME] [$TOKENS] METHOD [JSON]` or `+SECONDS`, and compares the answers. */
+export async function testMachine(
+  sandboxed: SandboxedProgram,
+  { name, inputPath, expected }: Case,
+): Promise<TestedCase> {
+  const failed = (fault: string): TestedCase => ({
+    name,
+    state: 'failed',
+    fault,
+    tried: [],
+    differing: null,
+  });
+  if (inputPath === null || expected === null)
+    return failed(`the test of a machine is tests/${name}.input and tests/${name}.expected`);
+  const [lines, wantedLines] = [linesOf(await readFile(inputPath)), linesOf(expected)];
+  if (lines === null || wantedLines === null)
+    return failed(
+      `tests/${name}.${lines === null ? 'input' : 'expected'} is not UTF-8 or UTF-16: save it as UTF-8`,
+    );
+  const world = await openWorld(sandboxed);
+  const answers: string[] = [];
+  for (const line of lines) {
+    const [, to = 'machine', brought = 0, method = '', json] =
+      /^(?:@(\S+)\s+)?(?:\$(\d+)\s+)?(\S+)\s*(.*)$/s.exec(line)!;
+    try {
+      if (/^\+\d{1,6}$/.test(line)) world.pass(1_000 * Number(line));
+      else await world.send(to, method, lineValue(json), BigInt(brought));
+      answers.push(...(await world.settle()));
+    } catch (error) {
+      if (error instanceof SyntaxError || error instanceof Unexpected)
+        return failed(`${line}: ${error.message}`);
+      if (!(error instanceof MachineError)) throw error;
+      if (error.code === 'TURN_FAILED') return { ...failed(error.message), state: 'unrun' };
+      answers.push(`${error.code}: ${error.message}`);
+    }
+  }
+  const [wanted, found] = [wantedLines.join('\n'), answers.join('\n')];
+  if (wanted === found) return { ...failed(''), state: 'passed', fault: null };
+  const differing = { expected: utf8(wanted), found: utf8(found) };
+  return { ...failed(differenceText(differing.expected, differing.found)), differing };
+}
+
+/** A value that cannot be sent is a fault of the test, not an answer. @throws SyntaxError */
+function lineValue(json: string | undefined): unknown {
+  try {
+    return typedValue(json || 'null');
+  } catch (cause) {
+    throw new SyntaxError((cause as Error).message, { cause });
+  }
+}
+
+/** Lines that are not empty, of a text from any editor; null for other bytes. */
+function linesOf(bytes: Uint8Array): readonly string[] | null {
+  const lines = savedText(bytes)?.split('\n');
+  return lines?.map((line) => line.trim()).filter((line) => line !== '') ?? null;
+}
+
+/** A world at time 0 with one account, which holds `machine`, `machine.admin` and the endpoint `me`. */
+async function openWorld(sandboxed: SandboxedProgram) {
+  const nonce = hash('dev', 'machine test');
+  const genesis = devGenesis({ seats: 4, nonce, timeMs: 0, version: machineRules });
+  const rules = ledgerRules(genesis, nativeSuite, fees);
+  let ledger = machineLedger(
+    new StateCursor(genesisChain(rules).map),
+    { height: 0, timeMs: 0 },
+    rules,
+  );
+  const account = genesis.accounts[0]!.key;
+  const firstNames = ['machine', 'machine.admin'];
+  let [seen, named] = [0, 0];
+  const apply = (update: Update): void => {
+    const code = applyUpdate(ledger, account, within(updateShape, update, 'the message'));
+    if (code !== null) throw new MachineError(code, 'refused');
+  };
+  const send = async (to: string, method: string, data: unknown, brought = 0n): Promise<void> => {
+    const draft = draftUpdate(async (key) => ledger.entry(account, key).get());
+    const message = plainMessage(await draft.take(to), method, await draft.value(data));
+    apply(
+      draft.sending([{ ...message, tokens: brought, budget: tokens, reply: replyTo(account, '') }]),
+    );
+  };
+  /** Runs until all is idle, which the budgets see to. */
+  const run = async (): Promise<void> => {
+    for (;;) {
+      drawRandom(ledger, nonce, () => true);
+      const name = dequeue(ledger);
+      if (name === null) return;
+      const task = ledger.task(name).get();
+      if (task !== null && task.kind !== 'turn') failComputation(ledger, task, 'tests run no jobs');
+      const turn = task === null ? openTurn(ledger, name, ledger.price) : null;
+      if (turn === null) continue;
+      const outcomes = await driveTurn(sandboxed, turnInput(ledger, turn, ledger.price));
+      if ('kind' in outcomes) throw new MachineError('TURN_FAILED', outcomes.reason);
+      closeTurn(ledger, turn, outcomes);
+    }
+  };
+  const settle = async (): Promise<readonly string[]> => {
+    await run();
+    const lines: string[] = [];
+    for (; seen < ledger.counts().next; seen++) {
+      const entry = ledger.entry(account, `inbox/${seen}`).get();
+      if (entry === null) continue;
+      const names = heldIn(entry).map(() => firstNames.shift() ?? `${++named}`);
+      apply(unpacking(`inbox/${seen}`, entry, names));
+      const { code, detail } = noticeOf(entry.value);
+      const { method, context, tokens: paid } = entry.envelope!;
+      const parts = [
+        paid > 0n && `$${paid}`,
+        context !== '' && method,
+        sentJson(dataOf(entry.value, names)),
+      ];
+      lines.push(
+        method === 'failed'
+          ? `${code}${detail && `: ${detail}`}`
+          : parts.filter((part) => part !== false).join(' '),
+      );
+    }
+    return lines;
+  };
+  const pass = (ms: number): void => {
+    ledger = { ...ledger, timeMs: ledger.timeMs + ms };
+    wake(ledger, ledger.timeMs - ms);
+  };
+  await send('create', 'create', { program: formatCid(blobCid(sandboxed.program.bytes)) }, tokens);
+  await settle();
+  apply({
+    ...emptyUpdate,
+    writes: [{ key: 'me', value: jsonValue(null, [endpointOf(account, 'me')]) }],
+  });
+  return { send, settle, pass };
+}

@@ -1,0 +1,131 @@
+/** Resolves the files that a command line names: sources that it reads, targets that it writes. */
+import { constants, createReadStream, createWriteStream, openSync } from 'node:fs';
+import { readlink, realpath, stat } from 'node:fs/promises';
+import { Socket } from 'node:net';
+import { basename, dirname, join, resolve } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { isatty, ReadStream } from 'node:tty';
+import { removeTemporaryFolder, temporaryFolder } from '../../temporary.ts';
+import type { Context } from './context.ts';
+import { CliError, exitCodes, usageError } from './error.ts';
+
+/** The name of standard input on the command line. */
+export const standardInput = '-';
+
+/** A file on the command line: its option or argument, and its path. */
+export type NamedFile = { readonly what: string; readonly path: string };
+
+/** Maximum number of bytes from a pipe: the default blob quota of a node. */
+const pipedBytesMax = 16 * 1024 ** 3;
+
+/**
+ * For each source, a file that can be read repeatedly: its path, or that of a copy. Missing and
+ * unreadable files are left as they are, and reported when they are read.
+ * @throws CliError USAGE if two of them are standard input, INPUT_ENDLESS; the signal's reason
+ */
+export async function readableFiles(
+  sources: readonly NamedFile[],
+  context: Context,
+): Promise<readonly string[]> {
+  const [first, second] = sources.filter(({ path }) => path === standardInput);
+  if (first !== undefined && second !== undefined)
+    throw usageError(
+      `${first.what} and ${second.what} both name standard input, which can be read once`,
+      'Put one of them into a file.',
+    );
+  const files: string[] = [];
+  for (const source of sources) files.push(await readableFile(source, context));
+  return files;
+}
+
+async function readableFile({ what, path }: NamedFile, context: Context): Promise<string> {
+  const { output, signal, stdin, onExit } = context;
+  const isStandard = path === standardInput;
+  const source = isStandard ? stdin() : await openPipe(path);
+  if (source === null) return path;
+  const folder = temporaryFolder('piped');
+  onExit(() => removeTemporaryFolder(folder));
+  output.detail(`${what}: reading ${isStandard ? 'standard input' : path} to its end`);
+  if ('isTTY' in source && source.isTTY === true)
+    output.note(`${what}: type the input, then press Ctrl+D on an empty line`);
+  const file = join(folder, isStandard ? 'standard-input' : basename(path));
+  // In a command to be copied: what was piped in is gone by then.
+  output.rename(`${what} ${file}`, `${what} FILE`);
+  output.rename(file, path);
+  // Readable by this user only, because it may be a key.
+  await pipeline(source, bounded(what), createWriteStream(file, { mode: 0o600 }), { signal });
+  return file;
+}
+
+/**
+ * A stream from a pipe, a terminal or another device; null for a file, a folder or a missing path.
+ */
+async function openPipe(path: string): Promise<AsyncIterable<Uint8Array> | null> {
+  const found = await stat(path).catch(() => null);
+  if (found === null || !(found.isFIFO() || found.isCharacterDevice())) return null;
+  // Opening a pipe normally would block a thread, which cannot be interrupted, until someone writes
+  // to it.
+  const fd = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  if (found.isFIFO()) return new Socket({ fd, readable: true, writable: false });
+  return isatty(fd) ? new ReadStream(fd) : createReadStream('', { fd });
+}
+
+function bounded(what: string) {
+  return async function* (
+    pieces: AsyncIterable<Uint8Array>,
+  ): AsyncGenerator<Uint8Array, void, undefined> {
+    let bytes = 0;
+    for await (const piece of pieces) {
+      bytes += piece.length;
+      if (bytes > pipedBytesMax)
+        throw new CliError({
+          code: 'INPUT_ENDLESS',
+          message: `${what} gave more than ${pipedBytesMax} bytes and has not ended`,
+          hint: 'Check what writes to it. If it really is that long, save it to a file first.',
+          exitCode: exitCodes.usage,
+        });
+      yield piece;
+    }
+  };
+}
+
+/**
+ * Refuses a target that is the same file as another target or source, also through links.
+ * @throws CliError OUTPUT_SHARED
+ */
+export async function checkApart(
+  targets: readonly NamedFile[],
+  sources: readonly NamedFile[],
+): Promise<void> {
+  const seen = new Map<string, string>();
+  for (const { what, path } of sources) seen.set(await identityOf(path), `${what}, which is read,`);
+  for (const { what, path } of targets) {
+    const identity = await identityOf(path);
+    const other = seen.get(identity);
+    if (other !== undefined && identity !== '')
+      throw new CliError({
+        code: 'OUTPUT_SHARED',
+        message: `${other} and ${what} are the same file, ${path}: the second would overwrite the first`,
+        hint: 'Use different files.',
+        exitCode: exitCodes.usage,
+      });
+    seen.set(identity, what);
+  }
+}
+
+/** Maximum number of links that are followed to a file that does not exist yet. */
+const linkCountMax = 40;
+
+/** An identifier that is equal for all paths of a file; null for a device. */
+async function identityOf(path: string): Promise<string> {
+  const found = await stat(path, { bigint: true }).catch(() => null);
+  if (found?.isCharacterDevice() === true) return '';
+  if (found !== null) return `${found.dev}:${found.ino}`;
+  let at = path;
+  for (let links = 0; links < linkCountMax; links++) {
+    const next = await readlink(at).catch(() => null);
+    if (next === null) break;
+    at = resolve(dirname(at), next);
+  }
+  return join(await realpath(dirname(at)).catch(() => dirname(at)), basename(at));
+}

@@ -1,0 +1,495 @@
+/**
+ * The command line: runs one command, from its arguments to the exit code.
+ *
+ * A *command* (`command.ts`) is an object with its name, summary, examples, arguments and options.
+ * Parsing, help and usage errors are derived from it. The commands are in `commands/`; `main.ts`
+ * lists them.
+ *
+ * 1. `runProcess` describes the process to `runCommandLine`, which needs no real one, so that tests
+ *    can run commands in their own process.
+ * 2. `commander` parses the arguments and selects the command. Files that it names are opened or
+ *    copied by `files.ts`.
+ * 3. The command runs with its *context* (`context.ts`): output, abort signal, environment, paths.
+ * 4. It writes its result to standard output, and notes, progress and errors to standard error
+ *    (`output.ts`). With `--json` the result is one JSON document.
+ * 5. It returns an exit code or throws an error with a stable code. `error.ts` lists the exit codes,
+ *    docs/reference/codes.md what each error means and what to do.
+ *
+ * Interrupting a command (Ctrl+C, a signal, a closed pipe) aborts its signal, runs its clean-ups and
+ * sets its exit code. Commands that run until they are stopped, such as `node start`, get time to
+ * end by themselves.
+ */
+import { realpathSync } from 'node:fs';
+import { isAbsolute, relative, resolve } from 'node:path';
+import { Command as CommanderCommand, CommanderError } from 'commander';
+import { ProtocolError } from '../../../protocol/errors.ts';
+import { wait, withTimeout } from '../../async.ts';
+import { codeEntry } from '../../codes.ts';
+import { systemReason, systemRefusal } from '../../system-error.ts';
+import { removeTemporaryFolders } from '../../temporary.ts';
+import { nearestWord } from '../../text.ts';
+import type { Command, Context, FoundCommand } from './command.ts';
+import { asCalled, commandName } from './command-name.ts';
+import { CliError, type ExitCode, exitCodeMeanings, exitCodes, usageError } from './error.ts';
+import { type OutputFrame, openOutput, type TextStream } from './output.ts';
+
+/** Signals that end a command, and EPIPE for closed output. */
+export type Stop = 'SIGINT' | 'SIGTERM' | 'SIGHUP' | 'EPIPE';
+
+/** A signal, closed output, or an uncaught error. */
+export type Interruption = Stop | Error;
+
+const stops: Readonly<Record<Stop, { readonly exitCode: ExitCode; readonly message: string }>> = {
+  SIGINT: { exitCode: exitCodes.interrupted, message: 'stopped by Ctrl+C' },
+  SIGTERM: { exitCode: exitCodes.terminated, message: 'stopped by SIGTERM' },
+  SIGHUP: { exitCode: exitCodes.hungUp, message: 'stopped because the terminal was closed' },
+  EPIPE: { exitCode: exitCodes.unread, message: 'stopped because its output was closed' },
+};
+
+/** The process as the command line sees it. Tests provide their own. */
+export type ProcessInterface = {
+  readonly stdout: TextStream;
+  readonly stderr: TextStream;
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  /** The directory for relative paths; null if it was deleted. */
+  readonly directory: string | null;
+  /** Standard input; empty by default. */
+  readonly stdin?: () => AsyncIterable<Uint8Array>;
+  /** How users call `anwansi`, such as `npm run -s anwansi --`. */
+  readonly calledAs?: string;
+  /** Calls back on each interruption, until the returned function is called. */
+  readonly onInterruption: (callback: (what: Interruption) => void) => () => void;
+};
+
+export type CommandLine = {
+  readonly version: string;
+  readonly summary: string;
+  readonly commands: readonly Command[];
+};
+
+/** Timeout for all clean-ups together, in milliseconds. */
+const cleanUpMsMax = 5_000;
+
+/** Runs the arguments (without `node` and the script) and returns the exit code. Never throws. */
+export async function runCommandLine(
+  words: readonly string[],
+  program: CommandLine,
+  surroundings: ProcessInterface,
+): Promise<number> {
+  const { environment } = surroundings;
+  let found: FoundCommand | null = null;
+  const commander = build(
+    program,
+    surroundings,
+    (path) => resolvePath(surroundings, path),
+    (one) => {
+      found = one;
+    },
+  );
+  try {
+    commander.parse(withHelpOption(words, commander), { from: 'user' });
+  } catch (error) {
+    return afterParsing(error, words, commander, surroundings);
+  }
+  const options = commander.opts();
+  const output = openOutput({ ...surroundings, ...globals(options) });
+  if (found === null) return report(output, usageError('no command', 'See: anwansi --help'), false);
+  const verbose = options.verbose > 0 || (environment.ANWANSI_DEBUG ?? '') !== '';
+  return perform(found, output, surroundings, verbose);
+}
+
+/**
+ * The directory for relative paths. `npm run` changes to the root of the package, and passes the
+ * caller's directory in INIT_CWD.
+ */
+export function callerDirectory(
+  environment: ProcessInterface['environment'],
+  directory: string,
+  packageRoot: string,
+): string {
+  const moved = relative(directory, packageRoot) === '';
+  return moved && environment.INIT_CWD ? environment.INIT_CWD : directory;
+}
+
+/** @throws CliError DIRECTORY_GONE for a relative path if the current directory was deleted */
+function resolvePath({ directory }: ProcessInterface, path: string): string {
+  if (directory !== null) return resolve(directory, path);
+  if (isAbsolute(path)) return resolve('/', path);
+  throw new CliError({
+    code: 'DIRECTORY_GONE',
+    message: `${path} is a relative path, and the current directory does not exist any more`,
+    hint: 'It was deleted or replaced. Change to an existing directory and run the command again.',
+    exitCode: exitCodes.notFound,
+  });
+}
+
+async function perform(
+  { run, stopMsMax }: FoundCommand,
+  output: OutputFrame,
+  surroundings: ProcessInterface,
+  verbose: boolean,
+): Promise<number> {
+  const { environment, onInterruption, stdin = nothing } = surroundings;
+  const abort = new AbortController();
+  const cleanUps: (() => Promise<void> | void)[] = [];
+  const context: Context = {
+    output,
+    signal: abort.signal,
+    environment,
+    resolvePath: (path) => resolvePath(surroundings, path),
+    stdin,
+    onExit: (cleanUp) => void cleanUps.push(cleanUp),
+  };
+  const { promise: interrupted, resolve: interrupt } = Promise.withResolvers<Interruption>();
+  const unsubscribe = onInterruption((what) => {
+    // A command that runs until it is stopped, such as a node, continues without its output.
+    if (what === 'EPIPE' && stopMsMax !== null) return;
+    abort.abort(what);
+    interrupt(what);
+  });
+  try {
+    const ended = run(context).then(
+      (code) => ({ code: code ?? exitCodes.done }),
+      (error: unknown) => ({ error }),
+    );
+    let first = await Promise.race([ended, interrupted]);
+    if (stopMsMax !== null && typeof first === 'string') {
+      const interruption = first;
+      first = await withTimeout(ended, stopMsMax, () => interruption);
+    }
+    if (typeof first === 'object' && 'error' in first && isAbortion(first.error, abort.signal))
+      first = await interrupted;
+    await cleanUp(cleanUps, output);
+    if (typeof first === 'string') return stoppedBy(first, output);
+    if (first instanceof Error) return report(output, first, verbose);
+    if ('error' in first) return report(output, first.error, verbose);
+    output.end(null, first.code === exitCodes.done);
+    return first.code;
+  } finally {
+    unsubscribe();
+  }
+}
+
+/** Whether an error only reports that the signal was aborted. */
+function isAbortion(error: unknown, { aborted, reason }: AbortSignal): boolean {
+  return aborted && (error === reason || (error instanceof Error && error.name === 'AbortError'));
+}
+
+async function* nothing(): AsyncGenerator<Uint8Array, void, undefined> {}
+
+function stoppedBy(stop: Stop, output: OutputFrame): number {
+  return report(output, new CliError({ code: 'INTERRUPTED', hint: '', ...stops[stop] }), false);
+}
+
+/** Runs the clean-ups, last one first. One that fails or hangs does not prevent the others. */
+async function cleanUp(
+  cleanUps: (() => Promise<void> | void)[],
+  output: OutputFrame,
+): Promise<void> {
+  const all = (async () => {
+    for (const one of cleanUps.splice(0).reverse())
+      try {
+        await one();
+      } catch (error) {
+        output.warn(`cleaning up failed: ${(error as Error).message}`);
+      }
+  })();
+  await withTimeout(all, cleanUpMsMax, () =>
+    output.warn('cleaning up took too long and was not completed'),
+  );
+}
+
+/** Prints an error and returns its exit code. */
+function report(output: OutputFrame, thrown: unknown, verbose: boolean): number {
+  const error = thrown instanceof ProtocolError ? thrown : ofSystem(thrown);
+  const exitCode = exitCodeOf(error);
+  const code = error instanceof ProtocolError ? error.code : 'UNEXPECTED';
+  const message = error instanceof Error ? error.message : String(error);
+  if (verbose) output.note(stackOf(error));
+  const retryable = exitCode === exitCodes.inconclusive || exitCode === exitCodes.network;
+  output.end({ code, message, hint: hintOf(error), retryable }, false);
+  return exitCode;
+}
+
+/** Converts errors of the operating system to errors with a code; returns others unchanged. */
+function ofSystem(error: unknown): unknown {
+  const refusal = systemRefusal(error);
+  if (refusal === null) return error;
+  const { code, message } = refusal;
+  const { remedy = '', exitCode } = codeEntry(code) ?? {};
+  const hint = `${remedy}\nMore: anwansi explain ${code}`;
+  return new CliError(
+    { code, message, hint, exitCode: exitCode ?? exitCodes.usage },
+    { cause: error },
+  );
+}
+
+function exitCodeOf(error: unknown): ExitCode {
+  if (error instanceof CliError) return error.detail.exitCode;
+  if (error instanceof ProtocolError)
+    return codeEntry(error.code)?.exitCode ?? exitCodes.unexpected;
+  return exitCodes.unexpected;
+}
+
+function hintOf(error: unknown): string {
+  if (error instanceof CliError) return error.detail.hint;
+  if (error instanceof ProtocolError) {
+    const remedy = codeEntry(error.code)?.remedy;
+    return remedy === undefined ? '' : `${remedy}\nMore: anwansi explain ${error.code}`;
+  }
+  return 'This is a bug. Run it again with -v for the stack, and report both.';
+}
+
+function stackOf(error: unknown): string {
+  let text = '';
+  for (let at = error; at instanceof Error; at = at.cause)
+    text += `${text === '' ? '' : '\ncaused by '}${at.stack ?? at.message}`;
+  return text === '' ? String(error) : text;
+}
+
+function build(
+  { version, summary, commands }: CommandLine,
+  { stdout, stderr, calledAs = 'anwansi' }: ProcessInterface,
+  resolvePath: (path: string) => string,
+  invoke: (found: FoundCommand) => void,
+): CommanderCommand {
+  const commander = new CommanderCommand('anwansi')
+    .description(summary)
+    .version(version, '-V, --version', 'Show the version.')
+    .helpOption('-h, --help', 'Show help.')
+    .helpCommand('help [command]', 'Show the help of a command.')
+    .option('--json', 'Print one JSON document on standard output.')
+    .option('-q, --quiet', 'Print no notes and no progress.')
+    .option(
+      '-v, --verbose',
+      'Print more details on standard error; repeat for even more.',
+      (_, n) => n + 1,
+      0,
+    )
+    .option('--no-color', 'No colours (as with NO_COLOR=1).')
+    .configureHelp({ showGlobalOptions: true })
+    .exitOverride()
+    .showSuggestionAfterError()
+    .configureOutput({
+      writeOut: (text) => void stdout.write(asCalled(text, calledAs)),
+      writeErr: (text) => void stderr.write(asCalled(text, calledAs)),
+      outputError: () => {},
+      getOutHelpWidth: () => stdout.columns ?? 100,
+      getErrHelpWidth: () => stderr.columns ?? 100,
+      getOutHasColors: () => false,
+      getErrHasColors: () => false,
+    });
+  const meanings = exitCodeMeanings.map(
+    ([code, meaning]) => `  ${String(code).padEnd(4)}${meaning}`,
+  );
+  commander.addHelpText('after', `\nExit codes:\n${meanings.join('\n')}`);
+  for (const command of commands) command.register(commander, resolvePath, invoke);
+  return commander;
+}
+
+/**
+ * Converts `help job show` to `job show --help`; returns other arguments unchanged.
+ * @throws CliError for an unknown command
+ */
+function withHelpOption(words: readonly string[], commander: CommanderCommand): readonly string[] {
+  const names = words.filter((word) => !word.startsWith('-'));
+  if (names[0] !== 'help' || words.includes('--')) return words;
+  // `help help` shows the general help.
+  const asked = names.slice(names[1] === 'help' ? 2 : 1);
+  let at = commander;
+  for (const [place, name] of asked.entries()) {
+    const next = at.commands.find((one) => one.name() === name);
+    if (next === undefined) {
+      const known = at.commands.map((one) => one.name());
+      const meant = nearestWord(name, known);
+      const path = asked.slice(0, place).map((word) => `${word} `);
+      throw usageError(
+        `there is no command ${[...path, name].join('')}`,
+        `${meant === null ? '' : `Did you mean ${path.join('')}${meant}?\n`}See: anwansi ${path.join('')}--help`,
+      );
+    }
+    at = next;
+  }
+  return [...asked, ...words.filter((word) => word.startsWith('-')), '--help'];
+}
+
+/** Handles what commander throws: help and version succeed, everything else is a usage error. */
+function afterParsing(
+  error: unknown,
+  words: readonly string[],
+  commander: CommanderCommand,
+  surroundings: ProcessInterface,
+): number {
+  const asked = ['commander.helpDisplayed', 'commander.version'];
+  if (error instanceof CommanderError && asked.includes(error.code)) return exitCodes.done;
+  // Requested with `help`, or printed to stderr because no command was given.
+  if (error instanceof CommanderError && error.code === 'commander.help')
+    return error.exitCode === 0 ? exitCodes.done : exitCodes.usage;
+  const json = words.includes('--json');
+  const output = openOutput({ ...surroundings, ...globals(commander.opts()), json });
+  if (!(error instanceof CommanderError)) return report(output, error, false);
+  const [message = '', ...rest] = error.message.replace(/^error: /, '').split('\n');
+  const help = `See: anwansi ${commandWords(words, commander)}--help`;
+  const hint = [...rest, help].join('\n');
+  return report(output, usageError(message, hint), false);
+}
+
+/** The command in the arguments, as far as it exists, followed by a space: `job list `. */
+function commandWords(words: readonly string[], commander: CommanderCommand): string {
+  let [at, told] = [commander, ''];
+  for (const word of words) {
+    const next = at.commands.find((one) => one.name() === word);
+    if (next === undefined && word.startsWith('-')) continue;
+    if (next === undefined) break;
+    at = next;
+    told += `${word} `;
+  }
+  return told;
+}
+
+function globals(options: Record<string, unknown>) {
+  return {
+    json: options.json === true,
+    quiet: options.quiet === true,
+    verbosity: typeof options.verbose === 'number' ? options.verbose : 0,
+    color: options.color !== false,
+  };
+}
+
+// Runs a command line as this process.
+
+/** Runs the arguments of this process, and ends it with their exit code. */
+export async function runProcess(program: CommandLine, packageRoot: string): Promise<never> {
+  const surroundings = processSurroundings(packageRoot);
+  const exitCode = await runCommandLine(process.argv.slice(2), program, surroundings);
+  return endProcess(await flushed(exitCode));
+}
+
+/** The process's streams, environment, directory, signals and uncaught errors. */
+export function processSurroundings(packageRoot: string): ProcessInterface {
+  for (const stream of [process.stdout, process.stderr])
+    stream.on('error', (error: NodeJS.ErrnoException) => {
+      // The reader may close the pipe early (`anwansi quote
+      // head -1`), which is not an error.
+      if (!isUnread(error)) outputFailure ??= error;
+    });
+  const root = realpathSync(packageRoot);
+  const { env, argv } = process;
+  const current = currentDirectory();
+  const directory = current === null ? null : callerDirectory(env, current, root);
+  return {
+    stdout: process.stdout,
+    stderr: process.stderr,
+    environment: env,
+    directory,
+    stdin: () => process.stdin,
+    calledAs: commandName({
+      // Compiled files belong to an installed package.
+      clone: import.meta.url.endsWith('.ts') ? root : null,
+      script: argv[1] ?? '',
+      directory: directory ?? '/',
+      environment: env,
+    }),
+    onInterruption,
+  };
+}
+
+/** The first error when writing to standard output or standard error. */
+let outputFailure: Error | null = null;
+
+/** A closed pipe or terminal. */
+function isUnread({ code = '' }: NodeJS.ErrnoException): boolean {
+  return ['EPIPE', 'EIO', 'ECONNRESET', 'ERR_STREAM_DESTROYED'].includes(code);
+}
+
+/** The current directory; null if it was deleted. */
+function currentDirectory(): string | null {
+  try {
+    return realpathSync(process.cwd());
+  } catch {
+    // Child processes could not be started in a deleted directory.
+    process.chdir('/');
+    return null;
+  }
+}
+
+/** Milliseconds in which a repeated signal counts as the same one. */
+const echoMs = 300;
+
+/**
+ * A second signal ends the process at once. A repetition within a few milliseconds is ignored: npm
+ * forwards the signal that the terminal has already sent, and when a terminal closes, both the
+ * system and the shell send one.
+ */
+function onInterruption(callback: (what: Interruption) => void): () => void {
+  let firstAt: number | null = null;
+  const signalled = (signal: NodeJS.Signals): void => {
+    firstAt ??= performance.now();
+    if (performance.now() - firstAt > echoMs) endNow(stops[signal as Stop].exitCode);
+    callback(signal as Stop);
+  };
+  const uncaught = (error: unknown): void =>
+    callback(error instanceof Error ? error : new Error(String(error)));
+  const unread = (error: NodeJS.ErrnoException): void => {
+    if (isUnread(error)) callback('EPIPE');
+  };
+  const streams = [process.stdout, process.stderr];
+  const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+  for (const signal of signals) process.on(signal, signalled);
+  for (const stream of streams) stream.on('error', unread);
+  process.on('uncaughtException', uncaught).on('unhandledRejection', uncaught);
+  return () => {
+    for (const signal of signals) process.off(signal, signalled);
+    for (const stream of streams) stream.off('error', unread);
+    process.off('uncaughtException', uncaught).off('unhandledRejection', uncaught);
+  };
+}
+
+/**
+ * Waits until both streams are written. Returns the exit code, or another one if a result could not
+ * be written, for example because the disk is full.
+ */
+async function flushed(exitCode: number): Promise<number> {
+  for (const stream of [process.stdout, process.stderr])
+    await new Promise<void>((resolve) => stream.write('', () => resolve()));
+  if (outputFailure === null) return exitCode;
+  const entry = codeEntry('OUTPUT_UNWRITABLE')!;
+  const said =
+    `error ${entry.code} the output cannot be written: ${systemReason(outputFailure)}\n` +
+    'The result of a finished job is not lost: its receipt contains it, and `anwansi job list` shows the job.\n';
+  await new Promise<void>((resolve) => process.stderr.write(said, () => resolve()));
+  return exitCode === exitCodes.done ? entry.exitCode! : exitCode;
+}
+
+/** Milliseconds to wait for open file operations. */
+const lastReadsMs = 1_000;
+
+/** Ends this process when no file operation is running, or after the time limit. */
+async function endProcess(exitCode: number): Promise<never> {
+  // Else a slow removal looks like a blocked read, and a command that succeeded ends by a signal.
+  removeTemporaryFolders();
+  const until = performance.now() + lastReadsMs;
+  while (isReading() && performance.now() < until) await wait(20);
+  return endNow(exitCode);
+}
+
+/**
+ * Ends this process. `process.exit` would wait for threads that are blocked on a pipe without a
+ * writer or an unresponsive disk. Only a signal ends such a process.
+ */
+function endNow(exitCode: number): never {
+  if (isReading()) {
+    removeTemporaryFolders();
+    const [signal = 'SIGKILL'] = Object.entries(stops)
+      .filter(([name, stop]) => name.startsWith('SIG') && stop.exitCode === exitCode)
+      .map(([name]) => name);
+    process.removeAllListeners(signal);
+    process.kill(process.pid, signal);
+  }
+  return process.exit(exitCode);
+}
+
+/** Whether a file operation is running. */
+function isReading(): boolean {
+  return process.getActiveResourcesInfo().some((name) => name.startsWith('FSReq'));
+}

@@ -1,0 +1,200 @@
+/** Parses the options that several commands share: loss, adversary, fuel. */
+import { constants } from 'node:fs';
+import { access, lstat, rm, stat, writeFile } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { epochMsMin, lossExponentMax, lossExponentMin } from '../../../protocol/params.ts';
+import { compare, parseDecimal, ratio } from '../../../protocol/ratio.ts';
+import type { AdversaryDenominator } from '../../../protocol/sampling/plan.ts';
+import {
+  checkLimits,
+  type FuelLimits,
+  formatFuel,
+  fuelFlags,
+  fuelMaxima,
+  fuelNames,
+  parseFuel,
+} from '../../program/fuel.ts';
+import { systemCode, systemReason } from '../../system-error.ts';
+import { CliError, exitCodes, usageError } from './error.ts';
+
+/** A loss as jobs state it. `none` asks for no check at all. @throws USAGE for anything else */
+export function parseTier(text: string): {
+  readonly lossExponent: number;
+  readonly tier: 'none' | 'exact';
+} {
+  if (text === 'none') return { lossExponent: lossExponentMin, tier: 'none' };
+  return { lossExponent: parseLoss(text), tier: 'exact' };
+}
+
+/** The exponent e of a loss `1e-e`, e from 1 to 15. @throws USAGE for anything else */
+export function parseLoss(text: string): number {
+  const loss = parseDecimal(text);
+  for (let exponent = lossExponentMin; loss !== null && exponent <= lossExponentMax; exponent++)
+    if (compare(loss, ratio(1n, 10n ** BigInt(exponent))) === 0) return exponent;
+  throw usageError(
+    `--loss ${text} is not a loss that can be asked for`,
+    `Expected a power of ten from 1e-${lossExponentMax} to 1e-${lossExponentMin}, such as 1e-9.`,
+  );
+}
+
+/** The denominator of 0.05, 0.1 or 0.2; 0 for `max`. @throws USAGE for anything else */
+export function parseAdversary(text: string): AdversaryDenominator {
+  if (text === 'max') return 0;
+  const share = parseDecimal(text);
+  for (const denominator of [20, 10, 5] as const)
+    if (share !== null && compare(share, ratio(1n, BigInt(denominator))) === 0) return denominator;
+  throw usageError(
+    `--adversary ${text} is not a share that can be assumed`,
+    'Expected 0.05, 0.1, 0.2, or max for as many as consensus bears.',
+  );
+}
+
+/** The text form of a share on the command line. */
+export function formatAdversary(denominator: AdversaryDenominator): string {
+  return { 0: 'max', 5: '0.2', 10: '0.1', 20: '0.05' }[denominator];
+}
+
+const unitMs = { s: 1_000, min: 60_000, h: 3_600_000, d: 86_400_000 } as const;
+/** A year, the longest epoch that a genesis can name. */
+const epochMsMax = 366 * unitMs.d;
+
+/** Milliseconds of a text like `90s`; NaN for any other. */
+export function durationMs(text: string): number {
+  const [, count, unit] = /^([1-9]\d{0,8})(s|min|h|d)$/.exec(text) ?? [];
+  return Number(count) * unitMs[unit as keyof typeof unitMs];
+}
+
+/** The length of an epoch in milliseconds: `90s`, `30min`, `12h` or `1d`. @throws USAGE */
+export function parseEpoch(text: string): number {
+  const ms = durationMs(text);
+  if (ms >= epochMsMin && ms <= epochMsMax) return ms;
+  throw usageError(
+    `--epoch ${text} is not the length of an epoch`,
+    'Write it like 90s, 30min, 12h or 1d; from 3s to 366d.',
+  );
+}
+
+// Writes output files, and detects problems before the work starts.
+
+/** Refuses an output file that cannot be written, before the work starts. @throws CliError */
+export async function checkTarget(file: string): Promise<void> {
+  const found = await stat(file).catch((cause: Error) => {
+    if (systemCode(cause) === 'ENOENT') return null;
+    throw unwritable(file, systemReason(cause), cause);
+  });
+  if (found?.isDirectory() === true) throw unwritable(file, 'it is a directory');
+  const folder = dirname(file);
+  await access(found === null ? folder : file, constants.W_OK).catch((cause: Error) => {
+    const where = found === null ? `${folder}: ` : '';
+    throw unwritable(file, `${where}${systemReason(cause)}`, cause);
+  });
+}
+
+/** Checks that the default folder for receipts is writable. @throws CliError */
+export async function checkReceiptFolder(folder: string): Promise<void> {
+  await access(folder, constants.W_OK | constants.X_OK).catch((cause: Error) => {
+    const message = `the receipt of the job cannot be written to ${folder}: ${systemReason(cause)}`;
+    const hint = 'Choose another place: --receipt FILE.';
+    throw new CliError(
+      { code: 'OUTPUT_UNWRITABLE', message, hint, exitCode: exitCodes.usage },
+      { cause },
+    );
+  });
+}
+
+/** Writes a complete file, replacing an existing one. @throws CliError */
+export async function writeTarget(file: string, bytes: Uint8Array): Promise<void> {
+  try {
+    await writeNew(file, bytes);
+  } catch (error) {
+    if (!(error instanceof CliError) || error.code !== 'OUTPUT_EXISTS') throw error;
+    await writeFile(file, bytes).catch((cause: Error) => {
+      throw unwritable(file, systemReason(cause), cause);
+    });
+  }
+}
+
+/** Refuses a path that already exists. @throws CliError OUTPUT_EXISTS */
+export async function checkAbsent(file: string): Promise<void> {
+  // A dangling link counts as existing too.
+  if ((await lstat(file).catch(() => null)) !== null) throw existing(file);
+}
+
+/** Writes a complete new file; fails if it exists. @throws CliError */
+export async function writeNew(file: string, bytes: Uint8Array): Promise<void> {
+  await writeFile(file, bytes, { flag: 'wx' }).catch(async (cause: NodeJS.ErrnoException) => {
+    if (cause.code === 'EEXIST') throw existing(file);
+    // If the disk was full, a part of the file may exist.
+    if (cause.syscall === 'write') await rm(file, { force: true }).catch(() => undefined);
+    throw unwritable(file, systemReason(cause), cause);
+  });
+}
+
+function existing(file: string): CliError {
+  return new CliError({
+    code: 'OUTPUT_EXISTS',
+    message: `${file} is there already, and is left as it is`,
+    hint: 'Name another file, or replace it with --force if nobody needs it any more.',
+    exitCode: exitCodes.usage,
+  });
+}
+
+/** The error for a file that cannot be written, with the reason. */
+export function unwritable(file: string, reason: string, cause?: Error): CliError {
+  return new CliError(
+    {
+      code: 'OUTPUT_UNWRITABLE',
+      message: `${file} cannot be written: ${reason}`,
+      hint: 'Name a file in a directory that exists and that you may write to.',
+      exitCode: exitCodes.usage,
+    },
+    { cause },
+  );
+}
+
+// The description of a program argument.
+
+export const programArgument = 'Name of an example program, folder of a program, or .wasm file.';
+
+// The options for fuel limits.
+
+const option = (what: string, most: bigint, otherwise = 'default: from the measurement') =>
+  ({
+    kind: 'text',
+    placeholder: 'UNITS',
+    describe: `Fuel limit of ${what}, at most ${formatFuel(most)} (${otherwise}).`,
+  }) as const;
+
+/** Options of the commands that set a job's limits. */
+export const fuelOptions = {
+  fuel: option('an item', fuelMaxima.item),
+  fuelCombine: option('one combine', fuelMaxima.combine),
+  fuelFold: option('all combines of a fold', fuelMaxima.fold),
+  fuelRender: option('the rendering', fuelMaxima.render),
+} as const;
+
+export type FuelValues = { readonly [K in keyof typeof fuelOptions]: string | undefined };
+
+/** The given limits. @throws USAGE, ClientError FUEL_OUT_OF_RANGE */
+export function fuelWish(values: FuelValues): Partial<FuelLimits> {
+  const texts = {
+    item: values.fuel,
+    combine: values.fuelCombine,
+    fold: values.fuelFold,
+    render: values.fuelRender,
+  };
+  const wished: { -readonly [K in keyof FuelLimits]?: bigint } = {};
+  for (const name of fuelNames) {
+    const text = texts[name];
+    if (text === undefined) continue;
+    const fuel = parseFuel(text);
+    if (fuel === null)
+      throw usageError(
+        `${fuelFlags[name]} ${text} is not a number of units of fuel`,
+        'Write it like 1000000, 64M or 1.5G: k, M, G and T are thousands, millions and so on.',
+      );
+    wished[name] = fuel;
+  }
+  checkLimits(wished);
+  return wished;
+}

@@ -1,0 +1,212 @@
+/** Prints an audit: what was asked, the result that a receipt proves, and the findings. */
+import { hex } from '../../../protocol/brand.ts';
+import { sha256 } from '../../../protocol/crypto/hash.ts';
+import { assuranceSentence } from '../../../protocol/receipt/assurance.ts';
+import { type Audit, type Conclusion, failureSentence } from '../../../protocol/receipt/audit.ts';
+import type { AuditVerdict, Check, Finding } from '../../../protocol/receipt/finding.ts';
+import { developmentSentence, signerSentences } from '../../../protocol/receipt/signers.ts';
+import type { StateAudit, StateFinding } from '../../../protocol/receipt/state-audit.ts';
+import { exitCodes } from '../frame/error.ts';
+import type { Output } from '../frame/output.ts';
+import {
+  type CopyWords,
+  certaintySentences,
+  oneLine,
+  questionDocument,
+  questionRows,
+} from './question.ts';
+import { stateDocument, stateVerdictLines } from './state.ts';
+
+const marks = { ok: 'ok  ', failed: 'FAIL', skipped: 'skip', unknown: '?   ' } as const;
+
+/** An audited receipt with its conclusion. */
+export type ConcludedAudit = { readonly audit: Audit; readonly conclusion: Conclusion };
+
+/** The files that the reader named: for the result, and his copies. */
+export type NamedFiles = Pick<CopyWords, 'input' | 'program'> & { readonly out: string | null };
+
+const howToGive = { input: 'give yours with --input', program: 'compare it with --program' };
+
+/** Prints what was asked, the result, how sure it is, and the verdict. Returns the exit code. */
+export function tellReceipt(
+  { audit, conclusion }: ConcludedAudit,
+  files: NamedFiles,
+  output: Output,
+): number {
+  const { verdict, result, failure, findings } = conclusion;
+  const isVerified = verdict === 'verified';
+  const question = verdict === 'refuted' ? null : audit.question;
+  const asked = (question === null ? [] : questionRows(question, { ...files, howToGive })).flatMap(
+    ({ name, text, details }) => [row(name, text), ...details.map((one) => row('', one))],
+  );
+  const ofCheck = (name: Check) => findings.find(({ check }) => check === name)?.because;
+  const answer = !isVerified
+    ? []
+    : result !== null
+      ? resultLines(result, files.out)
+      : [row('result', `none: ${failure === null ? ofCheck('fold') : failureSentence(failure)}`)];
+  const again = isVerified ? ofCheck('reexecution') : undefined;
+  const lines = [
+    ...developmentLines(verdict, audit),
+    ...(isVerified ? asked : asked.map(withoutVerdict)),
+    ...answer,
+    ...(again === undefined ? [] : [row('run again', again)]),
+    ...(isVerified ? certaintySentences(audit) : []),
+    ...findingLines(findings, output),
+    ...trustLines(conclusion),
+    verdictLine(conclusion, audit),
+  ];
+  output.result(receiptDocument(audit, conclusion, files.out), lines.join('\n'));
+  return verdictCode(conclusion);
+}
+
+/** Prints the audit of a state proof; returns the exit code. */
+export function tellStateProof(audit: StateAudit, output: Output): number {
+  const verdictLines = stateVerdictLines(audit);
+  const lines = [
+    ...developmentLines(audit.verdict, audit),
+    ...findingLines(audit.findings, output),
+    ...trustLines(audit),
+    ...verdictLines.slice(0, -1),
+    ...(audit.proved === null ? [] : signerLines(audit)),
+    verdictLines.at(-1),
+  ];
+  output.result({ ...stateDocument(audit), signers: signersDocument(audit) }, lines.join('\n'));
+  return verdictCode(audit);
+}
+
+/** Notes how sure a result is, for commands that print the result alone. */
+export function tellCertainty(audit: Pick<Audit, 'assurance' | 'signers'>, output: Output): void {
+  for (const sentence of certaintySentences(audit)) output.note(sentence);
+  if (audit.assurance !== null) output.detail(assuranceSentence(audit.assurance));
+}
+
+type Signed = Pick<Audit, 'signers'>;
+
+export function developmentLines(verdict: AuditVerdict, { signers }: Signed): readonly string[] {
+  return verdict !== 'refuted' && signers?.isDevelopment ? [developmentSentence] : [];
+}
+
+export function signerLines({ signers }: Signed): readonly string[] {
+  return signers === null ? [] : signerSentences(signers);
+}
+
+function signersDocument({ signers }: Signed) {
+  const takeover = signers?.takeover ?? null;
+  return (
+    signers && { ...signers, takeover: takeover && { ...takeover, tokens: `${takeover.tokens}` } }
+  );
+}
+
+const row = (name: string, text: string): string => `${name.padEnd(12)}${text}`;
+
+/** Scripts look for the word, which a stranger's name or parameters must not bring in. */
+const withoutVerdict = (line: string): string => line.replaceAll('VERIFIED', '\\u{56}ERIFIED');
+
+/** The lines of the findings that decide. The others are details, which are printed here. */
+function findingLines(findings: readonly (Finding | StateFinding)[], output: Output): string[] {
+  const decides = ({ status, code }: Finding | StateFinding): boolean =>
+    status !== 'ok' && code !== 'AUDIT_NOT_REACHED';
+  for (const one of findings) if (!decides(one)) output.detail(findingLine(one));
+  return findings.filter(decides).map(findingLine);
+}
+
+function findingLine({ status, code, because, ...looked }: Finding | StateFinding): string {
+  const name = 'lane' in looked && looked.lane !== null ? `lane ${looked.lane}` : looked.check;
+  return `${marks[status]}  ${name}: ${withoutVerdict(oneLine(because))}${code === null ? '' : ` (${code})`}`;
+}
+
+/** What to do if no trust was given. */
+export function trustLines({ code }: Pick<Conclusion, 'code'>): readonly string[] {
+  if (code !== 'AUDIT_NO_TRUST') return [];
+  return ['      To verify it, add --trust FILE, or --trust dev for a development network.'];
+}
+
+/** The word VERIFIED only occurs in the last line of a verified audit. */
+function verdictLine({ verdict, code, failure }: Conclusion, { jobId }: Audit): string {
+  const about = jobId === null ? '' : ` job ${hex(jobId)}`;
+  switch (verdict) {
+    case 'verified':
+      return failure === null ? `VERIFIED${about}` : `VERIFIED: failed${about}`;
+    case 'refuted':
+      return `REFUTED${about}: ${code}`;
+    case 'cannot-tell':
+      return `CANNOT TELL${about}: ${code}`;
+  }
+}
+
+export function verdictCode({ verdict }: Pick<Conclusion, 'verdict'>): number {
+  return {
+    verified: exitCodes.done,
+    refuted: exitCodes.refuted,
+    'cannot-tell': exitCodes.inconclusive,
+  }[verdict];
+}
+
+function receiptDocument(
+  audit: Audit,
+  { verdict, code, findings, failure, result }: Conclusion,
+  out: string | null,
+) {
+  return {
+    kind: 'receipt',
+    verdict,
+    code,
+    job: audit.jobId === null ? null : hex(audit.jobId),
+    findings,
+    failure,
+    assurance: audit.assurance === null ? null : assuranceSentence(audit.assurance),
+    result: result === null ? null : provedResult(result, out),
+    question: verdict === 'refuted' ? null : audit.question && questionDocument(audit.question),
+    certainty: verdict === 'verified' ? certaintySentences(audit) : [],
+    signers: signersDocument(audit),
+  };
+}
+
+// Formats a result.
+
+/** Maximum length, and number of lines, of a printed text. */
+const shownBytesMax = 2_048;
+const shownLinesMax = 24;
+
+/**
+ * Its hash as printed by `sha256sum`, then its text, each line with a bar, so that none can look
+ * like a verdict.
+ */
+export function resultLines(result: Uint8Array, file: string | null): readonly string[] {
+  const where = file === null ? '' : `, in ${file}`;
+  const shown = file === null ? (shownText(result) ?? []) : [];
+  const first = row('result', `${result.length} bytes, SHA-256 ${hex(sha256(result))}${where}`);
+  return [first, ...shown.map((line) => row('', `| ${line}`).trimEnd())];
+}
+
+/** The lines of a short text without control characters; null for other bytes. */
+function shownText(result: Uint8Array): readonly string[] | null {
+  if (result.length === 0 || result.length > shownBytesMax) return null;
+  const text = Buffer.from(result).toString('utf8');
+  if (text.includes('\ufffd') || /[^\P{C}\t\n]|[\u2028\u2029]/u.test(text)) return null;
+  const lines = text.replace(/\n$/, '').split('\n');
+  return lines.length > shownLinesMax ? null : lines;
+}
+
+/** The same in a JSON document. */
+export function provedResult(result: Uint8Array, file: string | null) {
+  return { sha256: hex(sha256(result)), ...resultDocument(result, file) };
+}
+
+/** Maximum length of a result that is included in a JSON document. */
+const inlineTextMax = 64 * 1024;
+
+/** A result in a JSON document: its file, or the bytes themselves if they are few. */
+export function resultDocument(result: Uint8Array, file: string | null) {
+  return { bytes: result.length, file, ...(file === null ? inline(result) : {}) };
+}
+
+function inline(result: Uint8Array): { readonly text?: string; readonly base64?: string } {
+  if (result.length > inlineTextMax) return {};
+  try {
+    return { text: new TextDecoder('utf-8', { fatal: true }).decode(result) };
+  } catch {
+    return { base64: Buffer.from(result).toString('base64') };
+  }
+}

@@ -1,0 +1,178 @@
+/** Prints why a job is expected to fail, and how to submit it all the same. */
+
+import { programsPage } from '../../authoring/load-program.ts';
+import { ClientError } from '../../program/error.ts';
+import type { FailingLines, PredictedFailure } from '../../program/failure.ts';
+import {
+  foreseenFailures,
+  foreseenSentence,
+  openEnds,
+  shownLine,
+  trapHint,
+} from '../../program/forecast.ts';
+import {
+  type FuelLimits,
+  formatFuel,
+  fuelFlags,
+  fuelMaxima,
+  leastCallFuel,
+} from '../../program/fuel.ts';
+import { raisedLimit } from '../../program/fuel-limits.ts';
+import type { Measured } from '../../program/measure.ts';
+import type { Program } from '../../program/program.ts';
+import { shellWord } from '../../text.ts';
+import { CliError, exitCodes } from '../frame/error.ts';
+
+/** A job as given on the command line. */
+export type NamedJob = {
+  readonly program: string;
+  readonly input: string | undefined;
+  readonly params: string | undefined;
+};
+
+/** The command line for a job. @param more - Options after the program. */
+export function jobWords({ program, input, params }: NamedJob, more = ''): string {
+  const options = Object.entries({ input, params }).flatMap(([name, value]) =>
+    value === undefined ? [] : [`--${name}`, value],
+  );
+  const behind = more === '' ? [] : [more];
+  return [shellWord(program), ...behind, ...options.map(shellWord)].join(' ');
+}
+
+/**
+ * The error for a job that was not submitted because it would fail; other errors are returned
+ * unchanged.
+ */
+export function refusedJob(error: unknown, job: NamedJob, program: Program): unknown {
+  if (!(error instanceof ClientError) || !('failure' in error.detail)) return error;
+  const { failure, code } = error.detail;
+  const lines = [
+    'Nothing was submitted, and nothing is paid.',
+    ...failureHints(failure, program),
+    closerLine(failure, job),
+    'To submit it all the same: --unchecked.',
+    `More: anwansi explain ${code}`,
+  ];
+  return new CliError(
+    { code, message: error.message, hint: lines.join('\n'), exitCode: exitCodes.jobFailed },
+    { cause: error },
+  );
+}
+
+/** How to inspect a failure. */
+export function closerLine(failure: PredictedFailure, job: NamedJob): string {
+  if (failure.what === 'item') return `Look closer: ${itemCommand(failure.item, job)}`;
+  const command = failure.what === 'combine' ? 'check' : 'bench';
+  return `Look closer: anwansi program ${command} ${jobWords(job)}`;
+}
+
+/** The command that runs one item of a job alone. */
+export function itemCommand(index: number, job: NamedJob): string {
+  return `anwansi program bench ${jobWords(job, `--item ${index}`)}`;
+}
+
+/**
+ * The possible cause of a failure, and what to check.
+ * @param isChosen - Whether the user selected a single item, which says nothing about the others.
+ */
+export function failureHints(
+  failure: PredictedFailure,
+  program: Pick<Program, 'bundled' | 'name'>,
+  isChosen = false,
+): readonly string[] {
+  switch (failure.what) {
+    case 'item': {
+      const { failed, tried } = failure;
+      // Fuel and depth depend on the program, not on the parameters.
+      const isInput = failure.class === 'trap' || failure.class === 'bad-value';
+      const isAll = isInput && !isChosen && failed === tried;
+      const all = isAll ? [parametersText(tried, program)] : [];
+      return [...all, ...classHints(failure, 'item', failure.place?.bytes)];
+    }
+    case 'combine':
+      return [
+        failure.class === 'out-of-fuel'
+          ? 'Look at the combine: it loops, or its values grow with each item.'
+          : 'Look at the combine: it has to give a value for any two values.',
+        ...classHints(failure, 'combine'),
+      ];
+    case 'render':
+      return [
+        'Look at anw_render: it has to show the value of any items, also of a part of them.',
+        ...classHints(failure, 'render'),
+      ];
+  }
+}
+
+function parametersText(tried: number, { bundled, name }: Pick<Program, 'bundled' | 'name'>) {
+  const all = tried === 1 ? 'The only item that was tried' : `Every item that was tried (${tried})`;
+  return bundled
+    ? `${all} failed: are the parameters right? ${programsPage} tells what ${name} takes.`
+    : `${all} failed: are parameters (--params) and input what the program takes?`;
+}
+
+function classHints(
+  { class: failure, said, limit }: PredictedFailure,
+  name: keyof FuelLimits,
+  argumentBytes = 0,
+): readonly string[] {
+  const trapped = trapHint(said);
+  if (trapped !== null) return [trapped];
+  if (failure === 'too-deep')
+    return ['No option lets calls go deeper: recurse less, or loop over a stack of your own.'];
+  return failure === 'out-of-fuel' ? [raiseText(name, limit, leastCallFuel(argumentBytes))] : [];
+}
+
+/**
+ * How to raise a limit, if possible.
+ * @param needed - Fuel that is known to be needed.
+ */
+export function raiseText(
+  name: keyof FuelLimits,
+  limit: bigint,
+  needed = leastCallFuel(0),
+): string {
+  const most = fuelMaxima[name];
+  if (limit >= most)
+    return 'That is the most that a job may give: let the program do less at once. `anwansi program bench PROGRAM` measures it.';
+  const more = `${fuelFlags[name]} ${formatFuel(raisedLimit(name, limit, needed))}`;
+  if (limit < needed)
+    return (
+      `It needs ${needed} units at the least, if only to begin: give it more, as ${more}, ` +
+      `or leave ${fuelFlags[name]} out: then it is measured.`
+    );
+  return `If it is meant to take that long, give it more: ${more}. If not, it loops.`;
+}
+
+/**
+ * What already failed here, and what could not be measured completely.
+ * @param limits - Those of the job.
+ */
+export function measureWarnings(measured: Measured, limits: FuelLimits): readonly string[] {
+  const { unrun } = measured;
+  return [
+    ...foreseenFailures(measured, limits).map(
+      (failure) => `${foreseenSentence(failure)}: the job will fail`,
+    ),
+    ...openEnds(measured, limits),
+    ...(unrun === null ? [] : [`this machine could not run it: ${unrun.class}, ${unrun.reason}`]),
+  ];
+}
+
+/** The forecast, for JSON. */
+export function foreseenDocument(failure: PredictedFailure) {
+  const { what, class: failureClass, said, limit } = failure;
+  const common = { what, class: failureClass, said, limit };
+  if (what === 'render') return { ...common, items: failure.items };
+  if (what === 'combine') return { ...common, item: failure.item };
+  const { item, tried, failed, place, lines } = failure;
+  const where = place === null ? null : { start: place.start, bytes: place.bytes };
+  return { ...common, item, where, lines: linesDocument(lines), tried, failed };
+}
+
+/** The failing lines, for JSON. */
+export function linesDocument(lines: FailingLines | null) {
+  if (lines === null) return null;
+  const { first, last, of, least } = lines;
+  return { first, last, of, least, text: shownLine(lines) };
+}

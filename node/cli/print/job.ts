@@ -1,0 +1,187 @@
+/** Prints the progress of a job, what it waits for, and how it ended. */
+import { awaitedText } from '../../api/job-view.ts';
+import type { JobProgress } from '../../client/follow.ts';
+import type { JobSnapshot } from '../../client/gateway.ts';
+import type { JobView } from '../../client/http.ts';
+import { codeEntry } from '../../codes.ts';
+import { formatFuel } from '../../program/fuel.ts';
+import { plainText } from '../../text.ts';
+import type { Context } from '../frame/command.ts';
+import { CliError, exitCodes } from '../frame/error.ts';
+import type { ProgressView } from '../frame/output.ts';
+
+/** The wished assurance; null if unknown. */
+export type JobTerms = {
+  readonly items: number | null;
+  readonly subtasks: number | null;
+  /** The wished loss, as text. */
+  readonly loss: string | null;
+};
+
+/**
+ * The progress display of a running job.
+ * @param executed - The share of all executions that are done, if they are counted.
+ */
+export function progressView(
+  { job, elapsedMs }: JobProgress,
+  { subtasks, loss }: JobTerms,
+  executed: number | null = null,
+): ProgressView {
+  const lanes = (job?.lanes ?? []).map(({ accepted, votes, needed }) => ({
+    accepted,
+    votes,
+    needed,
+  }));
+  const total = subtasks ?? 0;
+  return {
+    state: job === null || job.state === 'pending' ? 'submitted' : job.state,
+    elapsedMs,
+    lanes,
+    subtasks: {
+      done: Math.floor(total * (job === null ? 0 : (executed ?? acceptedShare(job)))),
+      total,
+    },
+    bound:
+      job === null || job.bound === null ? null : { soFar: job.bound, asked: loss ?? 'as the job' },
+    guess: null,
+    awaited: awaitedText(job),
+  };
+}
+
+function acceptedShare(job: JobSnapshot): number {
+  if (job.state === 'settled') return 1;
+  const accepted = job.lanes.filter((lane) => lane.accepted).length;
+  return job.lanes.length === 0 ? 0 : accepted / job.lanes.length;
+}
+
+/** The error of a job that ended without a result. */
+export function badEnd(id: string, state: string, code: string): CliError {
+  const entry = codeEntry(code);
+  // This text may come from an untrusted node.
+  const reason = plainText(code, 64);
+  return new CliError({
+    code: reason,
+    message: `job ${id.slice(0, 8)} is ${state}. ${entry?.meaning ?? ''} ${entry?.cause ?? ''}`,
+    hint: `${entry?.remedy ?? ''}\nMore: anwansi explain ${reason}`,
+    exitCode: state === 'expired' ? exitCodes.jobExpired : exitCodes.jobFailed,
+  });
+}
+
+/** The command that follows a job again. */
+export function attachLine(id: string, url: string): string {
+  return `anwansi job watch ${id} --api ${url}`;
+}
+
+/** Reports that a node is unavailable and that the command waits for it. */
+export function toldAway(url: string, { output }: Context): () => void {
+  return () => output.note(`the node at ${url} does not answer: waiting for it`);
+}
+
+/**
+ * After an interruption or a lost connection, reports that the job continues, and how to follow it
+ * again. An embedded network has no URL and ends with the command.
+ */
+export function leaving(url: string | null, { output, signal, onExit }: Context) {
+  let job: string | null = null;
+  onExit(() => {
+    if (job === null || url === null) return;
+    const attach = attachLine(job, url);
+    if (output.json && (signal.aborted || !output.answered()))
+      output.result({ job, state: 'detached', attach }, '');
+    output.warn(`detached: the job goes on, if the node has it. Follow it again: ${attach}`);
+  });
+  return {
+    following: (id: string): void => {
+      job = id;
+    },
+    /** Runs an action on a job; errors of the command line already describe the job's state. */
+    during: async <T>(work: Promise<T>): Promise<T> => {
+      try {
+        return await work;
+      } catch (error) {
+        if (error instanceof CliError && !signal.aborted) job = null;
+        throw error;
+      }
+    },
+    over: (): void => {
+      job = null;
+    },
+  };
+}
+
+/** How much of a job has a provisional result, as text; null if nothing. */
+export function guessText({ provisional }: Pick<JobView, 'provisional'>): string | null {
+  if (provisional === null) return null;
+  const { lanes, lanesAll, items, itemsAll } = provisional.coverage;
+  return `${lanes} of ${lanesAll} lanes, ${items} of ${itemsAll} items`;
+}
+
+type Provisional = NonNullable<JobView['provisional']>;
+
+function line(label: string, value: string | number | null, lengthMax = 200): readonly string[] {
+  return value === null ? [] : [`${label.padEnd(10)}${plainText(String(value), lengthMax)}`];
+}
+
+/** Always provisional: only the result and its receipt are final. */
+function provisionalLines(job: JobView, provisional: Provisional, url: string): readonly string[] {
+  const { bound, lanes } = provisional;
+  const value = lanes.find(({ leading }) => leading?.claim === 'value')?.leading?.cid ?? null;
+  return [
+    ...line('guess', `${guessText(job)}; provisional, each block may change it`),
+    ...line('bound', `${bound} so far, provisional`),
+    ...lanes.flatMap((lane) =>
+      line(
+        `lane ${lane.lane}`,
+        `${lane.accepted ? 'accepted' : lane.phase}, ${lane.votes} of ${lane.needed} agree, ` +
+          `wave ${lane.wave}; ${leadingText(lane)}`,
+      ),
+    ),
+    ...line('value', value === null ? null : getLine(value, url), 400),
+  ];
+}
+
+function leadingText({ leading }: Provisional['lanes'][number]): string {
+  if (leading === null) return 'no claim leads yet';
+  return leading.claim === 'failed' ? 'leads: an item failed' : `leads: ${leading.cid}`;
+}
+
+/** The command that gets a lane's value, which is not rendered yet. */
+function getLine(cid: string, url: string): string {
+  return `anwansi data get ${cid} --out lane.value --api ${url}`;
+}
+
+/** The fuel that all items used, or otherwise the limit of each. */
+function fuelText({ fuelItem, mapFuel }: JobView): string | null {
+  if (mapFuel !== null) return `${formatFuel(BigInt(mapFuel))} units in one execution of all items`;
+  return fuelItem === null ? null : `at most ${formatFuel(BigInt(fuelItem))} units an item`;
+}
+
+/** A program's own name, or its content id; empty from an older node. */
+export function programText({ program }: JobView): string {
+  return program?.name ?? program?.cid ?? '';
+}
+
+/**
+ * A job according to a node, one fact per line. Nothing of it is proved.
+ * @param url - The URL of the node.
+ */
+export function jobLines(job: JobView, url: string): readonly string[] {
+  const { id, state, reason, awaits, submitter, items, subtasks, provisional } = job;
+  return [
+    ...line('job', id),
+    ...line('state', state),
+    ...line('because', reason === null ? null : `${reason.meaning} (${reason.code})`),
+    ...line('waits for', awaits),
+    ...line('name', job.name ?? null),
+    ...line('program', programText(job) || null),
+    ...line('params', job.parameters || null),
+    ...line('submitted', job.submittedAt ?? null),
+    ...line('submitter', submitter),
+    ...line('items', items === null ? null : `${items} in ${subtasks ?? '?'} subtasks`),
+    ...line('fuel', fuelText(job)),
+    ...line('ordered', job.includedHeight === null ? null : `height ${job.includedHeight}`),
+    ...line('ended', job.endedHeight === null ? null : `height ${job.endedHeight}`),
+    ...(provisional === null ? [] : provisionalLines(job, provisional, url)),
+    ...line('seen at', `height ${job.at}`),
+  ];
+}

@@ -1,0 +1,93 @@
+/** Says when seats come and go: in `node status`, and after what their owners ask for. */
+
+import type { EpochSeat, EpochView } from '../../client/http.ts';
+import type { BondView } from '../../contract/contract.ts';
+import { spanText } from '../../text.ts';
+import { table } from '../frame/output.ts';
+import { shortened } from '../shared/connect.ts';
+
+type Turn = NonNullable<EpochSeat['joins']>;
+
+/** Seats that are listed one by one; of more, only those that come, go or are this node's. */
+const listedCountMax = 32;
+
+/** `with epoch 14, in about 3 min (12:30:05Z)`. */
+export function turnText({ epoch, time }: Turn, now = Date.now()): string {
+  if (epoch === null || time === null) return 'once another seat joins';
+  const ms = Date.parse(time) - now;
+  const day = ms > 12 * 3_600_000 ? `${time.slice(0, 10)} ` : '';
+  const inText = ms > 0 ? `in about ${spanText(ms)} ` : 'any moment ';
+  return `with epoch ${epoch}, ${inText}(${day}${time.slice(11, 19)}Z)`;
+}
+
+/** When a bond comes back; null while its seat stays. */
+export function returnText({ returns }: BondView): string | null {
+  if (returns === null) return null;
+  if (returns.epoch !== null) return `back ${turnText(returns)}`;
+  return 'back two epochs after the seat ends, which waits for another one to join';
+}
+
+/** `1000 for seat 2f…, which has left: back with epoch 14, …`. */
+export function bondText(bond: BondView): string {
+  const states = {
+    joining: ', which joins',
+    staked: '',
+    leaving: ', which leaves',
+    held: ', which has left',
+  };
+  const back = returnText(bond) ?? 'at stake until it leaves';
+  return `${bond.tokens} for seat ${shortened(bond.key)}${states[bond.state]}: ${back}`;
+}
+
+/** The lines of an epoch in the status of a node; none where seats never change. */
+export function epochLines(view: EpochView): readonly string[] {
+  const { number, ends, seats, stake, own } = view;
+  if (ends === null) return [];
+  const end = turnText({ epoch: number + 1, time: ends }).replace(/^.*?, /, '');
+  const { text } = ownState(view);
+  const tokens = `${stake.tokens} tokens at stake`;
+  const listed = seats.filter(
+    ({ key, joins, leaves }) =>
+      seats.length <= listedCountMax || key === own || joins !== null || leaves !== null,
+  );
+  const rows = listed.map(({ seat, key, owner, bond, joins, leaves }) => [
+    seat === null ? '' : String(seat),
+    `${shortened(key)}${key === own ? ' (this node)' : ''}`,
+    owner === null ? '' : owner === key ? 'its own key' : shortened(owner),
+    bond,
+    [
+      ...(joins === null ? [] : [`votes ${turnText(joins)}`]),
+      ...(leaves === null ? [] : [`ends ${turnText(leaves)}`]),
+    ].join('; '),
+  ]);
+  return [
+    `epoch     ${number}, the next one begins ${end}`,
+    `this node ${text}`,
+    `stake     the cheapest ${stake.seats} seats, one more than may be faulty, have ${tokens}`,
+    '',
+    table([['seat', 'key', 'owner', 'bond', 'changes'], ...rows]),
+  ];
+}
+
+/** What the key of a node has now, and will have. */
+export function ownState({ seats, own }: EpochView): {
+  readonly state: 'observer' | 'unseated' | 'joining' | 'voting' | 'leaving';
+  readonly text: string;
+} {
+  if (own === null) return { state: 'observer', text: 'observes, and runs without a key' };
+  const mine = seats.find(({ key }) => key === own);
+  if (mine === undefined)
+    return {
+      state: 'unseated',
+      text: 'observes: its key has no seat. Ask for one: anwansi node join',
+    };
+  const { seat, joins, leaves } = mine;
+  if (seat === null && joins !== null)
+    return { state: 'joining', text: `observes, and votes ${turnText(joins)}` };
+  if (leaves === null) return { state: 'voting', text: `votes with seat ${seat}` };
+  const until = `its seat ends ${turnText(leaves)}`;
+  return {
+    state: 'leaving',
+    text: `votes with seat ${seat}; ${until}. Keep it running until then`,
+  };
+}

@@ -1,0 +1,112 @@
+/** Prints a state entry, for people and for programs. */
+import { hex } from '../../../protocol/brand.ts';
+import {
+  formatStateKey,
+  readStateEntry,
+  type StateReading,
+} from '../../../protocol/ledger/state-entry.ts';
+import type { StateAudit } from '../../../protocol/receipt/state-audit.ts';
+import { oneLine } from './question.ts';
+
+/** Number of bytes that are shown of an unknown value. */
+const shownBytesMax = 32;
+
+/** The value, as the end of a sentence that begins with the key and "holds". */
+export function entryWords(key: Uint8Array, value: Uint8Array | null, height: number): string {
+  const entry = readStateEntry(key, value, height);
+  if (entry !== null) return wordsOf(entry);
+  if (value === null) return 'nothing';
+  const rest = value.length > shownBytesMax ? '…' : '';
+  return `${value.length} bytes: ${hex(value.subarray(0, shownBytesMax))}${rest}`;
+}
+
+function wordsOf(entry: StateReading): string {
+  switch (entry.kind) {
+    case 'account':
+      return `${entry.tokens} tokens`;
+    case 'job': {
+      const { state, reason, includedHeight, endedHeight } = entry;
+      const end = endedHeight === null ? '' : ` and ended at height ${endedHeight}`;
+      return `a job that is ${state} (${reason}), ordered at height ${includedHeight}${end}`;
+    }
+    case 'lane':
+      return `a lane that is ${entry.outcome}, in wave ${entry.waves - 1}`;
+    case 'seat':
+      return `the public key ${hex(entry.publicKey)}`;
+    case 'recent':
+      return `block ${hex(entry.hash)} of height ${entry.height}, view ${entry.view}`;
+    case 'entry':
+      return `${oneLine(entry.text)} (what a machine's steps wrote is right within its loss, and that of the machines that sent to it)`;
+    case 'machine':
+      return `a machine with the program ${entry.program} and a loss of 1e-${entry.lossExponent}`;
+    case 'nonce':
+      return entry.used ? 'a used nonce' : 'nothing: the nonce is unused';
+    case 'jobs':
+      return entry.ids.length === 1 ? '1 job' : `${entry.ids.length} jobs`;
+  }
+}
+
+/** The value for a JSON document, with bytes in hexadecimal; null if it cannot be decoded. */
+export function entryDocument(
+  key: Uint8Array,
+  value: Uint8Array | null,
+  height: number,
+): Readonly<Record<string, unknown>> | null {
+  const entry = readStateEntry(key, value, height);
+  if (entry === null) return null;
+  return Object.fromEntries(
+    Object.entries(entry).map(([name, field]) => [
+      name,
+      Array.isArray(field) ? field.map(hex) : field instanceof Uint8Array ? hex(field) : field,
+    ]),
+  );
+}
+
+// Formats the audit of a state proof.
+
+/**
+ * The lines after the findings. The word VERIFIED only occurs in the last line of a valid proof.
+ */
+export function stateVerdictLines({ verdict, code, proof, proved }: StateAudit): readonly string[] {
+  const about = proof === null ? '' : ` ${formatStateKey(proof.key)}`;
+  if (proved === null)
+    return [`${verdict === 'refuted' ? 'REFUTED' : 'CANNOT TELL'}${about}: ${code}`];
+  const { key, value, height, timeMs } = proved;
+  const when = `height ${height}, ${new Date(timeMs).toISOString()}`;
+  return [
+    `      held ${entryWords(key, value, height)}`,
+    `      as of ${when}; of what came later it tells nothing`,
+    `VERIFIED${about}`,
+  ];
+}
+
+/** The document for `--json`. `proved` has the proved content, and only if it is valid. */
+export function stateDocument({ findings, verdict, code, proof, proved }: StateAudit) {
+  return {
+    kind: 'state-proof',
+    verdict,
+    code,
+    key: proof === null ? null : formatStateKey(proof.key),
+    findings,
+    proved: proved === null ? null : provedDocument(proved),
+  };
+}
+
+function provedDocument({
+  network,
+  key,
+  value,
+  height,
+  hash,
+  timeMs,
+}: NonNullable<StateAudit['proved']>) {
+  return {
+    network: hex(network),
+    key: formatStateKey(key),
+    value: value === null ? null : hex(value),
+    entry: entryDocument(key, value, height),
+    height,
+    hash: hex(hash),
+    time: new Date(timeMs).toISOString(),
+  };
+}

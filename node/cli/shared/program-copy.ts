@@ -1,0 +1,47 @@
+/** Finds the program that `verify --program` names: an example, a module, or the source in a folder. */
+import { existsSync } from 'node:fs';
+import { join, relative } from 'node:path';
+import { sameBytes } from '../../../protocol/brand.ts';
+import { compareProgram, isSameExample } from '../../../protocol/receipt/question.ts';
+import { buildProgram } from '../../authoring/build.ts';
+import { loadProgram } from '../../authoring/load-program.ts';
+import { openProject } from '../../authoring/project.ts';
+import { projectFile } from '../../authoring/project-folder.ts';
+import { KitError } from '../../program/error.ts';
+import type { Context } from '../frame/command.ts';
+import type { ProgramCopy } from './audit-files.ts';
+
+/**
+ * A folder is built anew, since the module in it need not be what its source says. That module counts
+ * only where the source does not contradict it, and with a warning.
+ * @param ran - The program of the receipt.
+ */
+export async function programCopy(
+  name: string,
+  ran: Uint8Array,
+  { resolvePath, output, signal }: Context,
+): Promise<ProgramCopy> {
+  const folder = resolvePath(name);
+  if (!existsSync(join(folder, projectFile))) {
+    const { bytes, bundled } = await loadProgram(name, resolvePath);
+    return { name, bytes: bundled && isSameExample(bytes, ran) ? ran : bytes };
+  }
+  const project = await openProject(folder);
+  const kept = await loadProgram(project.target, resolvePath).catch(() => null);
+  const isKept = kept !== null && sameBytes(kept.bytes, ran);
+  const module = { name: join(name, relative(folder, project.target)), bytes: ran };
+  const unconfirmed = (why: string): ProgramCopy => {
+    output.warn(`${why}: rely on that source only if you built ${module.name} yourself`);
+    return module;
+  };
+  try {
+    const bytes = await buildProgram(project.recipe, { signal });
+    if (isKept && compareProgram(ran, bytes).value === 'other-build')
+      return unconfirmed(`this version builds other bytes from the source in ${name}`);
+    return { name: `a new build of ${name}`, bytes };
+  } catch (error) {
+    if (!(isKept && error instanceof KitError && error.code === 'PROGRAM_TOOL_MISSING'))
+      throw error;
+    return unconfirmed(`the source in ${name} cannot be built here`);
+  }
+}

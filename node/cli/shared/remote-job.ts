@@ -1,0 +1,192 @@
+/** Runs a job through a node: with which key and trust, and audited on this machine. */
+import { hex } from '../../../protocol/brand.ts';
+import { tryDecode } from '../../../protocol/codec/codec.ts';
+import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
+import { type Genesis, genesisCodec } from '../../../protocol/ledger/genesis.ts';
+import { type Audit, auditReceipt, type JobFailure } from '../../../protocol/receipt/audit.ts';
+import { devAccountSeed } from '../../../protocol/receipt/dev.ts';
+import { isDevGenesis, parseTrust, type Trust } from '../../../protocol/receipt/trust.ts';
+import { remoteGateway } from '../../client/gateway.ts';
+import type { Client } from '../../client/http.ts';
+import { nativeKeys, nativeSuite } from '../../crypto.ts';
+import { createExecutor } from '../../executor/pool.ts';
+import { readAccountKey } from '../../operator/files.ts';
+import { folderFiles } from '../../program/files.ts';
+import { type SettledReceipt, settleReceipt } from '../../program/result.ts';
+import type { Context } from '../frame/command.ts';
+import { CliError, exitCodes } from '../frame/error.ts';
+import {
+  type Bill,
+  billOf,
+  type FailureWords,
+  failedJob,
+  failureWords,
+  unrenderableJob,
+} from '../print/fuel.ts';
+import { toldAway } from '../print/job.ts';
+import { readTrust } from './audit-files.ts';
+import { scratchFolder } from './connect.ts';
+import type { JobConnection } from './run-job.ts';
+
+/** What the person says about accounts and belief. */
+export type RemoteValues = {
+  readonly keyFile: string | undefined;
+  readonly trust: string | undefined;
+  /** What the job is to be called in lists. */
+  readonly name: string | undefined;
+  /** Whether the person goes before there is anything to audit. */
+  readonly detach: boolean;
+};
+
+/** The network of a node as the ground of jobs. @throws by what is missing */
+export async function remoteGround(
+  client: Client,
+  values: RemoteValues,
+  context: Context,
+): Promise<JobConnection> {
+  const { signal } = context;
+  const scratch = scratchFolder(context);
+  const patience = { away: toldAway(client.url, context) };
+  const files = folderFiles(scratch);
+  const gateway = await remoteGateway(client, {
+    ...{ files, signal, patience },
+    jobName: values.name,
+  });
+  const keys = await submitterKeys(gateway.genesis, values.keyFile, context);
+  const tell = values.detach ? () => undefined : context.output.note;
+  const trust = await chosenTrust(client, values.trust, context, tell);
+  const executor = await createExecutor({ readable: [scratch], children: 1 });
+  context.onExit(() => executor.close());
+  return {
+    ...{ gateway, executor, scratch, files, keys, trust, suite: nativeSuite },
+    ...{ signal, url: client.url, executed: null },
+  };
+}
+
+/** Keys of the account that pays: of a file, or on a development network the public dev0. */
+export async function submitterKeys(
+  genesis: Genesis,
+  file: string | undefined,
+  { output }: Pick<Context, 'output'>,
+): Promise<SeatKeys> {
+  if (file !== undefined) return nativeKeys(await readAccountKey(file));
+  if (isDevGenesis(genesis)) {
+    output.detail('a development network: the public account dev0 pays');
+    return nativeKeys(devAccountSeed(0));
+  }
+  throw new CliError({
+    code: 'ACCOUNT_KEY_NEEDED',
+    message: 'this is not a development network: name the key of an account',
+    hint: 'Add --key-file FILE; `anwansi account new` makes one. A job can also be tried with --api embedded.',
+    exitCode: exitCodes.keys,
+  });
+}
+
+/** What the person trusts, or what the node says of itself; `tell` is told which of them. */
+export async function chosenTrust(
+  client: Client,
+  name: string | undefined,
+  context: Context,
+  tell: (note: string) => void = context.output.note,
+): Promise<Trust> {
+  const { signal } = context;
+  if (name !== undefined) {
+    const trust = (await readTrust(name, context))!;
+    if (name !== 'dev') tell(`audited by the trust file ${context.resolvePath(name)}`);
+    return trust;
+  }
+  const trust = parseTrust(await client.trust({ signal }));
+  tell(
+    `audited by the trust file of the node itself, network ${hex(trust.network).slice(0, 12)}: ` +
+      'to depend on nobody, give your own with --trust',
+  );
+  return trust;
+}
+
+/** How a person verifies again what was audited by a trust. */
+export function trustWord(trust: Trust, name: string | undefined): string {
+  if (name !== undefined) return name;
+  return trust.kind === 'dev' || isDevGenesis(trust) ? 'dev' : 'TRUST.json';
+}
+
+/** A receipt from a node, and what this machine's audit makes of it. */
+export type AuditedReceipt = SettledReceipt & {
+  readonly receipt: Uint8Array;
+  readonly trust: Trust;
+};
+
+/** Gets a job's receipt, audits it, folds and renders its result in this machine's sandbox. */
+export async function auditRemote(
+  client: Client,
+  job: string,
+  trustName: string | undefined,
+  context: Context,
+): Promise<AuditedReceipt> {
+  const { signal, onExit } = context;
+  const trust = await chosenTrust(client, trustName, context);
+  const receipt = await client.receipt(job, { signal });
+  const scratch = scratchFolder(context);
+  const executor = await createExecutor({ readable: [scratch], children: 1 });
+  onExit(() => executor.close());
+  const parts = { executor, files: folderFiles(scratch), suite: nativeSuite, signal };
+  const settled = await settleReceipt(receipt, trust, parts);
+  if (settled.audit.jobId !== null && hex(settled.audit.jobId) !== job)
+    throw new CliError({
+      code: 'CLIENT_RECEIPT_OTHER',
+      message: `the node gave the receipt of another job, ${hex(settled.audit.jobId)}`,
+      hint: 'Ask another node; this one is at fault.',
+      exitCode: exitCodes.refuted,
+    });
+  return { receipt, trust, ...settled };
+}
+
+/**
+ * Why a job failed, by a receipt that is audited as the node itself would trust it; null where it
+ * did not, or the receipt does not prove it.
+ */
+export async function receiptFailure(
+  client: Client,
+  job: string,
+  signal: AbortSignal,
+): Promise<(FailureWords & JobFailure) | null> {
+  const trust = parseTrust(await client.trust({ signal }));
+  const receipt = await client.receipt(job, { signal });
+  const { failure, job: terms } = auditReceipt(receipt, trust, {
+    suite: nativeSuite,
+    nowMs: Date.now(),
+  });
+  if (failure === null || terms === null) return null;
+  return { ...failure, ...failureWords(failure, terms, null) };
+}
+
+/** What was paid by a receipt that was audited; null where its lanes could not be looked at. */
+export function receiptBill({ receipt, ...audit }: Audit): Bill | null {
+  const genesis = receipt === null ? null : tryDecode(genesisCodec, receipt.genesis);
+  return genesis === null ? null : billOf(audit, genesis);
+}
+
+/** @throws CliError where a receipt does not verify; `file` is where it is kept, if it is */
+export function checkVerified({ conclusion }: AuditedReceipt, file: string | null): void {
+  const { verdict, code, findings } = conclusion;
+  if (verdict === 'verified') return;
+  const deciding = findings.find((finding) => finding.code === code);
+  throw new CliError({
+    code: code ?? 'RECEIPT_UNVERIFIED',
+    message: `the receipt of the job does not verify: ${deciding?.because ?? verdict}`,
+    hint:
+      file === null
+        ? 'See all findings: `anwansi job receipt JOB --out FILE` keeps it, `anwansi verify FILE --trust TRUST.json` tells them.'
+        : `Kept in ${file}. See all findings: anwansi verify ${file} --trust TRUST.json`,
+    exitCode: verdict === 'refuted' ? exitCodes.refuted : exitCodes.inconclusive,
+  });
+}
+
+/** The rendered result of a verified receipt. @throws CliError where there is none */
+export function resultOf(audited: AuditedReceipt): Uint8Array {
+  checkVerified(audited, null);
+  const { audit, fold } = audited;
+  const { failure, result } = audited.conclusion;
+  if (failure !== null) throw failedJob(failure, audit.job!, null);
+  if (result !== null) return result;
+  throw unrenderableJob(fold, audit.job);
+}

@@ -1,0 +1,66 @@
+/** An HTTP client of a node in the same process: its API is called without a socket. */
+import { type Hex, hex } from '../../protocol/brand.ts';
+import { StateCursor } from '../../protocol/ledger/state.ts';
+import { createApi } from '../api/app.ts';
+import type { ApiParts } from '../api/parts.ts';
+import { type Client, createClient } from '../client/http.ts';
+import { ClientError } from '../program/error.ts';
+import type { Embedded } from '../runtime/embedded.ts';
+
+export type LocalNode = {
+  readonly node: Client;
+  /** Fires when the node has failed; its reason is a ClientError NODE_FAILED. */
+  readonly failed: AbortSignal;
+};
+
+/** A client of the first node of an embedded network. */
+export function localNode({
+  nodes,
+  executor,
+  scratch,
+}: Pick<Embedded, 'nodes'> & Pick<ApiParts, 'executor' | 'scratch'>): LocalNode {
+  const node = nodes[0]!;
+  const failure = new AbortController();
+  node.watch((event) => {
+    if (event.kind !== 'failed' || !event.fatal) return;
+    failure.abort(new ClientError({ code: 'NODE_FAILED', reason: String(event.reason) }));
+  });
+  const app = createApi({
+    ...{ node, executor, scratch, software: 'anwansi embedded', token: null, allowedHosts: [] },
+    ...{ peers: () => [], addresses: () => [], findings: async () => [], log: () => undefined },
+    ...{ duties: node.duties, stateProof: node.stateProof },
+  });
+  const fetch = async (url: string, init: RequestInit) => app.request(url, uncopied(init));
+  return { node: createClient({ url: 'http://localhost', fetch }), failed: failure.signal };
+}
+
+/** A request copies a body of bytes twice, and takes a stream as it is. */
+function uncopied(init: RequestInit): RequestInit {
+  const { body } = init;
+  return body instanceof Uint8Array
+    ? { ...init, body: ReadableStream.from([body]), duplex: 'half' }
+    : init;
+}
+
+/** What the seats of this process have executed of a job. */
+export type Executed = {
+  readonly items: number;
+  /** Share of all executions, 0 to 1; null before seats are drawn. */
+  readonly share: number | null;
+};
+
+/** Counts the items that all nodes of an embedded network execute from now on, for each job. */
+export function countExecuted(nodes: Embedded['nodes']): (job: Uint8Array) => Executed {
+  const counts = new Map<Hex, number>();
+  for (const node of nodes)
+    node.watch((event) => {
+      if (event.kind !== 'progress') return;
+      counts.set(event.job, (counts.get(event.job) ?? 0) + event.items);
+    });
+  return (job) => {
+    const items = counts.get(hex(job)) ?? 0;
+    const record = new StateCursor(nodes[0]!.state().final.map).job(job);
+    if (record === null || record.plan === null) return { items, share: null };
+    return { items, share: Math.min(1, items / (record.items * record.plan.perLane)) };
+  };
+}

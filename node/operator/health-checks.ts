@@ -1,0 +1,165 @@
+/** The health checks of a running node: disk, clock, peers, quorum. */
+import { statfs } from 'node:fs/promises';
+import { clockOf, clockRemedy, hearingOf, isBehindChain, keyWarning } from '../api/status-view.ts';
+import { codeEntry } from '../codes.ts';
+import type { Finding, Peer } from '../contract/contract.ts';
+import type { AnwansiNode } from '../runtime/node-interface.ts';
+import { awaitedQuorum } from '../text.ts';
+import { reasonCode, reasonText } from './log.ts';
+
+/** Free disk space below which an operator is warned, and below which a node is not ready. */
+const freeBytesLow = 4 * 1024 ** 3;
+const freeBytesMin = 256 * 1024 ** 2;
+
+export type FindingParts = {
+  readonly node: AnwansiNode;
+  readonly peers: () => readonly Peer[];
+  /** The directory whose disk is checked. */
+  readonly directory: string;
+};
+
+/** The findings, each with its cause, its consequences, and what to do. */
+export async function findingsOf(parts: FindingParts): Promise<readonly Finding[]> {
+  return [
+    ...stoppedFinding(parts),
+    await diskFinding(parts),
+    ...keyFinding(parts),
+    clockFinding(parts),
+    peersFinding(parts),
+    quorumFinding(parts),
+  ];
+}
+
+/** Why the node stopped; nothing while it runs. */
+function stoppedFinding({ node }: FindingParts): readonly Finding[] {
+  const failure = node.failure();
+  if (failure === null) return [];
+  const code = reasonCode(failure.reason);
+  return [
+    {
+      name: 'node',
+      state: 'failed',
+      cause: `The node could not go on: ${reasonText(failure.reason)}`,
+      consequence: 'It has left its network, votes on nothing and keeps nothing more.',
+      remedy: `Start it again. ${codeEntry(code)?.remedy ?? `See: anwansi explain ${code}`}`,
+    },
+  ];
+}
+
+/** The bytes that are free for this user on the disk of a directory. */
+export async function freeBytes(directory: string): Promise<number> {
+  const { bavail, bsize } = await statfs(directory);
+  return bavail * bsize;
+}
+
+async function diskFinding({ directory }: FindingParts): Promise<Finding> {
+  const free = await freeBytes(directory);
+  const name = 'disk';
+  const cause = `${Math.floor(free / 1024 ** 2)} MiB are free where ${directory} lies.`;
+  const remedy = `Free some space, or lower blobs.quota_bytes in config.toml.`;
+  if (free < freeBytesMin)
+    return {
+      name,
+      state: 'failed',
+      cause,
+      consequence: 'Soon no vote can be kept, and what cannot be kept is not said.',
+      remedy,
+    };
+  if (free < freeBytesLow)
+    return { name, state: 'warning', cause, consequence: 'Blobs may not fit any more.', remedy };
+  return { name, state: 'ok', cause, consequence: 'There is room.', remedy: 'Nothing to do.' };
+}
+
+/** A warning that another process may use the key; nothing without evidence. */
+function keyFinding({ node }: FindingParts): readonly Finding[] {
+  const warning = keyWarning(node, Date.now());
+  if (warning === null) return [];
+  return [
+    {
+      name: 'key',
+      state: 'warning',
+      cause: warning.meaning,
+      consequence: 'Two processes with one key could sign two different votes, which is punished.',
+      remedy: warning.remedy,
+    },
+  ];
+}
+
+function clockFinding({ node }: FindingParts): Finding {
+  const now = Date.now();
+  const { aheadMs, text } = clockOf(node, now);
+  const name = 'clock';
+  if (text === null)
+    return {
+      name,
+      state: 'ok',
+      cause: 'This clock is not behind the chain’s time, and no seat’s clock is known to differ.',
+      consequence: 'Blocks are voted on as they come.',
+      remedy: 'Nothing to do.',
+    };
+  const cause = `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
+  if (aheadMs === 0)
+    return {
+      name,
+      state: 'warning',
+      cause,
+      consequence:
+        'What a clock ahead proposes waits at the others; with too many apart all stands.',
+      remedy: 'Compare this clock with another one, and tell the operators of these seats.',
+    };
+  return {
+    name,
+    state: isBehindChain(node, now) ? 'failed' : 'warning',
+    cause,
+    consequence:
+      aheadMs < 0
+        ? 'Proposals look early here and are voted on late, or never.'
+        : 'What this node proposes looks early to others, and is voted on late, or never.',
+    remedy: clockRemedy,
+  };
+}
+
+function peersFinding({ node, peers }: FindingParts): Finding {
+  const all = peers();
+  const connected = all.filter((peer) => peer.connected).length;
+  const missing = all.filter((peer) => !peer.connected);
+  const first = missing[0];
+  const name = 'peers';
+  const others = node.rules.seats.length - (node.seat === null ? 0 : 1);
+  const cause =
+    `${connected} peers are connected.` +
+    (first === undefined
+      ? ''
+      : ` ${missing.length} are not; ${first.addresses[0] ?? first.id}: ${first.reason ?? ''}`);
+  if (connected === 0)
+    return {
+      name,
+      state: 'failed',
+      cause,
+      consequence: 'Nothing is heard and nobody hears this node.',
+      remedy: 'Name a peer that runs with --peer, and see that its port can be reached from here.',
+    };
+  if (connected < Math.min(2, others))
+    return {
+      name,
+      state: 'warning',
+      cause,
+      consequence: 'All news comes through one peer.',
+      remedy: 'Name further peers with --peer, or open this node’s own port to others.',
+    };
+  return { name, state: 'ok', cause, consequence: 'News arrives.', remedy: 'Nothing to do.' };
+}
+
+function quorumFinding({ node }: FindingParts): Finding {
+  const { heard, needed, missing, stalled } = hearingOf(node, Date.now());
+  const enough = heard.length >= needed;
+  return {
+    name: 'quorum',
+    state: enough ? 'ok' : stalled ? 'failed' : 'warning',
+    cause: enough
+      ? `${heard.length} seats were heard lately, ${needed} are needed.`
+      : `What is missing is ${awaitedQuorum(heard.length, needed, missing)}.`,
+    consequence: enough ? 'Blocks become final.' : 'No block can become final meanwhile.',
+    remedy: enough ? 'Nothing to do.' : 'Ask the operators of the missing seats.',
+  };
+}

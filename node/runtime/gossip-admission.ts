@@ -1,0 +1,104 @@
+/** Judges jobs and transactions from gossip: who can pay for them, and how many a peer sends. */
+import type { Transaction } from '../../protocol/account/transaction.ts';
+import { mark } from '../../protocol/assert.ts';
+import { ignore, type Verdict } from '../../protocol/errors.ts';
+import { blockBytesMax } from '../../protocol/params.ts';
+import { paymentFault } from '../../protocol/replica/block-content.ts';
+import type { Topic } from '../../protocol/replica/input.ts';
+import type { ReplicaState } from '../../protocol/replica/state.ts';
+import { transactionFault } from '../../protocol/replica/transactions.ts';
+import { readGossip } from '../../protocol/replica/validate-gossip.ts';
+
+export type GossipValidator = (topic: Topic, bytes: Uint8Array, from: string) => Verdict;
+
+/** Bytes of jobs and transactions that a peer may bring in a second, and at once: more than a network can order. */
+export const jobBytesPerSecondMax = blockBytesMax;
+const jobBytesAtOnceMax = 2 * blockBytesMax;
+/** Statements that no known seat has signed: each costs a check, and nobody can be blamed for it. */
+const strangersPerSecondMax = 64;
+const strangersAtOnceMax = 512;
+/** Signature checks that a peer may cause with jobs and transactions that the chain would not take. */
+const unpaidPerSecondMax = 128;
+const unpaidAtOnceMax = 1_024;
+/** The proof of a seat's VRF key takes as long as about so many signatures. */
+const possessionChecks = 64;
+/** Peers that are remembered; the one that was heard longest ago is forgotten first. */
+const peerCountMax = 1_024;
+
+/**
+ * Passes on nothing that nobody can pay, and no flood of a single peer. All of it is ignored and not
+ * refused: the peer may know a later block, or pass on what others flood.
+ * @param judge - What can be said of a message by itself.
+ * @param now - A clock in milliseconds that only goes forward.
+ * @see spec/protocol/network.md W52 to W55
+ */
+export function judgeByChain(
+  judge: GossipValidator,
+  state: () => ReplicaState,
+  now: () => number,
+): GossipValidator {
+  const jobs = budgetOfPeers(jobBytesPerSecondMax, jobBytesAtOnceMax, now);
+  const strangers = budgetOfPeers(strangersPerSecondMax, strangersAtOnceMax, now);
+  const wasted = budgetOfPeers(unpaidPerSecondMax, unpaidAtOnceMax, now);
+  return (topic, bytes, from) => {
+    if (topic === 'statements') {
+      if (!strangers(from, 0)) {
+        mark('W54');
+        return ignore('PEER_TOO_MANY_STATEMENTS');
+      }
+      const verdict = judge(topic, bytes, from);
+      if (verdict.verdict === 'ignore') strangers(from, 1);
+      return verdict;
+    }
+    if (topic !== 'jobs') return judge(topic, bytes, from);
+    if (!jobs(from, bytes.length)) {
+      mark('W53');
+      return ignore('PEER_TOO_MANY_JOBS');
+    }
+    if (!wasted(from, 0)) {
+      mark('W55');
+      return ignore('PEER_TOO_MANY_JOBS');
+    }
+    const verdict = judge(topic, bytes, from);
+    const message = verdict.verdict === 'accept' ? readGossip(topic, bytes) : null;
+    if (message?.topic !== 'jobs') return verdict;
+    const { item } = message;
+    const { final, rules } = state();
+    const fault =
+      item.kind === 'job'
+        ? paymentFault(state(), item.signed.job)
+        : transactionFault(final, item.signed, rules.ledger);
+    if (fault === null) return verdict;
+    mark('W52');
+    wasted(from, item.kind === 'job' ? 1 : checksOf(item.signed.transaction));
+    return ignore(fault);
+  };
+}
+
+/** What it costs at most to judge a transaction, in signature checks. */
+function checksOf({ actions }: Transaction): number {
+  const each = actions.map((one) =>
+    'seat' in one ? possessionChecks : one.kind === 'accuse' ? 2 : 0,
+  );
+  return each.reduce<number>((sum, checks) => sum + checks, 1);
+}
+
+/** Takes something out of a peer's budget, which fills again with time; false if it is empty. */
+function budgetOfPeers(
+  perSecond: number,
+  atOnce: number,
+  now: () => number,
+): (from: string, amount: number) => boolean {
+  const budgets = new Map<string, { left: number; at: number }>();
+  return (from, amount) => {
+    const at = now();
+    const known = budgets.get(from) ?? { left: atOnce, at };
+    budgets.delete(from);
+    const had = Math.min(known.left + ((at - known.at) * perSecond) / 1_000, atOnce);
+    // The last amount stays as a debt: if it were forgiven, each millisecond would pay for another.
+    const left = had > 0 ? had - amount : had;
+    budgets.set(from, { left, at });
+    if (budgets.size > peerCountMax) budgets.delete(budgets.keys().next().value!);
+    return had > 0;
+  };
+}

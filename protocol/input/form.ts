@@ -1,0 +1,113 @@
+/** The input format that a program declares in a custom section. */
+import { assert, mark } from '../assert.ts';
+import { concatBytes, utf8 } from '../brand.ts';
+import { ProgramError } from '../wasm/error.ts';
+import { readModule } from '../wasm/outline.ts';
+import { Writer } from '../wasm/writer.ts';
+
+/** Name of the custom section with the format. Seats ignore it. */
+export const formSection = 'anwansi.input';
+
+/** The columns that a program needs, by their titles. Numbers get their plain form. */
+export type DeclaredColumns = Readonly<Record<string, 'text' | 'number'>>;
+
+/**
+ * The input format of a program. `bytes` is the unchanged file. The others are decoded from text
+ * files (see `input.ts`): `text` may be cut between words, `lines` only between lines. The rest are
+ * tables, with one record per line and tabs between cells.
+ *
+ * `rows` and `series` tell data from titles and totals. In `rows`, every item begins with the titles;
+ * `series` has plain numbers in the column that a parameter of the job selects.
+ *
+ * The others pass on every record: `table` keeps cells as they are, `numbers` converts all numbers to
+ * plain decimals, `column` only those in the selected column.
+ *
+ * What a form makes of a file never changes, because receipts are compared with files.
+ */
+export type InputForm =
+  | { readonly kind: 'bytes' | 'text' | 'lines' | 'table' | 'numbers' }
+  | { readonly kind: 'rows'; readonly columns?: DeclaredColumns | undefined }
+  | ColumnForm;
+
+export type ColumnForm = {
+  readonly kind: 'column' | 'series';
+  /** The parameter that selects the column, by its number from 1 or by its name. */
+  readonly column: string;
+  /** The parameter for the number of decimal places, and its maximum. */
+  readonly digits: string;
+  readonly digitsMax: number;
+};
+
+/** Whether items consist of records with tabs between their cells. */
+export function isTableForm({ kind }: InputForm): boolean {
+  return kind !== 'bytes' && kind !== 'text' && kind !== 'lines';
+}
+
+/** Whether a parameter of the job selects a column. */
+export function isColumnForm(form: InputForm): form is ColumnForm {
+  return form.kind === 'column' || form.kind === 'series';
+}
+
+/** Columns that a program may declare; each is searched for in the first records. */
+export const declaredCountMax = 256;
+
+const plainKinds = ['text', 'lines', 'table', 'numbers', 'rows'] as const;
+const columnPattern = /^(column|series) ([A-Za-z]\w{0,31}) ([A-Za-z]\w{0,31}) (\d|1\d)$/;
+
+function formText(form: InputForm): string {
+  if (isColumnForm(form)) return `${form.kind} ${form.column} ${form.digits} ${form.digitsMax}`;
+  if (form.kind !== 'rows' || Object.keys(form.columns ?? {}).length === 0) return form.kind;
+  return `rows ${JSON.stringify(form.columns)}`;
+}
+
+function parseForm(text: string): InputForm | null {
+  const plain = plainKinds.find((kind) => kind === text);
+  if (plain !== undefined) return { kind: plain };
+  if (text.startsWith('rows {')) return parseRows(text);
+  const [, kind, column, digits, digitsMax] = columnPattern.exec(text) ?? [];
+  if (column === undefined || digits === undefined || column === digits) return null;
+  return { kind: kind as ColumnForm['kind'], column, digits, digitsMax: Number(digitsMax) };
+}
+
+function parseRows(text: string): InputForm | null {
+  let columns: DeclaredColumns;
+  try {
+    columns = JSON.parse(text.slice('rows '.length));
+  } catch {
+    return null;
+  }
+  const entries = Object.entries(columns);
+  const isValid =
+    entries.length <= declaredCountMax &&
+    entries.every(([name, type]) => name.trim() !== '' && (type === 'text' || type === 'number'));
+  return isValid && formText({ kind: 'rows', columns }) === text ? { kind: 'rows', columns } : null;
+}
+
+/**
+ * The format that a program declares; by default `bytes`.
+ * @throws {@link ProgramError} PROGRAM_MANIFEST for an unknown format
+ */
+export function programForm(program: Uint8Array): InputForm {
+  const [section, second] = readModule(program).customs.filter(({ name }) => name === formSection);
+  if (section === undefined) return { kind: 'bytes' };
+  const text = new TextDecoder().decode(program.subarray(section.start, section.end));
+  const form = second === undefined ? parseForm(text) : null;
+  if (form !== null) return form;
+  mark('X101');
+  const reason = `the custom section ${formSection} names no form of input that is known here`;
+  throw new ProgramError('PROGRAM_MANIFEST', section.start, reason);
+}
+
+/** A program with its input format appended. The program must not have one yet. */
+export function packForm(program: Uint8Array, form: InputForm): Uint8Array {
+  if (form.kind === 'bytes') return program;
+  const text = formText(form);
+  assert(parseForm(text) !== null, 'a form is one that can be read');
+  assert(programForm(program).kind === 'bytes', 'a form is packed once');
+  const name = utf8(formSection);
+  const body = concatBytes(Uint8Array.of(name.length), name, utf8(text));
+  const section = new Writer();
+  section.byte(0);
+  section.sized(body);
+  return concatBytes(program, section.written);
+}

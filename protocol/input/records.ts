@@ -1,0 +1,274 @@
+/** Separates the data of a table from its titles, captions and totals, and names what is not data. */
+import { mark } from '../assert.ts';
+import { concatBytes, sameBytes, utf8 } from '../brand.ts';
+import { type DecimalSign, readDecimal } from './decimal.ts';
+import { cellsOf, escapedLineEnds } from './table.ts';
+import { shownCells, type TableLayout } from './table-layout.ts';
+import { rowLabels, type SummedColumn, TotalFinder } from './totals.ts';
+
+const [tab, lineFeed, blank] = [0x09, 0x0a, 0x20];
+const byteOrderMark = utf8('\ufeff');
+
+/** Columns that are added up to recognize totals; each costs time in every row. */
+const summedCountMax = 8;
+/** Lines that a note names. */
+const namedLinesMax = 8;
+
+/** What becomes of a record that is no data. */
+export type RecordRule = {
+  /**
+   * `rows` leaves it out, `series` empties its cell in the column of numbers, and `report` leaves it
+   * as it is, for the forms that pass on every record.
+   */
+  readonly action: 'rows' | 'series' | 'report';
+  /** The columns that the program reads as numbers, and that have their plain form. */
+  readonly plain: readonly number[] | 'all';
+  readonly keepsTotals: boolean;
+};
+
+type RecordKind =
+  | 'caption'
+  | 'titles'
+  | 'repeated'
+  | 'empty'
+  | 'ragged'
+  | 'total'
+  | 'labelled'
+  | 'equal';
+type FoundRecords = { count: number; readonly lines: number[]; readonly first: string };
+type Placed = { readonly line: number; readonly record: Uint8Array };
+
+/**
+ * Takes whole records, as {@link TableReader} returns them.
+ * @see spec/protocol/execution.md X123 to X126
+ */
+export class RecordFilter {
+  readonly #layout: TableLayout;
+  readonly #rule: RecordRule;
+  readonly #totals: TotalFinder;
+  /** Cells of the header, without empty ones at its end. */
+  readonly #width: number;
+  readonly #found = new Map<RecordKind, FoundRecords>();
+  #header: Uint8Array | null = null;
+  #index = 0;
+  #line: number;
+  /** Lines that were left out since the last row. */
+  #gap = 0;
+  /** The last record with a number, if it was taken for data, and the last row of any kind. */
+  #lastData: Placed | null = null;
+  #lastRow: Placed | null = null;
+
+  constructor(layout: TableLayout, rule: RecordRule) {
+    this.#layout = layout;
+    this.#rule = rule;
+    this.#totals = new TotalFinder(summedColumns(layout, rule.plain));
+    this.#width = titleCount(layout);
+    this.#line = layout.lines[0] ?? 1;
+  }
+
+  push(records: Uint8Array): Uint8Array {
+    const { action } = this.#rule;
+    const labels = rowLabels(records);
+    const hasEscapes = records.includes(0x5c);
+    const parts: Uint8Array[] = [];
+    let kept = 0;
+    for (let [start, place] = [0, 0]; start < records.length; place++) {
+      const end = records.indexOf(lineFeed, start);
+      const record = records.subarray(start, end);
+      const lines = 1 + (hasEscapes ? escapedLineEnds(record) : 0);
+      const isLead = this.#index < this.#layout.dataFrom;
+      let isData = !isLead && !this.#isFiller(record);
+      if (isLead) this.#lead(record);
+      if (isData) {
+        const verdict = this.#totals.add(records, start, end, labels.get(place));
+        isData = verdict !== 'total' || this.#rule.keepsTotals;
+        this.#lastRow = isData ? { line: this.#line, record } : null;
+        if (verdict !== 'text') this.#lastData = verdict === 'data' ? this.#lastRow : null;
+        if (verdict !== 'text' && verdict !== 'data') this.#note(verdict, record);
+        if (isData && action === 'rows' && this.#isRagged(record)) this.#note('ragged', record);
+      }
+      if (action === 'rows' && (!isData || this.#gap > 0)) {
+        parts.push(records.subarray(kept, start));
+        kept = isData ? start : end + 1;
+        if (isData) parts.push(new Uint8Array(this.#gap).fill(lineFeed));
+        this.#gap = isData || isLead ? 0 : this.#gap + lines;
+      } else if (action === 'series' && !isData) {
+        const cell = this.#numberIn(record);
+        if (cell !== null) {
+          mark('X126');
+          parts.push(records.subarray(kept, start + cell.start));
+          kept = start + cell.end;
+        }
+      }
+      this.#index += 1;
+      this.#line += lines;
+      start = end + 1;
+    }
+    return parts.length === 0 ? records : joined([...parts, records.subarray(kept)]);
+  }
+
+  /** Looks at the end of the table. */
+  finish(): void {
+    const last = this.#lastData;
+    if (last !== null && this.#totals.endsWithSums()) this.#note('equal', last.record, last.line);
+    const row = this.#lastRow;
+    if (row === null || this.#rule.action !== 'rows' || this.#width < 2) return;
+    // A footnote, which a spreadsheet fills up with empty cells.
+    const isLone = cellsIn(row.record).every((cell, at) => at === 0 || cell === '');
+    if (isLone && !this.#isRagged(row.record)) this.#note('ragged', row.record, row.line);
+  }
+
+  /** The records that the submitter should look at. */
+  notes(): readonly string[] {
+    return [...this.#found].flatMap(([finding, { count, lines, first }]) => {
+      const said = findingText(finding, this.#rule, count === 1);
+      if (said === null) return [];
+      const more = count > lines.length ? ` and ${count - lines.length} more` : '';
+      const which = count === 1 ? `line ${lines[0]}` : `lines ${lines.join(', ')}${more}`;
+      return [`${which}${first === '' ? '' : ` ("${first}"${count === 1 ? '' : ', …'})`} ${said}`];
+    });
+  }
+
+  /** A record above the data. */
+  #lead(record: Uint8Array): void {
+    const isHeader = this.#index === this.#layout.header;
+    if (isHeader) this.#header = record.slice();
+    if (isEmpty(record)) return;
+    const { action } = this.#rule;
+    if (action === 'rows' ? isHeader : this.#numberIn(record) === null) return;
+    if (!isHeader || action === 'report') this.#note(isHeader ? 'titles' : 'caption', record);
+  }
+
+  /** Whether a record among the data is empty, or the titles once more. */
+  #isFiller(record: Uint8Array): boolean {
+    if (isEmpty(record)) {
+      if (this.#rule.action === 'rows' && this.#width === 1) this.#note('empty', record);
+      return true;
+    }
+    const header = this.#header;
+    // A row may well equal a first one that is data itself, or that has one cell.
+    if (header === null || this.#layout.doubtful !== null || this.#width < 2) return false;
+    if (this.#rule.keepsTotals) return false;
+    // Files that were joined keep their byte-order marks.
+    const extra = record.length - header.length;
+    const isMarked = extra === 3 && sameBytes(record.subarray(0, 3), byteOrderMark);
+    if ((extra !== 0 && !isMarked) || !sameBytes(record.subarray(extra), header)) return false;
+    mark('X123');
+    if (this.#rule.action !== 'report' || this.#numberIn(record) !== null)
+      this.#note('repeated', record);
+    return true;
+  }
+
+  #isRagged(record: Uint8Array): boolean {
+    let cells = 1;
+    for (let at = 0; at < record.length; at++)
+      if (record[at] === tab) cells += 1;
+      else if (cells > this.#width) return true;
+    return cells < this.#width;
+  }
+
+  /** The first cell of a record that the program would read as a number. */
+  #numberIn(record: Uint8Array): { readonly start: number; readonly end: number } | null {
+    const { plain } = this.#rule;
+    for (let [start, column] = [0, 0]; start < record.length; column++) {
+      const next = record.indexOf(tab, start);
+      const end = next < 0 ? record.length : next;
+      const isRead = plain === 'all' || plain.includes(column);
+      if (isRead && readDecimal(cellsIn(record.subarray(start, end))[0]!) !== null)
+        return { start, end };
+      start = end + 1;
+    }
+    return null;
+  }
+
+  #note(finding: RecordKind, record: Uint8Array, line = this.#line): void {
+    if (finding === 'total') mark('X124');
+    const found = this.#found.get(finding) ?? {
+      ...{ count: 0, lines: [] as number[] },
+      first: shownCells(cellsIn(record)),
+    };
+    found.count += 1;
+    if (found.lines.length < namedLinesMax) found.lines.push(line);
+    this.#found.set(finding, found);
+  }
+}
+
+/** The rest of a sentence about some lines; null if they need none. */
+function findingText(finding: RecordKind, rule: RecordRule, isOne: boolean): string | null {
+  const [is, it, s] = isOne ? ['is', 'it', 's'] : ['are', 'them', ''];
+  const counted = `the program gets ${it} as data: delete ${it} from the file if that is wrong`;
+  const fate = rule.action === 'report' ? `, but ${counted}` : `, and ${is} left out`;
+  const total = isOne ? 'a total' : 'totals';
+  switch (finding) {
+    case 'caption':
+      return `stand${s} above the data of the table${fate}`;
+    case 'titles':
+      return `looks like column titles${fate}`;
+    case 'repeated':
+      return `repeat${s} the column titles${fate}`;
+    case 'empty':
+      return `${is} empty${fate}`;
+    case 'ragged':
+      return `${isOne ? 'does' : 'do'} not have one cell for each column title, and ${counted}`;
+    case 'total':
+      if (rule.keepsTotals) return null;
+      return `${is} ${total} of rows above${fate}${
+        rule.action === 'report' ? '' : `; to count ${it}, add "keepTotals":1 to the parameters`
+      }`;
+    case 'labelled':
+      return rule.keepsTotals
+        ? null
+        : `look${s} like ${total} by ${isOne ? 'its label' : 'their labels'}, though not by the sums above; ${counted}`;
+    case 'equal':
+      return rule.keepsTotals
+        ? null
+        : `equal${s} the sum of rows above, and may be ${total}; ${counted}`;
+  }
+}
+
+/** The number of columns that have titles, or of a table without titles. */
+export function titleCount({ rows, header }: TableLayout): number {
+  const used = (row: readonly string[]): number =>
+    row.findLastIndex((cell) => cell.trim() !== '') + 1;
+  if (header !== null) return used(rows[header]!);
+  return rows.reduce((most, row) => Math.max(most, used(row)), 0);
+}
+
+/** The program's own columns of numbers, then the table's first others. */
+function summedColumns(layout: TableLayout, plain: RecordRule['plain']): SummedColumn[] {
+  const columns = [...new Set([...(plain === 'all' ? [] : plain), ...layout.numeric])];
+  return columns
+    .slice(0, summedCountMax)
+    .sort((a, b) => a - b)
+    .map((column) => {
+      const isPlain = plain === 'all' || plain.includes(column);
+      return { column, sign: isPlain ? '.' : signOf(layout, column) };
+    });
+}
+
+/** The decimal sign of the first number in a column that can only be read with one. */
+function signOf({ rows, dataFrom }: TableLayout, column: number): DecimalSign {
+  for (const row of rows.slice(dataFrom)) {
+    const read = readDecimal(row[column] ?? '');
+    if (read !== null && (read['.'] === null || read[','] === null))
+      return read['.'] === null ? ',' : '.';
+  }
+  return '.';
+}
+
+function isEmpty(record: Uint8Array): boolean {
+  for (const byte of record) if (byte !== tab && byte !== blank) return false;
+  return true;
+}
+
+function cellsIn(record: Uint8Array): string[] {
+  return cellsOf(new TextDecoder().decode(record));
+}
+
+/** For more parts than a call takes as arguments. */
+function joined(parts: readonly Uint8Array[]): Uint8Array {
+  const groups: Uint8Array[] = [];
+  for (let at = 0; at < parts.length; at += 1_024)
+    groups.push(concatBytes(...parts.slice(at, at + 1_024)));
+  return concatBytes(...groups);
+}

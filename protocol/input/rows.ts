@@ -1,0 +1,70 @@
+/** The form `rows`: a line of unique column titles at the start of every item. */
+import { mark } from '../assert.ts';
+import { utf8 } from '../brand.ts';
+import { readDecimal } from './decimal.ts';
+import { InputError } from './error.ts';
+import type { DeclaredColumns } from './form.ts';
+import { titleCount } from './records.ts';
+import { recordOf } from './table.ts';
+import { shownCells, type TableLayout, titledColumn } from './table-layout.ts';
+
+export type RowTitles = {
+  /** With its line end. */
+  readonly line: Uint8Array;
+  /** The columns that are declared as numbers, from 0. */
+  readonly numbers: readonly number[];
+  readonly notes: readonly string[];
+};
+
+/**
+ * The titles as the program gets them.
+ * @throws {@link InputError} INPUT_COLUMN
+ * @see spec/protocol/execution.md X125
+ */
+export function rowTitles(layout: TableLayout, declared: DeclaredColumns): RowTitles {
+  mark('X125');
+  const { rows, header } = layout;
+  const given = header === null ? [] : rows[header]!;
+  const titles = Array.from({ length: titleCount(layout) }, (_, at) => given[at]?.trim() ?? '');
+  const named = new Map<number, string>();
+  for (const [place, name] of Object.keys(declared).entries()) {
+    const column = header === null ? place : titledColumn(layout, name);
+    if (named.has(column) || column >= titles.length) {
+      const reason = `the table has no column of its own for it: ${shownCells(rows[header ?? 0] ?? [])}`;
+      throw new InputError({ code: 'INPUT_COLUMN', column: name, reason });
+    }
+    named.set(column, name);
+  }
+  const taken = new Set(named.values());
+  const renamed: string[] = [];
+  const unique = titles.map((title, at) => {
+    if (named.has(at)) return named.get(at)!;
+    let name = title === '' ? `${at + 1}` : title;
+    while (taken.has(name)) name = `${name} (${at + 1})`;
+    if (title !== '' && name !== title) renamed.push(name);
+    taken.add(name);
+    return name;
+  });
+  const numbers = [...named].flatMap(([at, name]) => (declared[name] === 'number' ? [at] : []));
+  const twice = `some columns have the title of another, and are called: ${shownCells(renamed)}`;
+  // A program that declares its columns has said which of them it reads as numbers.
+  const unread = named.size === 0 ? writtenNumbers(layout, unique) : [];
+  const notes = [...(renamed.length > 0 ? [twice] : []), ...unread];
+  return { line: utf8(`${recordOf(unique)}\n`), numbers, notes };
+}
+
+/** A note on the first number that a program would misread as text, such as `21,50`. */
+function writtenNumbers(layout: TableLayout, titles: readonly string[]): string[] {
+  const { rows, lines, dataFrom, numeric } = layout;
+  for (let at = dataFrom; at < rows.length; at++)
+    for (const column of numeric) {
+      const cell = rows[at]![column] ?? '';
+      if (!Number.isNaN(Number(cell)) || readDecimal(cell) === null) continue;
+      const title = JSON.stringify(shownCells([titles[column] ?? `${column + 1}`]));
+      return [
+        `line ${lines[at]} has "${shownCells([cell])}", which the program gets as that text; for ` +
+          `plain numbers, its program.json needs "input": {"kind":"rows","columns":{${title}:"number"}}`,
+      ];
+    }
+  return [];
+}

@@ -1,0 +1,535 @@
+/** Parses tables as spreadsheets save them (CSV and similar) into tab-separated records. */
+import { mark } from '../assert.ts';
+import { concatBytes } from '../brand.ts';
+import { itemBytesMax } from '../params.ts';
+import { type DecimalSign, readDecimal } from './decimal.ts';
+import { InputError } from './error.ts';
+import type { TableHead } from './table-layout.ts';
+
+const nothing = new Uint8Array(0);
+const [tab, lineFeed, blank, quote] = [0x09, 0x0a, 0x20, 0x22];
+const [comma, minus, point, zero, nine] = [0x2c, 0x2d, 0x2e, 0x30, 0x39];
+const [semicolon, backslash] = [0x3b, 0x5c];
+
+/**
+ * Size of the head, from which the separator and the named column are detected; it ends with a
+ * line.
+ */
+const headBytes = 65_536;
+/** The possible separators; if two fit equally well, the first one wins. */
+const separators = [tab, semicolon, 0x7c, comma];
+
+/**
+ * The cells in which numbers are converted: none, all, or one column, by its number from 1 or its
+ * name.
+ */
+export type NumberCells = 'none' | 'all' | { readonly column: number | string };
+
+/** Chooses them by the head: some columns, from 0, in the records from `dataFrom` on. */
+export type CellChoice = (head: TableHead) => {
+  readonly columns: readonly number[];
+  readonly dataFrom: number;
+};
+
+/** Statistics about the cells with numbers. */
+export type NumberTally = {
+  /** The column, from 1; null if not a single one. */
+  readonly column: number | null;
+  /** Number of numbers, by their decimal places. */
+  readonly digits: readonly number[];
+  /** Cells after the first number that are not numbers, and the first of them. */
+  readonly others: number;
+  readonly firstOther: Cell | null;
+  /** The first number with a point, if every such number could also have a thousands separator. */
+  readonly doubtful: Cell | null;
+  /** The last cell before the first number. */
+  readonly title: Cell | null;
+  /** Cells that most records of the head have. */
+  readonly columns: number;
+};
+
+type Cell = { readonly line: number; readonly text: string };
+type Sign = Cell & { readonly is: DecimalSign };
+
+/**
+ * Reads a table in chunks of any size, as {@link TextReader} returns them. Each record becomes a
+ * line with tabs between cells; `\t`, `\n` and `\\` stand for a tab, a newline and a backslash in a
+ * cell.
+ * @see spec/protocol/execution.md X107 to X115
+ */
+export class TableReader {
+  readonly #numbers: NumberCells | CellChoice;
+  /** Null until it was detected. */
+  #separator: number | null;
+  /** Buffered data: the head, or the start of a record. */
+  #held: Uint8Array = nothing;
+  #out: Uint8Array = nothing;
+  #end = 0;
+  /** Number of the next line in the file, and the number of bytes before it. */
+  #line = 1;
+  #offset = 0;
+  #column: number | null = null;
+  /** Whether the numbers of a column are converted, by its number from 1. */
+  readonly #wanted: boolean[] = [];
+  /** The line from which they are. */
+  #dataLine = 0;
+  #head: TableHead | null = null;
+  /** Whether the quotes of the head speak for another separator than the one that was taken. */
+  #isMisdivided = false;
+  #sign: Sign | null = null;
+  /** Whether an unambiguous number was seen. */
+  #isSure = false;
+  readonly #digits: number[] = [];
+  #others = 0;
+  #firstOther: Cell | null = null;
+  /** Decimal places of the numbers in the current record; -1 for a cell that is not a number. */
+  #found: number[] = [];
+  /** Number of cells with text after a closing quote, which suggest another separator. */
+  #strange = 0;
+  /** Number of quotes within cells that do not begin with one. */
+  #stray = 0;
+  #foundOther: Cell | null = null;
+  #title: Cell | null = null;
+  #columns = 0;
+  /** First cells of the table, for messages. */
+  #titles = '';
+
+  constructor(numbers: NumberCells | CellChoice, separator: number | null = null) {
+    this.#numbers = numbers;
+    this.#separator = separator;
+  }
+
+  /** @throws {@link InputError} INPUT_QUOTES, INPUT_NUMBERS, INPUT_COLUMN, INPUT_UNSPLITTABLE */
+  push(text: Uint8Array): Uint8Array {
+    const isWhole = this.#separator === null || text.includes(lineFeed);
+    this.#held = this.#held.length === 0 ? text.slice() : concatBytes(this.#held, text);
+    if (this.#separator === null) {
+      const end = this.#held.indexOf(lineFeed, headBytes - 1) + 1;
+      if (end > 0) this.#begin(this.#held.subarray(0, end), false);
+    }
+    if (this.#separator === null || !isWhole) return this.#checked(nothing);
+    return this.#checked(this.#read(false));
+  }
+
+  /** @throws {@link InputError} as {@link push} does */
+  finish(): Uint8Array {
+    if (this.#separator === null) this.#begin(this.#held, true);
+    return this.#read(true);
+  }
+
+  tally(): NumberTally {
+    const { length } = this.#digits;
+    return {
+      column: this.#column,
+      digits: Array.from({ length }, (_, count) => this.#digits[count] ?? 0),
+      others: this.#others,
+      firstOther: this.#firstOther,
+      title: this.#title,
+      columns: this.#columns,
+      doubtful: this.#separator === semicolon && !this.#isSure ? this.#sign : null,
+    };
+  }
+
+  /** Number of cells with text after a closing quote. */
+  strange(): number {
+    return this.#strange;
+  }
+
+  /** Whether every quote so far belongs to a quoted cell. */
+  hasTidyQuotes(): boolean {
+    return this.#strange + this.#stray === 0;
+  }
+
+  /** The first records; null until they have arrived. */
+  head(): TableHead | null {
+    return this.#head;
+  }
+
+  isMisdivided(): boolean {
+    return this.#isMisdivided;
+  }
+
+  /** First cells of the table, for messages. */
+  titles(): string {
+    return this.#titles;
+  }
+
+  #checked(read: Uint8Array): Uint8Array {
+    const whole = this.#separator === null ? headBytes : 0;
+    if (this.#held.length >= whole + itemBytesMax) this.#refuseLong(this.#held, this.#offset);
+    return read;
+  }
+
+  #refuseLong(record: Uint8Array, offset: number): never {
+    // Only a quoted cell can contain a newline.
+    if (this.#separator !== null && record.includes(lineFeed)) this.#refuseQuote(this.#line);
+    mark('X108');
+    throw new InputError({ code: 'INPUT_UNSPLITTABLE', offset, itemBytesMax });
+  }
+
+  /** Detects the separator and the named column from the head. */
+  #begin(whole: Uint8Array, isLast: boolean): void {
+    const named = /^sep=(\t|[^\s\w"\\])\n/.exec(latin(whole.subarray(0, 6)));
+    if (named !== null) {
+      mark('X109');
+      this.#held = this.#held.slice(6);
+      this.#line += 1;
+    }
+    mark('X107');
+    const head = whole.subarray(named === null ? 0 : 6);
+    const wanted = named === null ? separators : [named[1]!.charCodeAt(0)];
+    const tries = wanted.map((separator) => divided(head, separator, isLast));
+    const most = mostAlike(tries)!;
+    const tidy = mostAlike(tries.filter((one) => one.isTidy && 2 * one.alike >= most.alike));
+    const byQuotes = tidy !== null && tidy.alike > 0 && !most.isTidy ? tidy : most;
+    const numbers = this.#numbers;
+    const best = typeof numbers === 'function' ? byQuotes : most;
+    if (best !== most) mark('X117');
+    this.#isMisdivided = best !== byQuotes;
+    const { separator, rows } = best;
+    if (separator === comma) this.#refuseLoneNumbers(rows);
+    this.#separator = separator;
+    this.#titles = (rows.find((row) => row.length === best.cells) ?? []).slice(0, 20).join(', ');
+    this.#columns = best.cells;
+    this.#head = { rows, lines: linesOf(rows, this.#line) };
+    let from = 0;
+    if (typeof numbers === 'function') {
+      const { columns, dataFrom } = numbers(this.#head);
+      for (const column of columns) this.#wanted[column + 1] = true;
+      if (columns.length === 1) this.#column = columns[0]! + 1;
+      from = dataFrom;
+      this.#dataLine = this.#head.lines[dataFrom]!;
+    } else if (typeof numbers !== 'string') {
+      const { column } = numbers;
+      this.#column = typeof column === 'number' ? column : this.#columnOf(column, rows);
+      this.#wanted[this.#column] = true;
+    }
+    if (numbers !== 'none') this.#sign = this.#signIn(rows, from);
+    this.#isSure = this.#sign !== null;
+  }
+
+  /**
+   * The decimal sign of the first unambiguous number in the wanted cells of the head; if there is
+   * none, that of the other cells, if they agree.
+   */
+  #signIn(rows: readonly (readonly string[])[], from: number): Sign | null {
+    const others = new Map<DecimalSign, Sign>();
+    for (const [row, cells] of rows.entries())
+      for (const [at, text] of row < from ? [] : cells.entries()) {
+        const read = readDecimal(text);
+        if (read === null || (read['.'] === null) === (read[','] === null)) continue;
+        const sign: Sign = { is: read['.'] === null ? ',' : '.', line: this.#line + row, text };
+        if (this.#numbers === 'all' || this.#wanted[at + 1] === true) return sign;
+        if (!others.has(sign.is)) others.set(sign.is, sign);
+      }
+    const [only, second] = others.values();
+    return second === undefined ? (only ?? null) : null;
+  }
+
+  /** If the header has one cell, `21,50` may be one number or two; with more cells it is two. */
+  #refuseLoneNumbers(rows: readonly (readonly string[])[]): void {
+    const [first, ...rest] = rows.filter((row) => row.some((cell) => cell !== ''));
+    const parted = rest.filter(({ length }) => length > 1);
+    const [pair] = parted;
+    const isNumber = (cell: string): boolean => /^[\s+\u2212-]*\d/.test(cell);
+    if (first?.length !== 1 || pair === undefined || !parted.every((row) => row.every(isNumber)))
+      return;
+    mark('X110');
+    const text = pair.join(',');
+    const reason = 'one number with a decimal comma, or several cells';
+    const line = this.#line + rows.indexOf(pair);
+    throw new InputError({ code: 'INPUT_NUMBERS', line, text, reason });
+  }
+
+  #columnOf(name: string, rows: readonly (readonly string[])[]): number {
+    const plain = (text: string): string => text.trim().toLowerCase();
+    for (const same of [
+      (cell: string) => cell.trim() === name.trim(),
+      (cell: string) => plain(cell) === plain(name),
+    ])
+      for (const row of rows) {
+        const at = row.findIndex(same);
+        if (at < 0) continue;
+        if (row.findLastIndex(same) === at) return at + 1;
+        const reason = 'two columns have this name: give its number, counted from 1';
+        throw new InputError({ code: 'INPUT_COLUMN', column: name, reason });
+      }
+    mark('X111');
+    const encoding = this.#titles.includes('\ufffd')
+      ? ', some of whose letters are not UTF-8: save the file so'
+      : '';
+    const reason = `no column has this name; the table begins with: ${this.#titles}${encoding}`;
+    throw new InputError({ code: 'INPUT_COLUMN', column: name, reason });
+  }
+
+  /** Reads all complete records in the buffer. */
+  #read(isLast: boolean): Uint8Array {
+    const text = this.#held;
+    const { length } = text;
+    const separator = this.#separator!;
+    this.#out = new Uint8Array(length + (length >> 3) + 64);
+    this.#end = 0;
+    let at = 0;
+    while (at < length) {
+      const [record, written] = [at, this.#end];
+      const { end, lines } = this.#record(text, at, separator, isLast);
+      if (end < 0) {
+        // The record is incomplete; it is read again when the rest has arrived.
+        [at, this.#end] = [record, written];
+        this.#found = [];
+        break;
+      }
+      const last = text[end - 1] === lineFeed ? end - 1 : end;
+      if (last - at >= itemBytesMax) this.#refuseLong(text.subarray(at, last), this.#offset + at);
+      at = end;
+      this.#line += lines;
+      this.#count();
+    }
+    this.#offset += at;
+    this.#held = text.slice(at);
+    return this.#out.subarray(0, this.#end);
+  }
+
+  /** Reads one record. Its end is -1 if it is incomplete and more text will follow. */
+  #record(text: Uint8Array, start: number, separator: number, isLast: boolean) {
+    const { length } = text;
+    const written = this.#end;
+    const brokenOff = { end: -1, lines: 0 };
+    let lines = 0;
+    for (let [at, column] = [start, 1]; ; column++) {
+      const cell = this.#end;
+      const begin = at;
+      const line = this.#line + lines;
+      while (text[at] === blank) at++;
+      if (text[at] === quote) {
+        // A quote in a quoted cell is doubled.
+        for (let open = true; open; ) {
+          const close = text.indexOf(quote, at + 1);
+          if (close < 0 && !isLast) return brokenOff;
+          if (close < 0) this.#refuseQuote(line);
+          for (at += 1; at < close; at++) {
+            if (text[at] === lineFeed) lines += 1;
+            this.#put(text[at]!);
+          }
+          open = text[close + 1] === quote;
+          at = close + 1;
+          if (open) this.#byte(quote);
+        }
+        while (text[at] === blank) at++;
+        if (at < length && text[at] !== separator && text[at] !== lineFeed) this.#strange += 1;
+      } else at = begin;
+      for (; at < length && text[at] !== separator && text[at] !== lineFeed; at++) {
+        if (text[at] === quote) this.#stray += 1;
+        this.#put(text[at]!);
+      }
+      if (at === length && !isLast) return brokenOff;
+      const isWanted = this.#numbers === 'all' || this.#wanted[column] === true;
+      if (isWanted && line >= this.#dataLine) this.#number(cell, line);
+      if (text[at] !== separator) {
+        if (this.#numbers === 'all') this.#dropEmpty(written);
+        this.#byte(lineFeed);
+        return { end: Math.min(at + 1, length), lines: lines + 1 };
+      }
+      this.#byte(tab);
+      at += 1;
+    }
+  }
+
+  /** Updates the statistics after a complete record. */
+  #count(): void {
+    for (const digits of this.#found)
+      if (digits >= 0) this.#digits[digits] = (this.#digits[digits] ?? 0) + 1;
+      else if (this.#digits.length > 0 || this.#dataLine > 1) {
+        // Unless a header was found, the cells above the first number are taken for one.
+        this.#others += 1;
+        this.#firstOther ??= this.#foundOther;
+      }
+    if (this.#found.length > 0) this.#found = [];
+    if (this.#digits.length === 0) this.#title = this.#foundOther ?? this.#title;
+    this.#foundOther = null;
+  }
+
+  #refuseQuote(line: number): never {
+    mark('X112');
+    throw new InputError({ code: 'INPUT_QUOTES', line });
+  }
+
+  /** Removes empty cells at the end of a record. */
+  #dropEmpty(written: number): void {
+    while (this.#end > written && this.#out[this.#end - 1] === tab) {
+      mark('X116');
+      this.#end -= 1;
+    }
+  }
+
+  /** Writes a byte of a cell. */
+  #put(byte: number): void {
+    const isPlain = byte !== tab && byte !== lineFeed && byte !== backslash;
+    if (!isPlain) this.#byte(backslash);
+    this.#byte(isPlain ? byte : byte === tab ? 0x74 : byte === lineFeed ? 0x6e : backslash);
+  }
+
+  #byte(byte: number): void {
+    if (this.#end === this.#out.length) this.#grow();
+    this.#out[this.#end++] = byte;
+  }
+
+  #grow(): void {
+    const grown = new Uint8Array(2 * this.#out.length);
+    grown.set(this.#out);
+    this.#out = grown;
+  }
+
+  /** Converts the last written cell to plain form, if it is a number. */
+  #number(cell: number, line: number): void {
+    if (this.#end === cell) return;
+    const digits = this.#plainDigits(cell);
+    if (digits >= 0) {
+      this.#found.push(digits);
+      return;
+    }
+    const text = new TextDecoder().decode(this.#out.subarray(cell, this.#end));
+    const read = readDecimal(text);
+    if (read === null) {
+      this.#found.push(-1);
+      this.#foundOther ??= { line, text };
+      return;
+    }
+    const sign = this.#sign?.is ?? this.#signOf(read, text, line);
+    const number = read[sign];
+    if (number === null) {
+      mark('X114');
+      const { text: first, line: before } = this.#sign!;
+      const reason = `a decimal ${sign === '.' ? 'comma' : 'point'}, while line ${before} has ${first}`;
+      throw new InputError({ code: 'INPUT_NUMBERS', line, text, reason });
+    }
+    if (number.sign !== null) this.#sign ??= { is: sign, line, text };
+    if (read['.'] === null || read[','] === null) this.#isSure = true;
+    this.#found.push(number.digits);
+    this.#end = cell;
+    for (const character of number.text) this.#byte(character.charCodeAt(0));
+  }
+
+  /** The decimal sign, as shown by the first number that has one. */
+  #signOf(
+    read: NonNullable<ReturnType<typeof readDecimal>>,
+    text: string,
+    line: number,
+  ): DecimalSign {
+    if (read['.'] === null) return ',';
+    // `1.234` is a number with a point unless commas were seen; `1,234` needs the separator to tell.
+    if (read[','] === null || read['.'].sign === null || !text.includes(',')) return '.';
+    if (this.#separator === semicolon) return ',';
+    mark('X115');
+    const reason = `${read['.'].text}, or ${read[','].text}`;
+    throw new InputError({ code: 'INPUT_NUMBERS', line, text, reason });
+  }
+
+  /**
+   * Fast path for most cells: decimal places of a cell that is already in plain form except for its
+   * decimal sign, which becomes a point; -1 for any other.
+   */
+  #plainDigits(cell: number): number {
+    const out = this.#out;
+    const sign = this.#sign?.is === ',' ? comma : point;
+    let at = cell + (out[cell] === minus ? 1 : 0);
+    const first = at;
+    while (at < this.#end && out[at]! >= zero && out[at]! <= nine) at++;
+    if (at === first) return -1;
+    if (at === this.#end) return 0;
+    if (out[at] !== sign || this.#sign === null) return -1;
+    const place = at++;
+    while (at < this.#end && out[at]! >= zero && out[at]! <= nine) at++;
+    if (at < this.#end || at === place + 1) return -1;
+    // `1.234` may mean 1234; `1.23`, `0.123` and `1234.5` are unambiguous.
+    if (this.#end - place !== 4 || place - first > 3 || out[first] === zero) this.#isSure = true;
+    out[place] = point;
+    while (out[this.#end - 1] === zero) this.#end--;
+    if (this.#end === place + 1) this.#end = place;
+    return Math.max(this.#end - place - 1, 0);
+  }
+}
+
+type Division = {
+  readonly separator: number;
+  /**
+   * Cells that most lines have, and how many lines have so many, less the cells with text behind a
+   * closing quote; 0 where that is one cell.
+   */
+  readonly cells: number;
+  readonly alike: number;
+  readonly rows: readonly (readonly string[])[];
+  readonly isTidy: boolean;
+};
+
+/** Of equals, the first. */
+function mostAlike(divisions: readonly Division[]): Division | null {
+  return divisions.reduce<Division | null>(
+    (a, b) => (a === null || b.alike > a.alike ? b : a),
+    null,
+  );
+}
+
+/** The line in which each record begins, and the one behind the last. */
+function linesOf(rows: Division['rows'], first: number): number[] {
+  const lines = [first];
+  for (const row of rows) lines.push(lines.at(-1)! + row.join('').split('\n').length);
+  return lines;
+}
+
+/** How a separator divides the head of a table. */
+function divided(head: Uint8Array, separator: number, isLast: boolean): Division {
+  const reader = new TableReader('none', separator);
+  const parts: Uint8Array[] = [];
+  try {
+    parts.push(reader.push(head));
+    if (isLast) parts.push(reader.finish());
+  } catch {
+    // What is wrong with the table is told when it is read.
+  }
+  const lines = new TextDecoder()
+    .decode(concatBytes(...parts))
+    .split('\n')
+    .slice(0, -1);
+  const rows = lines.map(cellsOf);
+  const counts = new Map<number, number>();
+  for (const { length } of rows) if (length > 1) counts.set(length, (counts.get(length) ?? 0) + 1);
+  const [cells, alike] = [...counts].reduce((a, b) => (b[1] > a[1] ? b : a), [1, 0]);
+  return {
+    separator,
+    cells,
+    alike: alike - reader.strange(),
+    rows,
+    isTidy: reader.hasTidyQuotes(),
+  };
+}
+
+/** The cells of a record as {@link TableReader} writes it. */
+export function cellsOf(record: string): string[] {
+  return record.split('\t').map(unescaped);
+}
+
+/** Cells as {@link TableReader} writes them, without a line end. */
+export function recordOf(cells: readonly string[]): string {
+  const escaped = (cell: string): string =>
+    cell.replaceAll('\\', '\\\\').replaceAll('\t', '\\t').replaceAll('\n', '\\n');
+  return cells.map(escaped).join('\t');
+}
+
+/** The number of newlines within the cells of some records. */
+export function escapedLineEnds(records: Uint8Array): number {
+  let count = 0;
+  for (let at = records.indexOf(backslash); at >= 0; at = records.indexOf(backslash, at + 2))
+    if (records[at + 1] === 0x6e) count += 1;
+  return count;
+}
+
+function unescaped(cell: string): string {
+  return cell.replace(/\\(.)/g, (_all, letter: string) =>
+    letter === 't' ? '\t' : letter === 'n' ? '\n' : letter,
+  );
+}
+
+function latin(bytes: Uint8Array): string {
+  return String.fromCharCode(...bytes);
+}

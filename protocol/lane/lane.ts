@@ -1,0 +1,133 @@
+/**
+ * What all lanes share: their constants, their log, their accept table and their fuel.
+ *
+ * A *lane* is the group of seats that executes the same subtasks of a job. Its seats are drawn in
+ * *waves*; a *slot* is one drawn seat, and votes for a *claim*: the result that it came to. A lane
+ * ends as accepted, contradiction, abstained or expired. It is a function of the ordered statements,
+ * so an auditor who replays them gets the same lane.
+ *
+ * A network has one of two kinds of lanes, as its version of the rules says:
+ *
+ * - `hidden/`: a claim is shown only once enough seats have named it.
+ * - `revealed/`: seats reveal their claims after the commits have closed (rules 1).
+ */
+import { assert, mark } from '../assert.ts';
+import { type Codec, codec } from '../codec/codec.ts';
+import { fixedBytes, oneOf, type ShapeOf, struct, uint } from '../codec/schema.ts';
+import { instanceFuel } from '../execution/fuel.ts';
+import { laneItemCount } from '../job/split.ts';
+import { type LaneClaim, statementKinds } from '../job/statement.ts';
+import { digestBytes, heightMax, seatCountMax, waveCountMax } from '../params.ts';
+import type { Ratio } from '../ratio.ts';
+import { type WaveTable, waveTable } from '../sampling/plan.ts';
+
+/**
+ * Maximum number of slots in a lane. Waves first draw unused seats, then all others; a lane without
+ * room for one more wave of all seats draws none.
+ */
+export const laneSlotCountMax = seatCountMax * 4;
+
+export const logEntryShape = struct({
+  kind: oneOf(statementKinds),
+  seat: uint(seatCountMax - 1),
+  wave: uint(waveCountMax),
+  height: uint(heightMax),
+  message: fixedBytes(digestBytes),
+});
+
+/** One ordered message of a lane, in the order of the blocks. */
+export type LogEntry = ShapeOf<typeof logEntryShape>;
+
+export const logEntryCodec: Codec<LogEntry> = codec('log entry', 128, logEntryShape);
+
+export const laneOutcomes = ['open', 'accepted', 'contradiction', 'abstained', 'expired'] as const;
+
+/** The constants of a lane. */
+export type LaneRules = {
+  /** Seats n of the epoch, and those assumed adversarial, K. */
+  readonly seats: number;
+  readonly adversarial: number;
+  /** Loss of the whole job, and lanes G of the permutation: the lane's share is loss / (B G). */
+  readonly loss: Ratio;
+  readonly lanesMax: number;
+  /** Seats of a lane, l: never fewer votes accept. */
+  readonly perLane: number;
+  /**
+   * Faulty seats f that consensus tolerates; a phase lasts until f + 1 distinct leaders had a block
+   * in it.
+   */
+  readonly faulty: number;
+  /** Place of the lane in the job, and the geometry of the job. */
+  readonly lane: number;
+  readonly lanes: number;
+  readonly items: number;
+  readonly subtasks: number;
+  /** Fuel that an item may use. */
+  readonly fuelItem: bigint;
+  /** Chain time at which the job was drawn: every deadline of the lane follows from it. */
+  readonly drawnMs: number;
+  readonly commitWindowMs: number;
+  readonly revealWindowMs: number;
+  readonly openingWindowMs: number;
+  /** Waves after which the lane expires. */
+  readonly waves: number;
+};
+
+/** The current accept table of a lane; it gets stricter with each wave. */
+export function laneTable(
+  lane: { readonly waves: readonly { readonly skippedViews: number }[] },
+  rules: LaneRules,
+): WaveTable {
+  return waveTable({
+    seats: rules.seats,
+    adversarial: rules.adversarial,
+    loss: rules.loss,
+    lanesMax: rules.lanesMax,
+    perLane: rules.perLane,
+    skippedViews: lane.waves.map((wave) => wave.skippedViews),
+  });
+}
+
+/** The beacon's permutation and the names that go with one drawing. */
+export type WaveDraw = {
+  readonly base: number;
+  readonly drawId: Uint8Array;
+  readonly skippedViews: number;
+  /** Wave 0: the lane's cut. Later: the whole permutation, of which the lane takes what it needs. */
+  readonly order: readonly number[];
+};
+
+/** Milliseconds of the commit window of wave 0: `4 s + 8 t ceil(items / lanes)`. */
+export function commitWindowMs(
+  baseMs: number,
+  slowItemMs: number,
+  items: number,
+  lanes: number,
+): number {
+  return baseMs + 8 * slowItemMs * Math.floor((items + lanes - 1) / lanes);
+}
+
+/** Items that one seat of this lane executes. */
+export function laneWork(rules: LaneRules): number {
+  assert(rules.lane < rules.lanes, 'the lane is of its job');
+  return laneItemCount(rules.items, rules.subtasks, rules.lanes, rules.lane);
+}
+
+/** The maximum fuel of a lane's items; no claim may exceed it. */
+export function laneFuelMax(rules: LaneRules): bigint {
+  return BigInt(laneWork(rules)) * rules.fuelItem;
+}
+
+/**
+ * Units of fuel that one execution is paid for, by the accepted claim; null if there is none.
+ * @see spec/protocol/aggregation.md A39, A40
+ */
+export function claimFuel(claim: LaneClaim | null, rules: LaneRules): bigint {
+  if (claim !== null) {
+    mark('A39');
+    return claim.mapFuel;
+  }
+  mark('A40');
+  const least = rules.fuelItem < instanceFuel ? rules.fuelItem : instanceFuel;
+  return BigInt(laneWork(rules)) * least;
+}

@@ -1,0 +1,218 @@
+/** Follows epochs in the state: which seats a block has, and what changes where an epoch begins. */
+import { assert, mark } from '../../assert.ts';
+import { type Hex, hex, sameBytes } from '../../brand.ts';
+import { leaderOf } from '../../consensus/seats.ts';
+import type { Digest } from '../../crypto/hash.ts';
+import type { ChainState, LedgerRules } from '../chain.ts';
+import type { BlockContext } from '../context.ts';
+import { type Seat, seatSetCodec, seatSetHash } from '../genesis.ts';
+import type { JobPlan } from '../jobs/record.ts';
+import { StateCursor } from '../state.ts';
+import { type Epoch, heldEpochCount, type Member } from './epoch.ts';
+import { changeMembers, type MemberChanges, missedViewsMax } from './members.ts';
+
+/** Whether a network ever changes its seats. */
+export function hasEpochs({ genesis }: Pick<LedgerRules, 'genesis'>): boolean {
+  return (genesis.epochMs ?? 0) > 0;
+}
+
+/** Rounds of an epoch's last views that are looked through: more than it takes to tell. */
+const countedRounds = 8;
+
+/**
+ * The rules of a block on a parent that says to be of an epoch; null if it cannot be. A closing block
+ * has children of two epochs: the first block of the next one, and those that help to make it final.
+ * @see spec/protocol/epochs.md G2, G3, G4
+ */
+export function rulesOnParent(
+  parent: ChainState,
+  number: number,
+  rules: LedgerRules,
+): LedgerRules | null {
+  if (!hasEpochs(rules)) return number === rules.epoch ? rules : null;
+  const cursor = new StateCursor(parent.map);
+  const epoch = cursor.epoch()!;
+  if (number === epoch.number) {
+    mark('G2');
+    return inEpoch(rules, cursor, number, epoch.seats, epoch.leaderSeed);
+  }
+  if (number !== epoch.number + 1 || epoch.closed !== parent.header.height) {
+    mark('G4');
+    return null;
+  }
+  mark('G3');
+  return inEpoch(rules, cursor, number, epoch.next, parent.header.beacon);
+}
+
+function inEpoch(
+  rules: LedgerRules,
+  cursor: StateCursor,
+  number: number,
+  digest: Uint8Array,
+  leaderSeed: Uint8Array,
+): LedgerRules {
+  if (number === rules.epoch && sameBytes(leaderSeed, rules.leaderSeed)) return rules;
+  const seats = cursor.seats(digest);
+  assert(seats !== null, 'the seats of an epoch are in its state');
+  return {
+    ...{ ...rules, epoch: number, seats },
+    ...{ seatSet: digest as Digest, leaderSeed: leaderSeed as Digest },
+  };
+}
+
+/** Whether the epoch has ended with this block or one below: what is above only makes that final. */
+export function isClosed({ map }: Pick<ChainState, 'map'>): boolean {
+  let closed = closedMaps.get(map);
+  if (closed === undefined) {
+    closed = (new StateCursor(map).epoch()?.closed ?? null) !== null;
+    closedMaps.set(map, closed);
+  }
+  return closed;
+}
+
+// Every step of a replica asks for it.
+const closedMaps = new WeakMap<ChainState['map'], boolean>();
+
+/** The seats that drew a job: later waves draw from them too, whatever epoch it is. */
+export function seatsOf(
+  cursor: StateCursor,
+  { seatSetHash: digest }: Pick<JobPlan, 'seatSetHash'>,
+  rules: LedgerRules,
+): readonly Seat[] {
+  if (sameBytes(digest, rules.seatSet)) return rules.seats;
+  const seats = cursor.seats(digest);
+  assert(seats !== null, 'the seats of an open job are kept');
+  return seats;
+}
+
+/**
+ * Begins an epoch with its first block: chooses the members of the one after it, gives back bonds, and
+ * forgets seats that nobody can ask for.
+ * @see spec/protocol/epochs.md G5 to G9
+ */
+export function beginEpoch(cursor: StateCursor, block: BlockContext, rules: LedgerRules): void {
+  const before = cursor.epoch();
+  if (before === null || before.closed === null) return;
+  mark('G5');
+  const number = before.number + 1;
+  assert(number === rules.epoch, 'a closed epoch is followed by the next');
+  showSeats(cursor, before, rules.seats);
+  const isSilent = ({ missedViews }: Member): boolean => missedViews >= missedViewsMax;
+  const heard = listened(cursor, before, block, rules.network);
+  const { members, gone, renamed, left } = changeMembers(
+    heard,
+    cursor.changes(),
+    isSilent,
+    number + 1,
+  );
+  const seats = members.map(({ seat }) => seat);
+  // Seats that come back get another hash: else a proof could leave out what was between.
+  const stay = sameBytes(seatSetCodec.encode(seats), seatSetCodec.encode(rules.seats));
+  const next = stay ? rules.seatSet : seatSetHash(number + 1, seats);
+  cursor.setMembers(members);
+  cursor.setChanges(left);
+  cursor.setSeats(next, seats);
+  cursor.setEpoch({
+    ...{ number, height: block.height, view: block.view, closed: null },
+    ...{ endMs: block.timeMs + rules.genesis.epochMs!, leaderSeed: rules.leaderSeed },
+    ...{ seats: rules.seatSet, next },
+  });
+  holdBonds(cursor, number, gone, renamed);
+  keepSets(cursor, number, next);
+}
+
+/** The entries `seat/` of the state are those of the epoch. */
+function showSeats(cursor: StateCursor, { seats: digest }: Epoch, seats: readonly Seat[]): void {
+  const before = cursor.seats(digest)!;
+  const count = Math.max(before.length, seats.length);
+  for (let index = 0; index < count; index++)
+    if (before[index] === undefined || seats[index] !== before[index])
+      cursor.setSeat(index, seats[index] ?? null);
+}
+
+/**
+ * Counts the views that members led in the last epoch, if it has no block of theirs.
+ * @see spec/protocol/epochs.md G6
+ */
+function listened(
+  cursor: StateCursor,
+  { number: epoch, seats: digest, view, leaderSeed }: Epoch,
+  { parent }: BlockContext,
+  network: Digest,
+): readonly Member[] {
+  mark('G6');
+  const seats = cursor.seats(digest)!;
+  const heard = new Set(cursor.heard());
+  cursor.setHeard([]);
+  const led = new Map<number, number>();
+  const first = Math.max(view, parent.view + 1 - countedRounds * seats.length);
+  for (let at = first; at <= parent.view && heard.size < seats.length; at++) {
+    const question = { network, leaderSeed: leaderSeed as Digest, epoch, view: at };
+    const leader = leaderOf({ ...question, seats: seats.length });
+    led.set(leader, (led.get(leader) ?? 0) + 1);
+  }
+  const places = new Map(seats.map(({ publicKey }, place) => [hex(publicKey), place]));
+  return cursor.members().map((member) => {
+    const place = places.get(hex(member.seat.publicKey));
+    if (place === undefined) return member;
+    if (heard.has(place)) return { ...member, missedViews: 0, rekeyed: false };
+    return { ...member, missedViews: member.missedViews + (led.get(place) ?? 0) };
+  });
+}
+
+/** @see spec/protocol/epochs.md G7, G8 */
+function holdBonds(
+  cursor: StateCursor,
+  number: number,
+  gone: MemberChanges['gone'],
+  renamed: MemberChanges['renamed'],
+): void {
+  const held = cursor.bonds().filter(({ owner, tokens, until }) => {
+    if (until >= number) return true;
+    mark('G7');
+    cursor.setTokens(owner, cursor.tokens(owner) + tokens);
+    return false;
+  });
+  for (const { seat, owner, bond: tokens } of gone) {
+    mark('G8');
+    held.push({ key: seat.publicKey, owner, tokens, until: number + heldEpochCount, heir: null });
+  }
+  for (const { member, heir } of renamed) {
+    const { seat, owner } = member;
+    const until = number + heldEpochCount;
+    held.push({ key: seat.publicKey, owner, tokens: 0n, until, heir });
+  }
+  cursor.setBonds(held);
+}
+
+/** @see spec/protocol/epochs.md G9 */
+function keepSets(cursor: StateCursor, number: number, next: Digest): void {
+  const open = new Set<Hex>();
+  for (const id of cursor.open()) {
+    const plan = cursor.job(id)?.plan ?? null;
+    if (plan !== null) open.add(hex(plan.seatSetHash));
+  }
+  const sets = [
+    ...cursor.sets().filter(({ seats }) => !sameBytes(seats, next)),
+    { seats: next, epoch: number + 1 },
+  ];
+  cursor.setSets(
+    sets.filter(({ seats, epoch }) => {
+      if (epoch + heldEpochCount >= number || open.has(hex(seats))) return true;
+      mark('G9');
+      cursor.setSeats(seats, null);
+      return false;
+    }),
+  );
+}
+
+/** Notes whose block this is, and ends the epoch if its time has come. @see spec/protocol/epochs.md G16 */
+export function endEpoch(cursor: StateCursor, { height, timeMs, proposer }: BlockContext): void {
+  const epoch = cursor.epoch();
+  if (epoch === null) return;
+  const heard = cursor.heard();
+  if (!heard.includes(proposer)) cursor.setHeard([...heard, proposer]);
+  if (timeMs < epoch.endMs) return;
+  mark('G16');
+  cursor.setEpoch({ ...epoch, closed: height });
+}

@@ -1,0 +1,103 @@
+/** Reads evidence: two messages of one seat of which it may sign only one. */
+import type { ActionOf } from '../../account/transaction.ts';
+import { mark } from '../../assert.ts';
+import { sameBytes } from '../../brand.ts';
+import { tryDecode } from '../../codec/codec.ts';
+import { checkEquivocation } from '../../consensus/evidence.ts';
+import { voteCodec } from '../../consensus/message.ts';
+import { signedStatementCodec, statementMessage } from '../../job/statement.ts';
+import type { LedgerRules } from '../chain.ts';
+import { headerHash, proposalMessage, sealedHeaderCodec } from '../header.ts';
+import type { StateCursor } from '../state.ts';
+
+/** The key that signed both messages, and the last epoch in which it could. */
+export type Offender = { readonly key: Uint8Array; readonly lastEpoch: number };
+
+type Accusation = Pick<ActionOf<'accuse'>, 'about' | 'first' | 'second'>;
+
+/**
+ * Whom two messages convict, or the code of a refusal.
+ * @see spec/protocol/epochs.md G31, G32
+ */
+export function offenderOf(
+  cursor: StateCursor,
+  { about, first, second }: Accusation,
+  rules: LedgerRules,
+): Offender | string {
+  const offender = readers[about](cursor, first, second, rules);
+  mark(offender === null ? 'G31' : 'G32');
+  return offender ?? 'EVIDENCE_INVALID';
+}
+
+type ReadEvidence = (
+  cursor: StateCursor,
+  first: Uint8Array,
+  second: Uint8Array,
+  rules: LedgerRules,
+) => Offender | null;
+
+const readers: { readonly [K in Accusation['about']]: ReadEvidence } = {
+  votes: (cursor, a, b, { network, suite }) => {
+    const [first, second] = [tryDecode(voteCodec, a), tryDecode(voteCodec, b)];
+    if (first === null || second === null) return null;
+    const { epoch, seat } = first;
+    const seats = seatsOfEpoch(cursor, epoch);
+    const key = seats?.[seat]?.publicKey;
+    if (seats === null || key === undefined) return null;
+    const verify = (index: number, message: Uint8Array, signature: Uint8Array): boolean =>
+      suite.verify(seats[index]!.publicKey, message, signature);
+    const check = { network, epoch, seats: seats.length, verify };
+    return checkEquivocation({ first, second }, check) === null ? { key, lastEpoch: epoch } : null;
+  },
+  proposals: (cursor, a, b, { network, suite }) => {
+    const [first, second] = [tryDecode(sealedHeaderCodec, a), tryDecode(sealedHeaderCodec, b)];
+    if (first === null || second === null) return null;
+    const { epoch, view, proposer } = first.header;
+    const key = seatsOfEpoch(cursor, epoch)?.[proposer]?.publicKey;
+    const both = [first, second];
+    const excludes =
+      both.every(({ header }) => sameBytes(header.network, network)) &&
+      [epoch, view, proposer].join() ===
+        [second.header.epoch, second.header.view, second.header.proposer].join() &&
+      !sameBytes(headerHash(first.header), headerHash(second.header));
+    if (key === undefined || !excludes) return null;
+    const isSigned = both.every(({ header, signature }) =>
+      suite.verify(key, proposalMessage(header), signature),
+    );
+    return isSigned ? { key, lastEpoch: epoch } : null;
+  },
+  commits: (cursor, a, b, { network, suite }) => {
+    const both = [tryDecode(signedStatementCodec, a), tryDecode(signedStatementCodec, b)];
+    const [first, second] = both.map((signed) =>
+      signed?.statement.kind === 'commit' ? signed.statement : null,
+    );
+    if (first == null || second == null) return null;
+    const excludes =
+      sameBytes(first.drawId, second.drawId) &&
+      sameBytes(first.job, second.job) &&
+      first.lane === second.lane &&
+      first.seat === second.seat &&
+      !sameBytes(first.digest, second.digest);
+    const plan = cursor.job(first.job)?.plan ?? null;
+    const kept = cursor
+      .sets()
+      .find(({ seats }) => plan !== null && sameBytes(seats, plan.seatSetHash));
+    if (!excludes || kept === undefined) return null;
+    const key = cursor.seats(kept.seats)![first.seat]?.publicKey;
+    if (key === undefined) return null;
+    const isSigned = both.every((signed) =>
+      suite.verify(key, statementMessage(signed!.statement, network), signed!.signature),
+    );
+    // A job keeps its seats, so they can commit in any epoch that still knows them.
+    return isSigned ? { key, lastEpoch: cursor.epoch()!.number } : null;
+  },
+};
+
+/** The seats of an epoch that is not long ago; null for others. */
+function seatsOfEpoch(cursor: StateCursor, number: number) {
+  const epoch = cursor.epoch()!;
+  if (number === epoch.number) return cursor.seats(epoch.seats);
+  // The set that was the first not to end before it.
+  const kept = cursor.sets().find((set) => set.epoch >= number);
+  return number > epoch.number || kept === undefined ? null : cursor.seats(kept.seats);
+}

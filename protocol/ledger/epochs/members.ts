@@ -1,0 +1,121 @@
+/** Chooses the members of an epoch from those of the one before and the changes that wait. */
+import type { Seat } from '../../account/seat.ts';
+import { mark } from '../../assert.ts';
+import { type Hex, hex, sameBytes } from '../../brand.ts';
+import { quorum } from '../../consensus/seats.ts';
+import { seatCountMax, seatCountMin } from '../../params.ts';
+import { type Member, type SeatChange, standInEpochCount } from './epoch.ts';
+
+export type MemberChanges = {
+  readonly members: readonly Member[];
+  /** Members that are none any more. */
+  readonly gone: readonly Member[];
+  /** Members that have other keys now: as they were, and their new key. */
+  readonly renamed: readonly { readonly member: Member; readonly heir: Uint8Array }[];
+  /** Changes that wait for a later epoch. */
+  readonly left: readonly SeatChange[];
+};
+
+/** The missedViews of a seat whose keys have had no block yet: it is neither silent nor heard. */
+export const unheard = 1;
+/** Views that a seat may lead without a block before it counts as silent. */
+export const missedViewsMax = 3;
+
+/** Seats that may join, and that may leave, in one epoch. */
+export function changeCountMax(seats: number): number {
+  return Math.max(1, Math.floor(seats / 10));
+}
+
+/**
+ * Newcomers with the highest bonds come first, and take the places of members that were silent. Then
+ * convicted members go before those that want to.
+ * @param isSilent - Whether a member had no block for long, though it could have had some.
+ * @param epoch - The one that the members are chosen for.
+ * @see spec/protocol/epochs.md G11 to G15, G19
+ */
+export function changeMembers(
+  before: readonly Member[],
+  changes: readonly SeatChange[],
+  isSilent: (member: Member) => boolean,
+  epoch: number,
+): MemberChanges {
+  const most = changeCountMax(before.length);
+  const keys = newKeys(changes);
+  const members = before.map((member) => rekeyed(member, keys));
+  const renamed = before.flatMap((member, at) => {
+    const heir = members[at]!.seat.publicKey;
+    return members[at] === member ? [] : [{ member, heir }];
+  });
+  const gone: Member[] = [];
+  // Whether those that are heard could go on alone: who has paid may never start his machine.
+  const bears = (count: number, leaver?: Member): boolean => {
+    const heard = members.filter((one) => one !== leaver && one.missedViews === 0);
+    return heard.length >= quorum(count);
+  };
+  const left: SeatChange[] = [];
+  // Array.sort keeps the order of equals: who came first is first.
+  const joins = changes
+    .flatMap((change) => (change.kind === 'join' ? [change] : []))
+    .sort((a, b) => (a.member.bond < b.member.bond ? 1 : a.member.bond > b.member.bond ? -1 : 0));
+  const silent = members.flatMap((member, at) => (isSilent(member) ? [at] : []));
+  for (const [rank, join] of joins.entries()) {
+    const place = silent[0];
+    const grows = members.length < seatCountMax && bears(members.length + 1);
+    if (rank >= most || (place === undefined && !grows)) {
+      mark('G13');
+      left.push(join);
+    } else if (place !== undefined) {
+      mark('G12');
+      silent.shift();
+      gone.push(members[place]!);
+      members[place] = join.member;
+    } else {
+      mark('G11');
+      members.push({ ...join.member, standsUntil: epoch + standInEpochCount });
+    }
+  }
+  for (const index of silent.slice(0, most).reverse()) {
+    const standIn = members.findIndex(({ standsUntil }) => standsUntil >= epoch);
+    if (standIn < 0 || members.length <= seatCountMin) break;
+    mark('G19');
+    members[standIn] = { ...members[standIn]!, standsUntil: 0 };
+    gone.push(...members.splice(index, 1));
+  }
+  const goers = [...changes].sort(
+    (a, b) => Number(b.kind === 'convict') - Number(a.kind === 'convict'),
+  );
+  let count = 0;
+  for (const change of goers) {
+    if (change.kind !== 'leave' && change.kind !== 'convict') continue;
+    const place = members.findIndex(({ seat }) => sameBytes(seat.publicKey, change.key));
+    if (place < 0) continue; // Somebody has its place already.
+    const shrinks = members.length > seatCountMin && bears(members.length - 1, members[place]);
+    if (count >= most || !shrinks) {
+      mark('G15');
+      left.push(change);
+      continue;
+    }
+    mark('G14');
+    count += 1;
+    gone.push(...members.splice(place, 1));
+  }
+  return { members, gone, renamed, left };
+}
+
+/** The keys that owners asked for, by the ones before. Whoever is convicted goes with those that he has. */
+function newKeys(changes: readonly SeatChange[]): ReadonlyMap<Hex, Seat> {
+  const keys = new Map<Hex, Seat>();
+  for (const change of changes) if (change.kind === 'rekey') keys.set(hex(change.key), change.seat);
+  for (const change of changes) if (change.kind === 'convict') keys.delete(hex(change.key));
+  return keys;
+}
+
+/** @see spec/protocol/epochs.md G10 */
+function rekeyed(member: Member, keys: ReadonlyMap<Hex, Seat>): Member {
+  const seat = keys.get(hex(member.seat.publicKey));
+  if (seat === undefined) return member;
+  mark('G10');
+  // Ever new keys must not keep a seat between heard and silent, where it holds up all newcomers.
+  const missedViews = member.rekeyed ? missedViewsMax : Math.min(member.missedViews, unheard);
+  return { ...member, seat, missedViews, rekeyed: true };
+}

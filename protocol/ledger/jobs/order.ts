@@ -1,0 +1,185 @@
+/**
+ * Orders one job or one statement, or returns why it is refused.
+ *
+ * A job has a *record* in the state (`record.ts`) from the block that orders it on:
+ *
+ * 1. *order*: the job is admitted, and its submitter's tokens are held in escrow.
+ * 2. *draw*: the beacon of the next block draws the seats of its lanes (`draw.ts`).
+ * 3. The *statements* of those seats are ordered into the lanes (`../../lane/`).
+ * 4. *end*: once its lanes have closed, the job is settled, failed or expired, and paid (`end.ts`).
+ *
+ * With hidden lanes, `hidden-jobs.ts` does steps 2 and 4, and looks only at lanes that the
+ * agenda (`agenda.ts`) names. The rules are in spec/protocol/ledger.md.
+ */
+
+import { mark } from '../../assert.ts';
+import { sameBytes } from '../../brand.ts';
+import { admitJob, lifeFits } from '../../job/admit.ts';
+import { itemCount, type Job, jobId, type SignedJob } from '../../job/job.ts';
+import { messageHash, type SignedStatement, statementMessage } from '../../job/statement.ts';
+import { orderHidden } from '../../lane/hidden/order.ts';
+import { orderStatement } from '../../lane/revealed/order.ts';
+import { blockJobCountMax, openJobCountMax } from '../../params.ts';
+import type { LedgerRules } from '../chain.ts';
+import type { BlockContext } from '../context.ts';
+import { seatsOf } from '../epochs/epoch-change.ts';
+import { machineStore } from '../machines/store.ts';
+import type { StateCursor } from '../state.ts';
+import { keepLane } from './agenda.ts';
+import { entryOf } from './entry-fee.ts';
+import { hiddenRules, type JobRecord, laneRules } from './record.ts';
+
+/**
+ * Orders a job, which ends without further help from here on. Returns null, or the code of the
+ * refusal.
+ * @see spec/protocol/ledger.md L14, L21 to L28
+ */
+export function orderJob(
+  cursor: StateCursor,
+  signed: SignedJob,
+  block: BlockContext,
+  rules: LedgerRules,
+): string | null {
+  const ordered = cursor.ordered();
+  if (ordered.length >= blockJobCountMax) return code('L14', 'BLOCK_TOO_MANY_JOBS');
+  // It would be drawn from the seats of the next epoch, for which it was not made.
+  const epoch = cursor.epoch();
+  if (epoch !== null && block.timeMs >= epoch.endMs) return code('G18', 'BLOCK_ENDS_EPOCH');
+  const { job } = signed;
+  const seats = rules.seats.length;
+  const { version } = rules.genesis;
+  const verdict = admitJob(signed, { network: rules.network, seats, suite: rules.suite, version });
+  if (verdict.verdict !== 'accept') return code('L21', verdict.code);
+  if (block.timeMs > job.includeByMs) return code('L22', 'JOB_NOT_INCLUDED_IN_TIME');
+  const anchor = cursor.recent(job.anchorHeight);
+  if (anchor === null || !sameBytes(anchor.hash, job.anchorHash))
+    return code('L23', 'JOB_ANCHOR_UNKNOWN');
+  if (!lifeFits(job.includeByMs, anchor.timeMs)) return code('L24', 'JOB_LIVES_TOO_LONG');
+  if (cursor.usedNonce(job.submitter, job.nonce)) return code('L25', 'JOB_REPLAYED');
+  const open = cursor.open();
+  if (open.length >= openJobCountMax) return code('L26', 'LEDGER_JOBS_FULL');
+  const escrow = jobEscrow(job, rules);
+  const tokens = cursor.tokens(job.submitter);
+  const entry = entryOf(job, open.length, tokens, rules);
+  if (typeof entry === 'string') return entry;
+  const needed = escrow + entry.tokens;
+  if (tokens < needed) return code('L27', 'JOB_ESCROW');
+  mark('L28');
+  cursor.setTokens(job.submitter, tokens - needed);
+  cursor.useNonce(job.submitter, job.nonce, job.includeByMs);
+  const later = version === 1 ? {} : { tier: job.tier, spare: job.spare };
+  openJob(cursor, job, block, anchor, { escrow, ...later });
+  return null;
+}
+
+/** Writes the record of a job, for the next block to draw it. */
+export function openJob(
+  cursor: StateCursor,
+  job: Job,
+  block: BlockContext,
+  anchor: { readonly height: number; readonly view: number },
+  terms: Partial<JobRecord>,
+): void {
+  const id = jobId(job);
+  cursor.setOpen([...cursor.open(), id]);
+  cursor.setOrdered([...cursor.ordered(), id]);
+  cursor.setJob(id, {
+    state: 'ordered',
+    reason: 'JOB_AWAITS_DRAW',
+    submitter: job.submitter,
+    items: itemCount(job),
+    subtasks: job.subtasks,
+    lossExponent: job.lossExponent,
+    adversary: job.adversary,
+    slowItemMs: job.slowItemMs,
+    waves: job.waves,
+    fuelItem: job.fuelItem,
+    fee: job.fee,
+    escrow: 0n,
+    includedHeight: block.height,
+    parentView: block.parent.view,
+    anchorView: anchor.view,
+    anchorHeight: anchor.height,
+    plan: null,
+    lanes: [],
+    ended: null,
+    ...terms,
+  });
+}
+
+/**
+ * Orders a seat's statement about its lane. Returns null, or the code of the refusal.
+ * @see spec/protocol/ledger.md L29 to L32
+ */
+export function orderSeatStatement(
+  cursor: StateCursor,
+  signed: SignedStatement,
+  block: BlockContext,
+  rules: LedgerRules,
+): string | null {
+  const { statement } = signed;
+  const record = cursor.job(statement.job);
+  if (record === null) return code('L29', 'STATEMENT_JOB_UNKNOWN');
+  if (record.plan === null || !cursor.hasLane(statement.job, statement.lane))
+    return code('L30', 'STATEMENT_JOB_NOT_RUNNING');
+  const seat = seatsOf(cursor, record.plan, rules)[statement.seat];
+  const message = statementMessage(statement, rules.network);
+  if (seat === undefined || !rules.suite.verify(seat.publicKey, message, signed.signature))
+    return code('L31', 'STATEMENT_SIGNATURE');
+  const orderIt = rules.genesis.version === 1 ? orderShown : orderUnshown;
+  const refusal = orderIt(cursor, record, signed, block, rules);
+  if (refusal === null) mark('L32');
+  return refusal;
+}
+
+type OrderStatement = (
+  cursor: StateCursor,
+  record: JobRecord,
+  signed: SignedStatement,
+  block: BlockContext,
+  rules: LedgerRules,
+) => string | null;
+
+const orderShown: OrderStatement = (cursor, record, signed, { height }, rules) => {
+  const { statement } = signed;
+  const { job, lane } = statement;
+  const laneRules = rulesOfLane(record, rules, lane);
+  const before = cursor.lane(job, lane)!;
+  const change = orderStatement(before, laneRules, statement, messageHash(signed), height);
+  if (!change.ok) return change.code;
+  cursor.setLane(job, lane, change.lane);
+  return null;
+};
+
+const orderUnshown: OrderStatement = (cursor, record, signed, block, rules) => {
+  const { statement } = signed;
+  const { job, lane } = statement;
+  const laneRules = hiddenRules(job, record, rules.genesis.parameters, lane);
+  const before = cursor.hidden(job, lane)!;
+  const change = orderHidden(before, laneRules, statement, messageHash(signed), block);
+  if (!change.ok) return change.code;
+  keepLane(cursor, { job, lane }, before, change.lane);
+  if (statement.kind === 'publish' && laneRules.needsValue)
+    machineStore(cursor).result(job).set(statement.value);
+  return null;
+};
+
+/** Tokens that a network's contracts hold for a job. */
+export function jobEscrow(job: Job, { contracts, seats }: LedgerRules): bigint {
+  const { fuelItem, fee } = job;
+  return contracts.escrow({ items: itemCount(job), fuelItem, fee, seats: seats.length });
+}
+
+/** The rules of a lane of a drawn job. */
+export function rulesOfLane(
+  record: JobRecord,
+  rules: LedgerRules,
+  lane: number,
+): ReturnType<typeof laneRules> {
+  return laneRules(record, record.plan!, rules.genesis.parameters, lane);
+}
+
+function code(line: string, name: string): string {
+  mark(line);
+  return name;
+}

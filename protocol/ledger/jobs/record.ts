@@ -1,0 +1,230 @@
+/** The job record in the state, which a receipt proves. */
+
+import { mark } from '../../assert.ts';
+import { type Codec, codec } from '../../codec/codec.ts';
+import {
+  bigUint,
+  bool,
+  extended,
+  fixedBytes,
+  list,
+  nullable,
+  oneOf,
+  type ShapeOf,
+  struct,
+  text,
+  uint,
+} from '../../codec/schema.ts';
+import { faultyMax } from '../../consensus/seats.ts';
+import { adversaryWords, tiers } from '../../job/job.ts';
+import { laneClaimShape } from '../../job/statement.ts';
+import { acceptedClaim, type HiddenLane, type HiddenRules } from '../../lane/hidden/lane.ts';
+import { commitWindowMs, type LaneRules, laneOutcomes, logEntryCodec } from '../../lane/lane.ts';
+import type { LaneState } from '../../lane/revealed/lane.ts';
+import { listRoot } from '../../merkle/list.ts';
+import {
+  digestBytes,
+  fuelMax,
+  heightMax,
+  itemCountMax,
+  lossExponentMax,
+  publicKeyBytes,
+  seatCountMax,
+  slowItemMsMax,
+  spareCountMax,
+  subtaskCountMax,
+  timeMsMax,
+  viewMax,
+  waveCountMax,
+} from '../../params.ts';
+import { ratio } from '../../ratio.ts';
+import { withoutSpare } from '../../sampling/plan.ts';
+import { type NetworkParameters, tokensMax } from '../genesis.ts';
+
+/** The state of a job. The last four are final. */
+export const jobStates = ['ordered', 'running', 'settled', 'failed', 'expired', 'voided'] as const;
+export type JobState = (typeof jobStates)[number];
+
+const planShape = struct({
+  seats: uint(seatCountMax),
+  seatSetHash: fixedBytes(digestBytes),
+  /** Seats assumed adversarial, K. */
+  adversarial: uint(seatCountMax),
+  /** Seats of a lane, l; lanes of the permutation, G; lanes of this job, g. */
+  perLane: uint(seatCountMax, 1),
+  lanesMax: uint(seatCountMax, 1),
+  lanes: uint(seatCountMax, 1),
+  /** Cuts taken by earlier jobs of the block, o. */
+  offset: uint(2 ** 32),
+  /** Views that may have been skipped to draw again, s. */
+  skippedViews: uint(viewMax),
+  drawnMs: uint(timeMsMax),
+});
+
+/** How a job was drawn. */
+export type JobPlan = ShapeOf<typeof planShape>;
+
+const closedWaveShape = struct({
+  base: uint(heightMax),
+  skippedViews: uint(viewMax),
+  reopened: bool,
+  seats: uint(seatCountMax),
+  commitClose: nullable(uint(heightMax)),
+});
+
+const closedLaneShape = struct({
+  outcome: oneOf(laneOutcomes),
+  claim: nullable(laneClaimShape),
+  closed: nullable(uint(heightMax)),
+  waves: list(closedWaveShape, waveCountMax + 1),
+  logRoot: fixedBytes(digestBytes),
+  logSize: uint(2 ** 32),
+});
+
+/** What stays of a lane when its job has ended. */
+export type ClosedLane = ShapeOf<typeof closedLaneShape>;
+
+const recordFields = {
+  state: oneOf(jobStates),
+  /** Stable code of why the job is where it is. */
+  reason: text(64),
+  submitter: fixedBytes(publicKeyBytes),
+  items: uint(itemCountMax, 1),
+  subtasks: uint(subtaskCountMax, 1),
+  /** The turn of an old machine has up to 18 more than a job can ask for. */
+  lossExponent: uint(lossExponentMax + 18, 1),
+  adversary: oneOf(adversaryWords),
+  slowItemMs: uint(slowItemMsMax),
+  waves: uint(waveCountMax, 1),
+  /** Fuel that an item may use; tokens for a million units of it. */
+  fuelItem: bigUint(fuelMax),
+  fee: bigUint(2n ** 64n - 1n),
+  escrow: bigUint(tokensMax),
+  /** Height h, the view of its parent and of the job's anchor: s follows from them. */
+  includedHeight: uint(heightMax),
+  parentView: uint(viewMax),
+  anchorView: uint(viewMax),
+  anchorHeight: uint(heightMax),
+  plan: nullable(planShape),
+  lanes: list(closedLaneShape, seatCountMax),
+  ended: nullable(uint(heightMax)),
+};
+
+const recordShape = extended(recordFields, {
+  /**
+   * From version 2 on: how results are checked, and seats drawn beside those that must agree. `ledger` is
+   * `exact` for a value that the ledger reads.
+   */
+  tier: oneOf([...tiers, 'ledger']),
+  spare: uint(spareCountMax),
+});
+
+/** A job as the state keeps it. */
+export type JobRecord = ShapeOf<typeof recordShape>;
+
+/** Whether the seats of a job hide their claims until one is accepted: the rules of version 2. */
+export function hidesClaims({ tier }: JobRecord): boolean {
+  return tier !== undefined;
+}
+
+export const recordCodec: Codec<JobRecord> = codec(
+  'job record',
+  4 * 1024 * 1024,
+  recordShape,
+  2 ** 20,
+);
+
+/** The rules of one lane, from the record of its job. */
+export function laneRules(
+  record: JobRecord,
+  plan: JobPlan,
+  parameters: NetworkParameters,
+  lane: number,
+): LaneRules {
+  return {
+    seats: plan.seats,
+    adversarial: plan.adversarial,
+    faulty: faultyMax(plan.seats),
+    loss: ratio(1n, 10n ** BigInt(record.lossExponent)),
+    lanesMax: plan.lanesMax,
+    perLane: plan.perLane,
+    lane,
+    lanes: plan.lanes,
+    items: record.items,
+    subtasks: record.subtasks,
+    fuelItem: record.fuelItem,
+    drawnMs: plan.drawnMs,
+    commitWindowMs: commitWindowMs(
+      parameters.commitWindowMs,
+      record.slowItemMs,
+      record.items,
+      plan.lanes,
+    ),
+    revealWindowMs: parameters.revealWindowMs,
+    openingWindowMs: parameters.openingWindowMs,
+    waves: record.waves,
+  };
+}
+
+/**
+ * What the record keeps of a lane.
+ * @see spec/protocol/ledger.md L39
+ */
+export function closeLane(lane: LaneState): ClosedLane {
+  mark('L39');
+  const claim = lane.accepted === null ? null : lane.claims[lane.accepted]!;
+  return { outcome: lane.outcome, claim, ...closedParts(lane) };
+}
+
+function closedParts({
+  closed,
+  waves,
+  slots,
+  log,
+}: LaneState | HiddenLane): Omit<ClosedLane, 'outcome' | 'claim'> {
+  const seats = slots.map(({ wave }) => wave);
+  return {
+    closed,
+    waves: waves.map(({ base, skippedViews, reopened, commitClose }, number) => ({
+      base,
+      skippedViews,
+      reopened,
+      seats: seats.filter((wave) => wave === number).length,
+      commitClose,
+    })),
+    logRoot: listRoot(log.map((entry) => logEntryCodec.encode(entry))),
+    logSize: log.length,
+  };
+}
+
+/** The rules of one lane in a network of version 2. @see spec/protocol/hidden.md H26 */
+export function hiddenRules(
+  id: Uint8Array,
+  record: JobRecord,
+  parameters: NetworkParameters,
+  lane: number,
+): HiddenRules {
+  mark('H26');
+  const plan = record.plan!;
+  const { slowItemMs, items, spare = 0 } = record;
+  const itemsOfLane = Math.floor((items + plan.lanes - 1) / plan.lanes);
+  return {
+    ...laneRules(record, plan, parameters, lane),
+    job: id,
+    needsValue: record.tier === 'ledger',
+    perLane: withoutSpare(plan.perLane, spare),
+    commitWindowMs: parameters.commitWindowMs + slowWindowFactor * slowItemMs * itemsOfLane,
+  };
+}
+
+/** A hidden lane waits so many times as long as its items may take before others are drawn. */
+const slowWindowFactor = 2;
+
+/** What the record keeps of a hidden lane. */
+export function closeHidden(lane: HiddenLane): ClosedLane {
+  return {
+    outcome: lane.outcome,
+    claim: acceptedClaim(lane),
+    ...closedParts(lane),
+  };
+}

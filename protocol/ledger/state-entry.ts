@@ -1,0 +1,217 @@
+/** Decodes the state entry under a key for people. */
+
+import { hex, sameBytes, utf8 } from '../brand.ts';
+import { tryDecode } from '../codec/codec.ts';
+import { CodecError } from '../codec/error.ts';
+import { hiddenLaneCodec } from '../lane/hidden/lane.ts';
+import { laneCodec } from '../lane/revealed/lane.ts';
+import { heldIn, ownedEntryCodec } from '../machine/value.ts';
+import { formatCid, isCid } from '../merkle/cid.ts';
+import { emptyMap, mapUpdate } from '../merkle/map.ts';
+import { digestBytes, publicKeyBytes } from '../params.ts';
+import { type JobState, recordCodec } from './jobs/record.ts';
+import { machineCodec } from './machines/store.ts';
+import { type RecentBlock, recentHeightCount, StateCursor, seatCodec } from './state.ts';
+
+/** A decoded entry of the state. */
+export type StateReading =
+  | { readonly kind: 'account'; readonly tokens: bigint }
+  | {
+      readonly kind: 'job';
+      readonly state: JobState;
+      /** Stable code of why the job is where it is. */
+      readonly reason: string;
+      readonly includedHeight: number;
+      /** Null as long as it runs. */
+      readonly endedHeight: number | null;
+    }
+  | { readonly kind: 'lane'; readonly outcome: string; readonly waves: number }
+  | { readonly kind: 'seat'; readonly publicKey: Uint8Array }
+  | ({ readonly kind: 'recent' } & RecentBlock)
+  | { readonly kind: 'entry'; readonly text: string; readonly capabilities: number }
+  | { readonly kind: 'machine'; readonly program: string; readonly lossExponent: number }
+  | { readonly kind: 'nonce'; readonly used: boolean }
+  | { readonly kind: 'jobs'; readonly ids: readonly Uint8Array[] };
+
+/**
+ * What a key and its value come to, by the state at a height; null for kinds of keys that only
+ * the ledger itself reads, for keys that hold nothing, and for values that no ledger writes.
+ * An account that is not there has no tokens, a nonce that is not there is unused.
+ */
+export function readStateEntry(
+  key: Uint8Array,
+  value: Uint8Array | null,
+  height: number,
+): StateReading | null {
+  const known = readStateKey(key);
+  if (known === null) return null;
+  try {
+    return entryOf(known, key, value, height);
+  } catch (error) {
+    if (error instanceof CodecError) return null;
+    throw error;
+  }
+}
+
+function entryOf(
+  { kind, parts }: StateKey,
+  key: Uint8Array,
+  value: Uint8Array | null,
+  height: number,
+): StateReading | null {
+  const cursor = new StateCursor(mapUpdate(emptyMap, [{ key, value }]));
+  switch (kind) {
+    case 'account':
+      return { kind, tokens: cursor.tokens(parts[0]!) };
+    case 'nonce':
+      return { kind, used: cursor.usedNonce(parts[0]!, toNumber(parts[1]!)) };
+    case 'open':
+      return { kind: 'jobs', ids: cursor.open() };
+    case 'ordered':
+      return { kind: 'jobs', ids: cursor.ordered() };
+    case 'recent': {
+      const block = recentBlock(cursor, toNumber(parts[0]!), height);
+      return block && { kind, ...block };
+    }
+    case 'job': {
+      const record = value && tryDecode(recordCodec, value);
+      if (record === null) return null;
+      const { state, reason, includedHeight, ended } = record;
+      return { kind, state, reason, includedHeight, endedHeight: ended };
+    }
+    case 'lane': {
+      const lane = value && (tryDecode(laneCodec, value) ?? tryDecode(hiddenLaneCodec, value));
+      return lane && { kind, outcome: lane.outcome, waves: lane.waves.length };
+    }
+    case 'entry': {
+      const entry = value && ownedEntryCodec.decode(value);
+      return entry && { kind, text: entry.value.text, capabilities: heldIn(entry).length };
+    }
+    case 'machine': {
+      const machine = value && machineCodec.decode(value);
+      if (machine === null || !isCid(machine.program)) return null;
+      return { kind, program: formatCid(machine.program), lossExponent: machine.lossExponent };
+    }
+    case 'seat': {
+      const seat = value && tryDecode(seatCodec, value);
+      return seat && { kind, publicKey: seat.publicKey };
+    }
+    default:
+      return null;
+  }
+}
+
+/** The block at a place: of the last two heights there, the highest that the state knows of. */
+function recentBlock(cursor: StateCursor, place: bigint, height: number): RecentBlock | null {
+  if (place >= BigInt(recentHeightCount)) return null;
+  const turn = Math.floor(height / recentHeightCount) * recentHeightCount;
+  for (const base of [turn, turn - recentHeightCount]) {
+    const at = base + Number(place);
+    const found = at < 0 || at > height ? null : cursor.recent(at);
+    if (found !== null) return found;
+  }
+  return null;
+}
+
+// Parse keys of the state, and format them as text.
+
+/** A part of a key: bytes, written in hexadecimal, or 8 bytes, written as a decimal number. */
+type Part = { readonly bytes: number; readonly decimal: boolean };
+
+const digest: Part = { bytes: digestBytes, decimal: false };
+const publicKey: Part = { bytes: publicKeyBytes, decimal: false };
+const number: Part = { bytes: 8, decimal: true };
+/** The rest of a key: a text, written as in a URL. */
+const name: Part = { bytes: 0, decimal: false };
+
+/** Parts of the keys of each kind, as `stateKeys` makes them. */
+const kinds = {
+  job: [digest],
+  lane: [digest, number],
+  account: [publicKey],
+  seat: [number],
+  /** The number is the block's height modulo the count of heights that are remembered. */
+  recent: [number],
+  nonce: [publicKey, number],
+  expiries: [number],
+  expiry: [number, number],
+  ordered: [],
+  open: [],
+  due: [number],
+  undrawn: [],
+  drawn: [],
+  leaving: [number],
+  epoch: [],
+  seats: [digest],
+  members: [],
+  heard: [],
+  changes: [],
+  bonds: [],
+  sets: [],
+  machine: [digest],
+  entry: [digest, name],
+  batch: [number],
+  revoked: [digest],
+  task: [digest],
+  result: [digest],
+  queue: [number],
+  wake: [number],
+  random: [],
+  counters: [],
+} as const satisfies Readonly<Record<string, readonly Part[]>>;
+
+/** What a key of the state is of. */
+export type StateKeyKind = keyof typeof kinds;
+export const stateKeyKinds = Object.keys(kinds) as readonly StateKeyKind[];
+
+/** A parsed key. */
+export type StateKey = {
+  readonly kind: StateKeyKind;
+  /** Its parts in order, as bytes. */
+  readonly parts: readonly Uint8Array[];
+};
+
+/** Parses a key; null for bytes that the ledger never writes to. */
+export function readStateKey(key: Uint8Array): StateKey | null {
+  for (const kind of stateKeyKinds) {
+    const front = frontOf(kind);
+    const parts: readonly Part[] = kinds[kind];
+    const length = parts.reduce((sum, { bytes }) => sum + bytes, front.length);
+    const fits = parts.includes(name) ? key.length > length : key.length === length;
+    if (!fits || !sameBytes(key.subarray(0, front.length), front)) continue;
+    let at = front.length;
+    return { kind, parts: parts.map(({ bytes }) => key.subarray(at, (at += bytes || key.length))) };
+  }
+  return null;
+}
+
+/**
+ * A key as text: `account/2f…`, `job/9c…`, `lane/9c…/0`, `seat/3`, `open`. Numbers are decimal,
+ * other bytes hexadecimal, and so is the whole of a key of no known kind. Two keys have two texts.
+ */
+export function formatStateKey(key: Uint8Array): string {
+  const known = readStateKey(key);
+  if (known === null) return hex(key);
+  const { kind, parts } = known;
+  const shapes: readonly Part[] = kinds[kind];
+  const words = parts.map((part, at) =>
+    shapes[at] === name ? escaped(part) : shapes[at]!.decimal ? `${toNumber(part)}` : hex(part),
+  );
+  return [kind, ...words].join('/');
+}
+
+function escaped(text: Uint8Array): string {
+  return String.fromCharCode(...text).replace(
+    /[^\w./-]/g,
+    (byte) => `%${hex(Uint8Array.of(byte.charCodeAt(0)))}`,
+  );
+}
+
+function frontOf(kind: StateKeyKind): Uint8Array {
+  return utf8(kinds[kind].length === 0 ? kind : `${kind}/`);
+}
+
+/** The number that 8 bytes of a key stand for. */
+export function toNumber(bytes: Uint8Array): bigint {
+  return new DataView(bytes.buffer, bytes.byteOffset, 8).getBigUint64(0);
+}

@@ -1,0 +1,292 @@
+/** Checks that the job record of a receipt is final: network, votes, record and headers. */
+import { assert, mark } from '../assert.ts';
+import { hex, sameBytes } from '../brand.ts';
+import { tryDecode } from '../codec/codec.ts';
+import type { Digest } from '../crypto/hash.ts';
+import type { CryptoSuite } from '../crypto/suite.ts';
+import { jobId } from '../job/job.ts';
+import { hasEpochs } from '../ledger/epochs/epoch-change.ts';
+import {
+  type Genesis,
+  genesisCodec,
+  networkId,
+  type Seat,
+  seatSetHash,
+} from '../ledger/genesis.ts';
+import { type Header, headerHash } from '../ledger/header.ts';
+import { hidesClaims, type JobPlan, type JobRecord, recordCodec } from '../ledger/jobs/record.ts';
+import { stateKeys } from '../ledger/state.ts';
+import { verifyInclusion } from '../merkle/list.ts';
+import { verifyMapProof } from '../merkle/proof.ts';
+import { isKnownVersion } from '../params.ts';
+import { isFuture, whyImpossible } from './chain-time.ts';
+import { type CheckOutcome, fails, holds, untold } from './finding.ts';
+import { followHandovers, type SeatSet } from './handover.ts';
+import { neededHeights } from './heights.ts';
+import { genesisHeader } from './network.ts';
+import type { Receipt } from './receipt.ts';
+import { otherSuccession, staleSeats } from './renewal.ts';
+import { type Signers, signersOf } from './signers.ts';
+import { isDevGenesis, sameSeats, type Trust } from './trust.ts';
+import { finalVotesFault } from './votes.ts';
+
+/** The network of a receipt or state proof. */
+export type Network = {
+  readonly genesis: Genesis;
+  readonly id: Digest;
+  readonly suite: CryptoSuite;
+  /** Its seats with their digest: those of the genesis, or of the epoch that drew a job. */
+  readonly seats: readonly Seat[];
+  readonly seatSet: Digest;
+  /** Whether the reader trusts it. */
+  readonly known: boolean;
+};
+
+/** @see spec/protocol/receipt.md V12 to V15 */
+export function checkNetwork(
+  carried: { readonly genesis: Uint8Array; readonly version?: number },
+  trust: Trust | null,
+  suite: CryptoSuite,
+): CheckOutcome<Network> {
+  const genesis = tryDecode(genesisCodec, carried.genesis);
+  if (genesis === null) {
+    mark('V13');
+    return untold('AUDIT_GENESIS', 'the genesis in it cannot be decoded by this version');
+  }
+  const id = networkId(genesis);
+  const { seats } = genesis;
+  const network = { genesis, id, suite, seats, seatSet: seatSetHash(0, seats) };
+  const name = `network ${short(id)} of ${seats.length} seats`;
+  const isOfReceipt = carried.version === undefined || carried.version === genesis.version;
+  if (!isKnownVersion(genesis.version) || !isOfReceipt) {
+    mark('V13');
+    return untold('AUDIT_NETWORK_VERSION', `${name} is of version ${genesis.version}`);
+  }
+  const unknown = (code: string, because: string): CheckOutcome<Network> => {
+    mark('V14');
+    return untold(code, because, { ...network, known: false });
+  };
+  if (trust === null)
+    return unknown('AUDIT_NO_TRUST', `it is of ${name}, and no trust file says which to believe`);
+  if (trust.kind === 'dev') {
+    mark('V12');
+    if (!isDevGenesis(genesis))
+      return unknown('AUDIT_OTHER_NETWORK', `${name} is not a development network`);
+    mark('V15');
+    const because = `${name}; dev keys are public: anyone could have made this file, with any content`;
+    return holds(because, { ...network, known: true });
+  }
+  if (!sameBytes(trust.network, id))
+    return unknown(
+      'AUDIT_OTHER_NETWORK',
+      `${name}, but the trust file is of ${short(trust.network)}`,
+    );
+  const agrees =
+    sameBytes(trust.headerHash, headerHash(genesisHeader(genesis))) &&
+    sameSeats(trust.seats, genesis.seats);
+  if (!agrees)
+    return unknown(
+      'AUDIT_TRUST_CONTRADICTION',
+      `the trust file names ${name}, but not its header and seats`,
+    );
+  mark('V15');
+  return holds(`${name}, as in the trust file`, { ...network, known: true });
+}
+
+/** The first digits of a digest, for people. */
+export function short(digest: Uint8Array): string {
+  return hex(digest).slice(0, 12);
+}
+
+/** A final header, and the sets of seats from the genesis up to it. */
+export type Finality = {
+  readonly final: Header;
+  readonly sets: readonly SeatSet[];
+  readonly signers: Signers;
+};
+
+/** @see spec/protocol/receipt.md V16, V17 */
+export function checkFinality(
+  { final, votes, handovers = [] }: Pick<Receipt, 'final' | 'votes' | 'handovers'>,
+  network: Network,
+  trust: Trust | null,
+  nowMs: number | undefined,
+): CheckOutcome<Finality> {
+  const first = { digest: network.seatSet, seats: network.seats };
+  const sets = followHandovers(first, handovers, network);
+  if (typeof sets === 'string') return fails('AUDIT_HANDOVER', sets);
+  const last = sets.at(-1)!;
+  const strange = foreign(final, network, [last]);
+  if (strange !== null) {
+    mark('V16');
+    return fails('AUDIT_FINAL_HEADER', `the final header ${strange}`);
+  }
+  const wrong = finalVotesFault(final, votes, last.seats, network);
+  if (wrong !== null) {
+    mark('V16');
+    return fails('AUDIT_CERTIFICATE', `the Final votes for height ${final.height}: ${wrong}`);
+  }
+  const { genesis } = network;
+  const signed = [...handovers.map(({ header }) => header), final];
+  for (const header of signed) {
+    const never = whyImpossible(header, genesis);
+    if (never !== null)
+      return fails('AUDIT_IMPOSSIBLE_HEADER', `the header of height ${header.height} ${never}`);
+  }
+  const signers = signersOf(genesis, sets, network.known ? trust : null, nowMs);
+  const finality = { final, sets, signers };
+  const early = signed.find(({ timeMs }) => isFuture(timeMs, genesis, nowMs));
+  if (early !== undefined) {
+    const minutes = Math.floor((early.timeMs - nowMs!) / 60_000);
+    const because = `the header of height ${early.height} is dated ${minutes} minutes after now`;
+    return untold('AUDIT_FUTURE', because, finality);
+  }
+  if (trust?.kind === 'checkpoint' && network.known) {
+    if (isFuture(trust.renewed?.timeMs ?? 0, genesis, nowMs))
+      return untold('AUDIT_FUTURE', 'the trust file was renewed to a time after now', finality);
+    const other = otherSuccession(trust, { final, handovers });
+    if (other !== null) return fails('AUDIT_OTHER_SUCCESSION', other);
+    const stale = staleSeats(trust, { final, handovers }, genesis, nowMs);
+    if (stale !== null) return untold(stale.code, stale.because, finality);
+  }
+  mark('V17');
+  const { epoch, height } = final;
+  const crossed = `; epochs 0 to ${epoch}, in which the seats changed ${timesText(handovers.length)}`;
+  return holds(
+    `${votes.length} of ${last.seats.length} seats signed height ${height}, ` +
+      `${short(headerHash(final))}, as final${epoch === 0 ? '' : crossed}`,
+    finality,
+  );
+}
+
+function timesText(count: number): string {
+  return count === 1 ? 'once' : `${count} times`;
+}
+
+/** Why a header belongs to another network, or to seats that are not among `sets`; null if it does not. */
+function foreign(
+  { network, epoch, seatSetHash: digest }: Header,
+  { id, genesis }: Network,
+  sets: readonly SeatSet[],
+): string | null {
+  if (!sameBytes(network, id)) return 'is of another network';
+  if (epoch !== 0 && !hasEpochs({ genesis }))
+    return `is of epoch ${epoch}, but there is only epoch 0`;
+  if (!sets.some((set) => sameBytes(set.digest, digest))) return 'names another seat set';
+  return null;
+}
+
+/** The job as the final state has it. */
+export type ProvedRecord = {
+  readonly id: Digest;
+  readonly record: JobRecord;
+  readonly plan: JobPlan;
+  readonly ended: number;
+};
+
+/** @see spec/protocol/receipt.md V18, V19 */
+export function checkRecord(receipt: Receipt, final: Header): CheckOutcome<ProvedRecord> {
+  const id = jobId(receipt.job.job);
+  const wrong = (code: string, because: string): CheckOutcome<never> => {
+    mark('V18');
+    return fails(code, because);
+  };
+  const record = tryDecode(recordCodec, receipt.record);
+  const root = record === null ? final.stateRoot : recordRoot(receipt, record, final);
+  if (!verifyMapProof(root, stateKeys.job(id), receipt.record, receipt.recordProof))
+    return wrong('AUDIT_RECORD_PROOF', `the final state has no such record of job ${short(id)}`);
+  if (record === null) return wrong('AUDIT_RECORD', 'the record of the job cannot be decoded');
+  const { plan, ended, lanes, state } = record;
+  if (plan === null || ended === null || (state !== 'settled' && state !== 'failed'))
+    return wrong('AUDIT_JOB_UNFINISHED', `the job is ${state}: such a job has no receipt`);
+  const whole =
+    record.includedHeight >= 1 &&
+    lanes.length === plan.lanes &&
+    ended === Math.max(...lanes.map(({ closed }) => closed ?? Number.POSITIVE_INFINITY)) &&
+    lanes.every(
+      ({ outcome, claim, waves }) =>
+        outcome === 'accepted' &&
+        claim !== null &&
+        waves.length > 0 &&
+        waves.every(({ base }) => base >= 1),
+    ) &&
+    ended <= final.height;
+  if (!whole)
+    return wrong('AUDIT_RECORD', 'the record does not tell of lanes that were all accepted');
+  const failed = lanes.some(({ claim }) => claim!.valueCid === null);
+  const [end, reason] = failed ? ['failed', 'JOB_ITEM_FAILED'] : ['settled', 'JOB_SETTLED'];
+  if (state !== end || record.reason !== reason)
+    return wrong('AUDIT_RECORD', `the record says ${state}, but its lanes say ${end}`);
+  mark('V19');
+  const fuel = lanes.reduce((sum, { claim }) => sum + claim!.mapFuel, 0n);
+  const because =
+    `job ${short(id)} is ${state} since height ${ended}, by the final state root; ` +
+    `one execution of its items took ${fuel} units of fuel`;
+  return holds(because, { id, record, plan, ended });
+}
+
+/**
+ * The state root that proves a record. In networks of version 2 it is that of the block that ended
+ * the job, because records leave the state later; {@link checkHistory} proves that block.
+ * @see spec/protocol/receipt.md V70
+ */
+function recordRoot({ headers }: Receipt, record: JobRecord, final: Header): Uint8Array {
+  if (!hidesClaims(record) || record.ended === final.height) return final.stateRoot;
+  mark('V70');
+  const carried = headers.find(({ header }) => header.height === record.ended);
+  return carried?.header.stateRoot ?? final.stateRoot;
+}
+
+/** The header at a height that the receipt depends on. */
+export type HeaderAt = (height: number) => Header;
+
+/** @see spec/protocol/receipt.md V20, V21 */
+export function checkHistory(
+  receipt: Receipt,
+  network: Network,
+  sets: readonly SeatSet[],
+  { record, ended }: ProvedRecord,
+): CheckOutcome<HeaderAt> {
+  const { final, headers } = receipt;
+  const wrong = (because: string): CheckOutcome<never> => {
+    mark('V20');
+    return fails('AUDIT_HISTORY', because);
+  };
+  const needed = neededHeights({ record, ended, anchorHeight: receipt.job.job.anchorHeight });
+  if (needed.at(-1)! > final.height) return wrong('the record tells of blocks above the final one');
+  const below = needed.filter((height) => height < final.height);
+  const carried = headers.map(({ header }) => header.height);
+  if (below.length !== carried.length || below.some((height, at) => height !== carried[at]))
+    return wrong(`needs the headers ${below.join(' ')}, but carries ${carried.join(' ')}`);
+  const first = genesisHeader(network.genesis);
+  const known = new Map<number, Header>([
+    [0, first],
+    [final.height, final],
+  ]);
+  const proved = [{ header: first, proof: receipt.genesisProof }, ...headers];
+  for (const { header, proof } of proved) {
+    const { height } = header;
+    const strange = foreign(header, network, sets);
+    if (strange !== null) return wrong(`the header of height ${height} ${strange}`);
+    const claim = { root: final.historyRoot, size: final.height, index: height, proof };
+    if (!verifyInclusion({ ...claim, leaf: headerHash(header) }))
+      return wrong(`the header of height ${height} is not under the history root of the final one`);
+    known.set(height, header);
+  }
+  mark('V21');
+  return holds(
+    `header 0 and ${headers.length} others lie under the history root of height ${final.height}`,
+    (height) => known.get(height)!,
+  );
+}
+
+/** The network with the seats that drew a job: they are those of its block. */
+export function networkOfJob(
+  network: Network,
+  sets: readonly SeatSet[],
+  { seatSetHash: digest }: Header,
+): Network {
+  const own = sets.find((set) => sameBytes(set.digest, digest));
+  assert(own !== undefined, 'the headers of the history are of known seats');
+  return { ...network, seats: own.seats, seatSet: own.digest };
+}

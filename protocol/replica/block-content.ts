@@ -1,0 +1,224 @@
+/** Which jobs and statements may wait in the pool, and what a leader offers to a block. */
+
+import { mark } from '../assert.ts';
+import { type Hex, hex, sameBytes } from '../brand.ts';
+import { lifeFits } from '../job/admit.ts';
+import type { Job, SignedJob } from '../job/job.ts';
+import type { SignedStatement, Statement, StatementKind } from '../job/statement.ts';
+import { sameClaim } from '../lane/revealed/lane.ts';
+import type { BlockItem } from '../ledger/block.ts';
+import type { ChainState, LedgerRules } from '../ledger/chain.ts';
+import { refusalOf, unlessFault } from '../ledger/item-fault.ts';
+import { entryOf } from '../ledger/jobs/entry-fee.ts';
+import { jobEscrow } from '../ledger/jobs/order.ts';
+import { hidesClaims } from '../ledger/jobs/record.ts';
+import { StateCursor } from '../ledger/state.ts';
+import { blockItemCountMax, blockJobCountMax } from '../params.ts';
+import type { Pool, PooledJob } from './mempool.ts';
+import type { ReplicaState } from './state.ts';
+import { offeredTransactions } from './transactions.ts';
+
+/** Items that are offered at most: a block that refuses some of them is filled all the same. */
+const offeredJobCountMax = 2 * blockJobCountMax;
+const offeredStatementCountMax = 2 * blockItemCountMax;
+
+/**
+ * Why a job cannot wait here for its order, or null. Its signature has been judged. Anybody can
+ * sign jobs: only one that the chain could order now is kept, so that junk costs its author money.
+ * @see spec/protocol/replica.md R35, R36
+ */
+export function jobFault(state: ReplicaState, { job }: SignedJob, own: boolean): string | null {
+  return refusalOf(() => finalFault(state, job, own));
+}
+
+function finalFault(state: ReplicaState, job: Job, own: boolean): string | null {
+  const { final } = state;
+  const cursor = new StateCursor(final.map);
+  if (job.includeByMs <= final.header.timeMs) return 'JOB_NOT_INCLUDED_IN_TIME';
+  if (cursor.usedNonce(job.submitter, job.nonce)) return 'JOB_REPLAYED';
+  const anchorMs = anchorTime(state, cursor, job);
+  if (anchorMs === null) return 'JOB_ANCHOR_UNKNOWN';
+  if (!lifeFits(job.includeByMs, anchorMs)) return 'JOB_LIVES_TOO_LONG';
+  // A submitter's own node waits with it for an escrow that is still out.
+  return own ? null : paymentFault(state, job);
+}
+
+/** Why the submitter of a job cannot pay for it by the final state, or null. */
+export function paymentFault({ final, rules: { ledger } }: ReplicaState, job: Job): string | null {
+  const tokens = new StateCursor(final.map).tokens(job.submitter);
+  const entry = entryOf(job, openJobs(final).size, tokens, ledger);
+  if (typeof entry === 'string') return entry;
+  return tokens < jobEscrow(job, ledger) + entry.tokens ? 'JOB_ESCROW' : null;
+}
+
+/** Chain time of a job's anchor: a recent final block, or one above that is at hand. */
+function anchorTime(state: ReplicaState, cursor: StateCursor, job: Job): number | null {
+  const { final, tree } = state;
+  if (sameBytes(job.anchorHash, final.hash)) return final.header.timeMs;
+  const recent = cursor.recent(job.anchorHeight);
+  if (recent !== null && sameBytes(recent.hash, job.anchorHash)) return recent.timeMs;
+  return tree.get(hex(job.anchorHash))?.header.timeMs ?? null;
+}
+
+/** Whether a statement is in a chain, or can never be in it or in one that grows from it. */
+export function isOrdered(cursor: StateCursor, { statement }: SignedStatement): boolean {
+  return unlessFault(
+    () => isPast(cursor, statement),
+    () => true,
+  );
+}
+
+function isPast(cursor: StateCursor, statement: Statement): boolean {
+  const record = cursor.job(statement.job);
+  if (record === null) return false;
+  if (record.ended !== null) return true;
+  if (!cursor.hasLane(statement.job, statement.lane)) return record.plan !== null;
+  return hidesClaims(record) ? isUnshown(cursor, statement) : isShown(cursor, statement);
+}
+
+function isShown(cursor: StateCursor, statement: Statement): boolean {
+  const lane = cursor.lane(statement.job, statement.lane)!;
+  if (lane.outcome !== 'open') return true;
+  const wave = lane.waves[statement.wave];
+  if (wave === undefined) return false;
+  const slot = lane.slots.find((one) => one.wave === statement.wave && one.seat === statement.seat);
+  if (slot === undefined || !sameBytes(wave.drawId, statement.drawId)) return true;
+  switch (statement.kind) {
+    case 'commit':
+      return (
+        wave.commitClose !== null ||
+        slot.equivocated ||
+        slot.abstained !== null ||
+        (slot.commit !== null && sameBytes(slot.commit, statement.digest))
+      );
+    case 'abstain':
+      return slot.abstained !== null || slot.commit !== null;
+    case 'reveal':
+      return (
+        slot.claim !== null ||
+        slot.equivocated ||
+        (wave.commitClose !== null && slot.commit === null)
+      );
+    case 'open':
+      return slot.opened || slot.wave === 0 || wave.closed !== null;
+    default:
+      return true;
+  }
+}
+
+function isUnshown(cursor: StateCursor, statement: Statement): boolean {
+  const lane = cursor.hidden(statement.job, statement.lane)!;
+  if (lane.outcome !== 'open') return true;
+  const wave = lane.waves[statement.wave];
+  if (wave === undefined) return false;
+  const slot = lane.slots.find((one) => one.wave === statement.wave && one.seat === statement.seat);
+  if (slot === undefined || !sameBytes(wave.drawId, statement.drawId)) return true;
+  const { commit, equivocated, abstained, name } = slot;
+  const isLate = wave.commitClose !== null && commit === null;
+  switch (statement.kind) {
+    case 'commit':
+      return (
+        wave.commitClose !== null ||
+        equivocated ||
+        abstained !== null ||
+        (commit !== null && sameBytes(commit, statement.digest))
+      );
+    case 'abstain':
+      return abstained !== null || commit !== null;
+    case 'name':
+      return name !== null || equivocated || isLate;
+    case 'publish':
+      return (
+        equivocated ||
+        isLate ||
+        lane.published.some(({ claim }) => sameClaim(claim, statement.claim))
+      );
+    default:
+      return true;
+  }
+}
+
+/** Whether the next block on a chain may have a place for a statement, as far as is seen at once. */
+function isPlaceable(cursor: StateCursor, signed: SignedStatement): boolean {
+  const { job, lane, wave } = signed.statement;
+  if (isOrdered(cursor, signed) || !cursor.hasLane(job, lane)) return false;
+  const isHidden = hidesClaims(cursor.job(job)!);
+  const { waves } = isHidden ? cursor.hidden(job, lane)! : cursor.lane(job, lane)!;
+  return waves[wave] !== undefined;
+}
+
+const ranks: Partial<Record<StatementKind, number>> = { name: 1, publish: 2 };
+
+/** Statements that rest on others of the same block have a higher rank and come after them. */
+export function rankOf({ statement }: SignedStatement): number {
+  return ranks[statement.kind] ?? 0;
+}
+
+/** Jobs that wait, the best paid first, among equals the oldest. */
+function byFee({ jobs }: Pool): readonly PooledJob[] {
+  const waiting = [...jobs.values()];
+  const { fee } = waiting[0]?.signed.job ?? { fee: 0n };
+  if (waiting.every(({ signed }) => signed.job.fee === fee)) return waiting;
+  return waiting.sort((a, b) =>
+    a.signed.job.fee < b.signed.job.fee ? 1 : a.signed.job.fee > b.signed.job.fee ? -1 : 0,
+  );
+}
+
+/** Whether the next block on a chain draws lanes. */
+export function awaitsDraw({ map }: ChainState): boolean {
+  const cursor = new StateCursor(map);
+  return cursor.ordered().length > 0 || cursor.undrawn().length > 0;
+}
+
+/** Whether the next block on a chain could order a job. */
+export function isOrderable(
+  { header, map }: Pick<ChainState, 'header' | 'map'>,
+  job: Job,
+): boolean {
+  return (
+    job.includeByMs > header.timeMs && !new StateCursor(map).usedNonce(job.submitter, job.nonce)
+  );
+}
+
+/**
+ * What a leader offers to a block on `parent`: statements first, because running jobs end before
+ * new ones begin; then transactions, which may bring the tokens for a job. Items that would be refused
+ * are left out before any signature is checked.
+ * @see spec/protocol/replica.md R39, account.md Q18
+ */
+export function offeredItems(
+  pool: Pool,
+  parent: ChainState,
+  rules: LedgerRules,
+): readonly BlockItem[] {
+  mark('R39');
+  const cursor = new StateCursor(parent.map);
+  const statements: SignedStatement[] = [];
+  for (const { signed } of pool.statements.values()) {
+    if (statements.length >= offeredStatementCountMax) break;
+    if (isPlaceable(cursor, signed)) statements.push(signed);
+  }
+  const items: BlockItem[] = statements
+    .sort((a, b) => rankOf(a) - rankOf(b))
+    .map((signed) => ({ kind: 'statement', signed }));
+  items.push(...offeredTransactions(pool.transactions, parent, rules));
+  const end = items.length + offeredJobCountMax;
+  for (const { signed } of byFee(pool)) {
+    if (items.length >= end) break;
+    if (isOrderable(parent, signed.job)) items.push({ kind: 'job', signed });
+  }
+  return items;
+}
+
+// A chain never changes: what is open in it is looked up once.
+const known = new WeakMap<ChainState, ReadonlySet<Hex>>();
+
+/** Jobs that are open at a block of a chain, by id. */
+export function openJobs(chain: ChainState): ReadonlySet<Hex> {
+  let open = known.get(chain);
+  if (open === undefined) {
+    open = new Set(new StateCursor(chain.map).open().map(hex));
+    known.set(chain, open);
+  }
+  return open;
+}

@@ -1,0 +1,99 @@
+/** Brings evidence of an equivocation before the ledger. */
+import { type ActionOf, type Transaction, transactionMessage } from '../account/transaction.ts';
+import { mark } from '../assert.ts';
+import { hex, sameBytes, utf8 } from '../brand.ts';
+import { type Vote, voteCodec } from '../consensus/message.ts';
+import { type SignedStatement, signedStatementCodec } from '../job/statement.ts';
+import { hasEpochs } from '../ledger/epochs/epoch-change.ts';
+import { type Proposal, sealedHeaderCodec } from '../ledger/header.ts';
+import { jobLifeMsMax } from '../params.ts';
+import type { ReplicaState } from './state.ts';
+import { insertTransaction, transactionFault } from './transactions.ts';
+import { blockId } from './tree.ts';
+
+/** Accuses the seat of two votes that exclude each other. */
+export function accuseVoter(state: ReplicaState, first: Vote, second: Vote): void {
+  accuse(
+    state,
+    first.seat,
+    'votes',
+    [first, second].map((vote) => voteCodec.encode(vote)),
+  );
+}
+
+/** Accuses the leader of a view if another header of that view is known. */
+export function checkProposer(state: ReplicaState, proposal: Proposal): void {
+  if (!canAccuse(state)) return;
+  const { epoch, view, proposer } = proposal.header;
+  const own = blockId(proposal.header);
+  for (const blocks of [state.tree, state.orphans])
+    for (const [id, other] of blocks) {
+      if (other.header.view !== view || other.header.epoch !== epoch || id === own) continue;
+      const both = [other, proposal].map(({ header, signature }) =>
+        sealedHeaderCodec.encode({ header, signature }),
+      );
+      accuse(state, proposer, 'proposals', both);
+      return;
+    }
+}
+
+/** Accuses the seat of a commit if the pool has another one for the same draw. */
+export function checkCommitter(state: ReplicaState, signed: SignedStatement): void {
+  if (signed.statement.kind !== 'commit' || !canAccuse(state)) return;
+  const { job, lane, seat, drawId, digest } = signed.statement;
+  const { ofLane, statements } = state.pool;
+  for (const id of ofLane.get(`${hex(job)}/${lane}`) ?? []) {
+    const other = statements.get(id)!.signed;
+    const { statement } = other;
+    if (statement.kind !== 'commit' || statement.seat !== seat) continue;
+    if (sameBytes(statement.drawId, drawId) && !sameBytes(statement.digest, digest))
+      accuse(
+        state,
+        seat,
+        'commits',
+        [other, signed].map((one) => signedStatementCodec.encode(one)),
+      );
+  }
+}
+
+function canAccuse({ rules: { keys, ledger } }: ReplicaState): boolean {
+  return keys !== null && hasEpochs(ledger);
+}
+
+/**
+ * Every replica that has seen both messages accuses; the ledger takes the first accusation, and the
+ * others leave the pool.
+ * @see spec/protocol/epochs.md G45
+ */
+function accuse(
+  state: ReplicaState,
+  seat: number,
+  about: ActionOf<'accuse'>['about'],
+  [first, second]: readonly Uint8Array[],
+): void {
+  if (!canAccuse(state)) return;
+  const { rules, final } = state;
+  const { transactions } = state.pool;
+  const [keys, { ledger }] = [rules.keys!, rules];
+  mark('G45');
+  // One nonce for all lies of a seat, so that they cannot crowd out the evidence against others.
+  const secret = keys.keyedHash(utf8(`accuse/${ledger.epoch}/${seat}`));
+  const nonce = new DataView(secret.buffer, secret.byteOffset, 8).getBigUint64(0);
+  for (const id of transactions.own) {
+    const sent = transactions.waiting.get(id)!.transaction;
+    if (sent.nonce === nonce && sameBytes(sent.account, keys.publicKey)) return;
+  }
+  const transaction: Transaction = {
+    network: ledger.network,
+    account: keys.publicKey,
+    nonce,
+    latestMs: final.header.timeMs + jobLifeMsMax,
+    price: 0n,
+    actions: [{ kind: 'accuse', about, first: first!, second: second! }],
+  };
+  const signed = { transaction, signature: keys.sign(transactionMessage(transaction)) };
+  const fault = transactionFault(final, signed, ledger);
+  // The final state may not know this epoch yet. But commits can be about a job that never was.
+  if (fault === 'EVIDENCE_KNOWN' || (fault !== null && about === 'commits')) return;
+  insertTransaction(transactions, signed, true);
+}

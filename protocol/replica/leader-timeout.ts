@@ -1,0 +1,57 @@
+/** How long a replica waits for the block of another leader. Nothing here bears on agreement. */
+import { mark } from '../assert.ts';
+import { parentOf } from '../consensus/chain.ts';
+import { isClosed } from '../ledger/epochs/epoch-change.ts';
+import { busyDueAt } from './propose.ts';
+import type { ReplicaState } from './state.ts';
+import { chainAt } from './tree.ts';
+
+/** Views that pass without a vote of a seat before it can count as absent. */
+const absentViews = 3;
+
+/**
+ * From when on the current leader has work for a block; null without any. A leader that rightly waits
+ * for seats at work must not be skipped meanwhile.
+ * @see spec/protocol/replica.md R55
+ */
+export function workDueAt(state: ReplicaState): number | null {
+  if (!state.busy) return null;
+  const { version, parameters } = state.rules.ledger.genesis;
+  const parent = version === 1 ? null : parentOf(state.engine);
+  const chain = parent && chainAt(state, parent.id);
+  if (parent === null || chain === null || isClosed(chain)) return state.now;
+  return busyDueAt(state, parent) - parameters.stepMinMs;
+}
+
+/**
+ * Whether the current leader has not voted for so long that it is probably down.
+ * @see spec/protocol/replica.md R80
+ */
+export function isLeaderAbsent({ engine: { view }, rules, voted, now }: ReplicaState): boolean {
+  const { leaderOf, self, heartbeatMs, viewTimeoutMs } = rules.engine;
+  if (rules.ledger.genesis.version === 1 || leaderOf(view) === self) return false;
+  const last = voted.seats.get(leaderOf(view)) ?? voted.since;
+  if (
+    last === null ||
+    view - last.view < absentViews ||
+    now - last.ms < heartbeatMs + viewTimeoutMs
+  )
+    return false;
+  mark('R80');
+  return true;
+}
+
+/** Notes that a vote of a seat has come. */
+export function noteVoter({ voted, engine: { view }, now: ms }: ReplicaState, seat: number): void {
+  voted.since ??= { view, ms };
+  voted.seats.set(seat, { view, ms });
+}
+
+/**
+ * Whether a view took so long that what was said in it is probably lost. It is repeated at once then:
+ * in version 2 the next block may already end its window.
+ */
+export function isOutage({ rules }: ReplicaState, viewMs: number): boolean {
+  const { version, parameters } = rules.ledger.genesis;
+  return version > 1 && viewMs > 2 * (parameters.heartbeatMs + parameters.viewTimeoutMs);
+}

@@ -1,0 +1,150 @@
+/** The mempool: a bounded set of jobs, transactions and statements that no final block has ordered yet. */
+import { mark } from '../assert.ts';
+import { type Hex, hex } from '../brand.ts';
+import { jobId, type SignedJob } from '../job/job.ts';
+import { messageHash, type SignedStatement } from '../job/statement.ts';
+import { emptyTransactions, type TransactionPool } from './transactions.ts';
+
+/** Jobs of one submitter and of all, and statements of one seat, that a pool keeps. */
+export const pooledJobCountMax = 4_096;
+export const pooledJobsOfSubmitterMax = 512;
+export const pooledStatementsOfSeatMax = 2_048;
+/** Maximum bytes of own jobs, and of own statements, that are published again in one round. */
+export const repeatedBytesMax = 256 * 1024;
+/** Statements of one seat on one subject: two prove a contradiction, more add nothing. */
+export const pooledStatementsOfSubjectMax = 2;
+
+export type PooledJob = { readonly signed: SignedJob; readonly id: Hex };
+export type PooledStatement = {
+  readonly signed: SignedStatement;
+  readonly seat: number;
+  readonly subject: string;
+};
+
+/** Items that wait to be ordered. The oldest are offered first. */
+export type Pool = {
+  readonly jobs: Map<Hex, PooledJob>;
+  /** Of these, the ones that were submitted here; who was announced longest ago comes first. */
+  readonly own: Set<Hex>;
+  readonly statements: Map<Hex, PooledStatement>;
+  readonly transactions: TransactionPool;
+  readonly ofSubmitter: Map<Hex, number>;
+  readonly ofSeat: Map<number, number>;
+  readonly ofSubject: Map<string, number>;
+  /** Ids of the statements about each lane. */
+  readonly ofLane: Map<string, Set<Hex>>;
+};
+
+export type InsertOutcome = 'new' | 'known' | 'full';
+
+export function emptyPool(): Pool {
+  return {
+    jobs: new Map(),
+    own: new Set(),
+    statements: new Map(),
+    transactions: emptyTransactions(),
+    ofSubmitter: new Map(),
+    ofSeat: new Map(),
+    ofSubject: new Map(),
+    ofLane: new Map(),
+  };
+}
+
+function count<K>(counts: Map<K, number>, key: K, change: number): void {
+  const next = (counts.get(key) ?? 0) + change;
+  if (next === 0) counts.delete(key);
+  else counts.set(key, next);
+}
+
+export function insertJob(pool: Pool, signed: SignedJob, own: boolean): InsertOutcome {
+  const id = hex(jobId(signed.job));
+  if (pool.jobs.has(id)) {
+    // A job that came by gossip becomes our own when it is submitted here: we repeat it.
+    if (own) pool.own.add(id);
+    return 'known';
+  }
+  const submitter = hex(signed.job.submitter);
+  if ((pool.ofSubmitter.get(submitter) ?? 0) >= pooledJobsOfSubmitterMax) return 'full';
+  if (pool.jobs.size >= pooledJobCountMax) {
+    const worst = worstPaid(pool, signed);
+    if (worst === null) return 'full';
+    mark('R79');
+    removeJob(pool, worst);
+  }
+  pool.jobs.set(id, { signed, id });
+  if (own) pool.own.add(id);
+  count(pool.ofSubmitter, submitter, 1);
+  return 'new';
+}
+
+/** The job of somebody else that pays least, if it pays less than this one. */
+function worstPaid({ jobs, own }: Pool, { job }: SignedJob): Hex | null {
+  let worst: PooledJob | null = null;
+  for (const one of jobs.values())
+    if (!own.has(one.id) && one.signed.job.fee < (worst?.signed.job.fee ?? job.fee)) worst = one;
+  return worst?.id ?? null;
+}
+
+export function insertStatement(pool: Pool, signed: SignedStatement): InsertOutcome {
+  const id = hex(messageHash(signed));
+  if (pool.statements.has(id)) return 'known';
+  const { seat, kind, drawId, job, lane } = signed.statement;
+  const subject = `${seat}/${kind}/${lane}/${hex(job)}/${hex(drawId)}`;
+  if (
+    (pool.ofSeat.get(seat) ?? 0) >= pooledStatementsOfSeatMax ||
+    (pool.ofSubject.get(subject) ?? 0) >= pooledStatementsOfSubjectMax
+  )
+    return 'full';
+  pool.statements.set(id, { signed, seat, subject });
+  count(pool.ofSeat, seat, 1);
+  count(pool.ofSubject, subject, 1);
+  const about = `${hex(job)}/${lane}`;
+  const others = pool.ofLane.get(about);
+  if (others === undefined) pool.ofLane.set(about, new Set([id]));
+  else others.add(id);
+  return 'new';
+}
+
+export function removeJob(pool: Pool, id: Hex): void {
+  const found = pool.jobs.get(id);
+  if (found === undefined) return;
+  pool.jobs.delete(id);
+  pool.own.delete(id);
+  count(pool.ofSubmitter, hex(found.signed.job.submitter), -1);
+}
+
+export function removeStatement(pool: Pool, id: Hex): void {
+  const found = pool.statements.get(id);
+  if (found === undefined) return;
+  pool.statements.delete(id);
+  count(pool.ofSeat, found.seat, -1);
+  count(pool.ofSubject, found.subject, -1);
+  const { job, lane } = found.signed.statement;
+  const about = `${hex(job)}/${lane}`;
+  const others = pool.ofLane.get(about)!;
+  others.delete(id);
+  if (others.size === 0) pool.ofLane.delete(about);
+}
+
+/**
+ * Says again what waits longest: each thing that has been said goes behind all others. Ends at the
+ * first that reaches {@link repeatedBytesMax}, so that a long queue costs a round no more than a
+ * short one, and everything has its turn.
+ * @param say - Publishes one thing and gives its bytes; null for one that need not be said.
+ */
+export function sayInTurn<K>(
+  waiting: Iterable<K>,
+  say: (key: K) => number | null,
+  toEnd: (key: K) => void,
+): void {
+  let bytes = 0;
+  for (const key of [...waiting]) {
+    const said = say(key);
+    if (said === null) continue;
+    toEnd(key);
+    bytes += said;
+    if (bytes < repeatedBytesMax) continue;
+    mark('R71');
+    return;
+  }
+}

@@ -1,0 +1,76 @@
+/** Signs the statements of our seat, each once, and gossips them until they are ordered. */
+import { mark } from '../assert.ts';
+import {
+  type SignedStatement,
+  type Statement,
+  type StatementKind,
+  signedStatementCodec,
+  statementMessage,
+} from '../job/statement.ts';
+import { StateCursor } from '../ledger/state.ts';
+import { isOrdered } from './block-content.ts';
+import { insertStatement, sayInTurn } from './mempool.ts';
+import type { DutyState, ReplicaState } from './state.ts';
+
+/** What every statement about a duty begins with. */
+export function subject({
+  duty,
+}: DutyState): Omit<Extract<Statement, { kind: 'commit' }>, 'kind' | 'digest'> {
+  const { seat, job, lane, wave, drawId } = duty;
+  return { seat, job, lane, wave, drawId };
+}
+
+/** Statements of which a seat makes one, never the other, about one draw. */
+const excluded: Partial<Record<StatementKind, StatementKind>> = {
+  commit: 'abstain',
+  abstain: 'commit',
+};
+
+/**
+ * Signs a statement once and says it. What was signed before is said again as it was, and nothing
+ * that excludes it is signed, also when a new start came to another outcome.
+ * @see spec/protocol/replica.md R53
+ */
+export function say(state: ReplicaState, key: string, statement: Statement): void {
+  const about = `${statement.kind}/${key}`;
+  const other = excluded[statement.kind];
+  if (state.said.has(about) || (other !== undefined && state.said.has(`${other}/${key}`))) return;
+  mark('R53');
+  const message = statementMessage(statement, state.rules.ledger.network);
+  const signed: SignedStatement = { statement, signature: state.rules.keys!.sign(message) };
+  state.said.set(about, signed);
+  state.effects.push({ kind: 'log-statement', signed });
+  publishStatement(state, signed);
+}
+
+function publishStatement(state: ReplicaState, signed: SignedStatement): number {
+  insertStatement(state.pool, signed);
+  const bytes = signedStatementCodec.encode(signed);
+  state.effects.push({ kind: 'publish', topic: 'statements', bytes });
+  return bytes.length;
+}
+
+/** Says again what of ours the final chain has not ordered. @see spec/protocol/replica.md R71 */
+export function repeatStatements(state: ReplicaState): void {
+  const { said } = state;
+  const cursor = new StateCursor(state.final.map);
+  sayInTurn(
+    said.keys(),
+    (about) => {
+      const signed = said.get(about)!;
+      return isOrdered(cursor, signed) ? null : publishStatement(state, signed);
+    },
+    (about) => {
+      const signed = said.get(about)!;
+      said.delete(about);
+      said.set(about, signed);
+    },
+  );
+}
+
+/** Forgets own statements about jobs that have ended: nobody can ask for another. */
+export function forgetSaid(state: ReplicaState): void {
+  const cursor = new StateCursor(state.final.map);
+  for (const [about, { statement }] of state.said)
+    if (cursor.job(statement.job)?.ended != null) state.said.delete(about);
+}

@@ -1,0 +1,114 @@
+/** Hidden lanes as they will be once the statements in the mempool are ordered. */
+import { hex, unhex } from '../brand.ts';
+import type { SignedStatement } from '../job/statement.ts';
+import type { HiddenLane, HiddenRules } from '../lane/hidden/lane.ts';
+import { type OrderedAt, orderHidden } from '../lane/hidden/order.ts';
+import { awaitsDraw, endHidden, isComplete } from '../lane/hidden/phases.ts';
+import type { ChainState } from '../ledger/chain.ts';
+import type { NetworkParameters } from '../ledger/genesis.ts';
+import { unlessFault } from '../ledger/item-fault.ts';
+import { hiddenRules } from '../ledger/jobs/record.ts';
+import { StateCursor } from '../ledger/state.ts';
+import { isOrderable, rankOf } from './block-content.ts';
+import type { Pool } from './mempool.ts';
+import type { ReplicaState } from './state.ts';
+import { offeredTransactions } from './transactions.ts';
+
+/** The lane after one more statement; null if it is refused. */
+export function withOne(
+  lane: HiddenLane,
+  rules: HiddenRules,
+  { statement }: Pick<SignedStatement, 'statement'>,
+  message: Uint8Array,
+  at: OrderedAt,
+): HiddenLane | null {
+  const change = unlessFault(
+    () => orderHidden(lane, rules, statement, message, at),
+    () => null,
+  );
+  return change?.ok ? change.lane : null;
+}
+
+/** The lane after all statements about it that wait in the pool. */
+export function withHeard(
+  { statements, ofLane }: Pool,
+  lane: HiddenLane,
+  rules: HiddenRules,
+  at: OrderedAt,
+): HiddenLane {
+  const ids = ofLane.get(`${hex(rules.job)}/${rules.lane}`) ?? [];
+  const waiting = [...ids].map((id) => ({ id, signed: statements.get(id)!.signed }));
+  waiting.sort((a, b) => rankOf(a.signed) - rankOf(b.signed));
+  return waiting.reduce(
+    (heard, { id, signed }) => withOne(heard, rules, signed, unhex(id)!, at) ?? heard,
+    lane,
+  );
+}
+
+/** Lanes with statements that are looked at one by one: where there are more, one always moves. */
+const lookedCountMax = 64;
+
+/** What a block would do to a lane: nothing yet, accept it, or something that others wait for. */
+type LaneMove = 'none' | 'accepts' | 'urgent';
+
+/** Of each chain, the lanes that were looked at, by what had been heard of them. */
+const looked = new WeakMap<
+  ChainState,
+  Map<string, { readonly heard: number; readonly move: LaneMove }>
+>();
+
+/**
+ * Whether a block on a chain would bring anything on: order a job or a transaction, end a job, let
+ * a lane draw more seats, or close its commits without a silent one. Statements of which others must
+ * still follow can wait.
+ */
+export function bringsOn({ pool, rules }: ReplicaState, chain: ChainState): boolean {
+  for (const { signed } of pool.jobs.values()) if (isOrderable(chain, signed.job)) return true;
+  if (offeredTransactions(pool.transactions, chain, rules.ledger, 1).length > 0) return true;
+  if (pool.ofLane.size > lookedCountMax) return true;
+  let known = looked.get(chain);
+  if (known === undefined) looked.set(chain, (known = new Map()));
+  const accepted = new Set<string>();
+  for (const [about, { size: heard }] of pool.ofLane) {
+    let seen = known.get(about);
+    if (seen?.heard !== heard) {
+      seen = { heard, move: moveOf(pool, about, chain, rules.ledger.genesis.parameters) };
+      known.set(about, seen);
+    }
+    if (seen.move === 'urgent') return true;
+    if (seen.move === 'accepts') accepted.add(about);
+  }
+  const cursor = new StateCursor(chain.map);
+  const jobs = new Set([...accepted].map((about) => about.split('/')[0]!));
+  return [...jobs].some((name) => {
+    const job = unhex(name)!;
+    for (let lane = 0; lane < cursor.job(job)!.plan!.lanes; lane++)
+      if (!accepted.has(`${name}/${lane}`) && cursor.hidden(job, lane)!.outcome === 'open')
+        return false;
+    return true;
+  });
+}
+
+function moveOf(
+  pool: Pool,
+  about: string,
+  chain: ChainState,
+  parameters: NetworkParameters,
+): LaneMove {
+  const [id] = pool.ofLane.get(about)!;
+  const { job, lane: number } = pool.statements.get(id!)!.signed.statement;
+  const cursor = new StateCursor(chain.map);
+  const record = cursor.job(job);
+  const lane = record === null ? null : cursor.hidden(job, number);
+  if (lane === null || lane.outcome !== 'open') return 'none';
+  const rules = hiddenRules(job, record!, parameters, number);
+  const { height, timeMs } = chain.header;
+  const at = { height: height + 1, timeMs };
+  const heard = withHeard(pool, lane, rules, at);
+  // Deadlines that are still to come are in the agenda.
+  const after = endHidden(heard, rules, { ...at, isOver: ({ dueMs }) => timeMs >= dueMs });
+  if (after.outcome === 'accepted') return 'accepts';
+  if (after.outcome !== 'open' || awaitsDraw(after)) return 'urgent';
+  // Beside a silent seat, nobody gives a name before a block has closed the commits.
+  return after !== heard && !isComplete(heard, rules) ? 'urgent' : 'none';
+}

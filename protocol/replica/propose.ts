@@ -1,0 +1,221 @@
+/** Proposes a block in the views that our seat leads. */
+import { assert, mark } from '../assert.ts';
+import { hex } from '../brand.ts';
+import { type BlockRef, certificateId } from '../consensus/message.ts';
+import type { EngineEffect } from '../consensus/state.ts';
+import type { Digest } from '../crypto/hash.ts';
+import { messageHash } from '../job/statement.ts';
+import { itemsOfKind } from '../ledger/block.ts';
+import type { ChainState } from '../ledger/chain.ts';
+import { isClosed } from '../ledger/epochs/epoch-change.ts';
+import { proposalCodec, proposalMessage } from '../ledger/header.ts';
+import { nextLookMs } from '../ledger/jobs/agenda.ts';
+import { StateCursor } from '../ledger/state.ts';
+import { draftBlock } from '../ledger/transition.ts';
+import { beaconInput, nextBeacon } from '../sampling/beacon.ts';
+import { awaitsDraw, offeredItems, openJobs } from './block-content.ts';
+import { removeStatement } from './mempool.ts';
+import { bringsOn } from './pending-lanes.ts';
+import type { Leadership, ReplicaState, TreeEntry } from './state.ts';
+import { addOwnBlock, chainAt } from './tree.ts';
+import { pushedBlockCodec } from './wire.ts';
+
+/** Certificates that an announcement names: the parent's, and the Skips next to the block. */
+const restCountMax = 1_024;
+
+type Lead = Extract<EngineEffect, { kind: 'lead' }>;
+
+/**
+ * Remembers that we lead a view; the block is made when its time has come. A later word about the
+ * same view names a better parent, which counts unless the block is made.
+ * @see spec/protocol/replica.md R40
+ */
+export function takeLead(state: ReplicaState, { view, parent, notar, skips }: Lead): void {
+  if (state.proposed.has(view)) {
+    mark('R41');
+    return;
+  }
+  mark('R40');
+  // The list is a hint for those who lack them: a long outage must not make it too long to send.
+  const nearest = skips.slice(-(restCountMax - 1));
+  const rests = [...(notar === null ? [] : [notar]), ...nearest].map((certificate) =>
+    certificateId(certificate),
+  );
+  state.leadership = { view, parent, rests };
+}
+
+/** Whether a block is needed: something waits to be ordered, or a job is open. */
+export function isBusy({ pool, working, final }: ReplicaState): boolean {
+  const waits = pool.jobs.size > 0 || pool.transactions.waiting.size > 0;
+  return waits || working.size > 0 || openJobs(final).size > 0;
+}
+
+/** Steps in which the end of an epoch should become final by itself, without a block above it. */
+const overrunStepCount = 4;
+
+/** When our proposal is due; null while we do not lead, or lack the parent. */
+export function proposalDueAt(state: ReplicaState): number | null {
+  const { leadership } = state;
+  if (leadership === null || chainAt(state, leadership.parent.id) === null) return null;
+  const { stepMinMs, heartbeatMs } = state.rules.ledger.genesis.parameters;
+  const { parent } = leadership;
+  const chain = chainAt(state, parent.id)!;
+  const due = isClosed(chain)
+    ? parent.time + overrunStepCount * stepMinMs
+    : state.busy
+      ? busyDueAt(state, parent)
+      : parent.time + heartbeatMs;
+  return isLate(state, parent) ? Math.max(due, state.engine.enteredAt + stepMinMs) : due;
+}
+
+/** Chain time that lags gains one of so many parts of each wait. */
+const catchUpParts = 4;
+
+/**
+ * When a block on a parent is due by the clock while jobs are open. Where chain time lags, every
+ * deadline is past by the clock, so the wait counts from the arrival of the parent.
+ * @see spec/protocol/replica.md R77
+ */
+export function busyDueAt(state: ReplicaState, parent: BlockRef): number {
+  const due = neededMs(state, parent);
+  const { stepMinMs } = state.rules.ledger.genesis.parameters;
+  const waitMs = due - parent.time;
+  if (waitMs <= stepMinMs || !isLate(state, parent)) return due;
+  return arrivedMs(state, parent) + waitMs - Math.floor(waitMs / catchUpParts);
+}
+
+/**
+ * The chain time at which open jobs need a block on a parent. Each block costs every seat some time
+ * that its lanes could use, so that one which would bring nothing on waits for a deadline.
+ */
+function neededMs(state: ReplicaState, parent: BlockRef): number {
+  const { genesis } = state.rules.ledger;
+  const { stepMinMs, heartbeatMs } = genesis.parameters;
+  const least = parent.time + stepMinMs;
+  const chain = chainAt(state, parent.id);
+  if (genesis.version === 1 || chain === null || awaitsDraw(chain)) return least;
+  if (bringsOn(state, chain)) return least;
+  mark('R77');
+  const look =
+    nextLooks.get(chain) ??
+    nextLookMs(new StateCursor(chain.map), parent.time, parent.time + heartbeatMs);
+  nextLooks.set(chain, look);
+  return Math.max(least, look);
+}
+
+// Every step asks for it.
+const nextLooks = new WeakMap<ChainState, number>();
+
+function hasOpenJobs(state: ReplicaState, { id }: BlockRef): boolean {
+  const chain = chainAt(state, id);
+  return chain !== null && openJobs(chain).size > 0;
+}
+
+function arrivedMs(state: ReplicaState, { id }: BlockRef): number {
+  return state.tree.get(id)?.arrivedMs ?? state.finalArrivedMs;
+}
+
+/** Whether chain time has to catch up with the clock while jobs are open. */
+function isLate(state: ReplicaState, parent: BlockRef): boolean {
+  const { clockSlackMs } = state.rules.ledger.genesis.parameters;
+  return arrivedMs(state, parent) - parent.time > clockSlackMs && hasOpenJobs(state, parent);
+}
+
+/**
+ * The latest time that we give to a block. Deadlines of open jobs are chain times: if it caught up
+ * at once after an outage, their waves would be over before any seat could have run its lane. So it
+ * goes about as fast as the clock then, and up to twice as fast; of an outage counts what the views
+ * since the parent may take.
+ */
+function latestMs(state: ReplicaState, { view, parent }: Leadership): number {
+  const { stepMinMs, stepMaxMs, viewTimeoutMs, commitWindowMs } =
+    state.rules.ledger.genesis.parameters;
+  if (!hasOpenJobs(state, parent)) return parent.time + stepMaxMs;
+  mark('R72');
+  // From version 2 on, a leader may have waited for a deadline: its block must reach that.
+  const leastMs = Math.max(2 * stepMinMs, neededMs(state, parent) - parent.time);
+  const viewsMs = (view - parent.view) * viewTimeoutMs;
+  const waitedMs = state.now - arrivedMs(state, parent);
+  // The windows of version 2 are too short to lose more than that to an outage.
+  const lostMs = Math.min(viewTimeoutMs, Math.floor(commitWindowMs / 2));
+  if (state.rules.ledger.genesis.version > 1 && waitedMs > viewsMs + leastMs + stepMaxMs)
+    return parent.time + Math.min(Math.max(lostMs, stepMinMs), stepMaxMs);
+  const passedMs = Math.min(waitedMs, viewsMs);
+  return parent.time + Math.min(Math.max(passedMs, leastMs), stepMaxMs);
+}
+
+/**
+ * Makes the block of the view that we lead, if it is due. It is announced once consensus has taken
+ * it and our own vote for it is logged.
+ * @see spec/protocol/replica.md R42, R43, R72
+ */
+export function proposeDue(state: ReplicaState): TreeEntry | null {
+  const { leadership } = state;
+  if (leadership !== null && leadership.view !== state.engine.view) {
+    mark('R42');
+    state.leadership = null;
+    return null;
+  }
+  const due = proposalDueAt(state);
+  if (due === null || due > state.now || leadership === null) return null;
+  state.leadership = null;
+  const { seat, keys, ledger } = state.rules;
+  assert(seat !== null && keys !== null, 'only a seat leads');
+  assert(!state.proposed.has(leadership.view), 'one proposal a view');
+  const parent = chainAt(state, leadership.parent.id)!;
+  mark('R43');
+  const { epoch } = ledger;
+  const { view, rests } = leadership;
+  const parentBeacon = parent.header.beacon as Digest;
+  const { proof, output } = keys.vrfProve(beaconInput(parentBeacon, epoch, view));
+  const beacon = nextBeacon({ parentBeacon, epoch, view, output });
+  const earliest = parent.header.timeMs + ledger.genesis.parameters.stepMinMs;
+  const latest = latestMs(state, leadership);
+  const timeMs = Math.min(Math.max(state.now, earliest), latest);
+  const seal = { view, proposer: seat, timeMs, beacon, vrfProof: proof };
+  const draft = draftBlock(parent, seal, offeredItems(state.pool, parent, ledger), ledger);
+  dropHopeless(state, draft.left);
+  const signature = keys.sign(proposalMessage(draft.header));
+  const block = { header: draft.header, signature, items: draft.items };
+  state.proposed.set(view, hex(draft.chain.hash));
+  state.effects.push({ kind: 'log-proposal', block });
+  return addOwnBlock(state, block, rests, draft, parent.header.view);
+}
+
+/** Bytes of a block that is pushed whole: larger bodies are asked for, from whoever has them. */
+const pushedBytesMax = 32_768;
+
+/**
+ * Announces a block by its header. A small body goes ahead of it: whoever had to ask for it would
+ * be two hops late.
+ * @see spec/protocol/replica.md R45
+ */
+export function announce(state: ReplicaState, entry: TreeEntry): void {
+  const { header, signature, rests, items } = entry;
+  const publish = (bytes: Uint8Array): void => {
+    state.effects.push({ kind: 'publish', topic: 'proposals', bytes });
+  };
+  const bodyBytes = (items ?? []).reduce((sum, item) => sum + item.length + 5, 0);
+  if (items !== null && items.length > 0 && bodyBytes + 1_024 <= pushedBytesMax) {
+    mark('R45');
+    publish(pushedBlockCodec.encode({ block: { header, signature, items } }));
+  }
+  publish(proposalCodec.encode({ header, signature, rests }));
+}
+
+// What can be seen to have no place on any chain; the rest may fit a later block or another fork.
+const hopeless = new Set([
+  'STATEMENT_SIGNATURE',
+  'LANE_REVEAL_MISMATCH',
+  'LANE_VALUE_MISMATCH',
+  'LANE_OPENING_WRONG',
+  'ITEM_FAULT',
+]);
+
+function dropHopeless(state: ReplicaState, left: ReturnType<typeof draftBlock>['left']): void {
+  const items = left.flatMap(({ item, code }) => (hopeless.has(code) ? [item] : []));
+  for (const { item } of itemsOfKind(items, 'statement')) {
+    mark('R44');
+    removeStatement(state.pool, hex(messageHash(item.signed)));
+  }
+}

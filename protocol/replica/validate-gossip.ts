@@ -1,0 +1,210 @@
+/** Validates a gossip message by itself, so that all honest nodes relay the same ones. */
+
+import {
+  admitTransaction,
+  signedTransactionCodec,
+  transactionCodec,
+} from '../account/transaction.ts';
+import { mark } from '../assert.ts';
+import { sameBytes } from '../brand.ts';
+import { tryDecode } from '../codec/codec.ts';
+import { checkCertificate, voteMessage, wellFormed } from '../consensus/message.ts';
+import { leaderOf } from '../consensus/seats.ts';
+import { accept, ignore, reject, type Verdict } from '../errors.ts';
+import { admitJob } from '../job/admit.ts';
+import { signedJobCodec } from '../job/job.ts';
+import {
+  knowsStatement,
+  type SignedStatement,
+  signedStatementCodec,
+  statementMessage,
+} from '../job/statement.ts';
+import { plainBytesMax } from '../ledger/accounts/transactions.ts';
+import { type ItemOf, itemsRoot } from '../ledger/block.ts';
+import type { LedgerRules } from '../ledger/chain.ts';
+import { hasEpochs } from '../ledger/epochs/epoch-change.ts';
+import type { Seat } from '../ledger/genesis.ts';
+import { type Header, type Proposal, proposalCodec, proposalMessage } from '../ledger/header.ts';
+import { itemFault, unlessFault } from '../ledger/item-fault.ts';
+import { inlineValueBytesMax, machineRules } from '../params.ts';
+import type { Topic } from './input.ts';
+import type { ReplicaState } from './state.ts';
+import { type Ballot, ballotCodec, pushedBlockCodec } from './wire.ts';
+
+/** A decoded gossip message. */
+export type GossipMessage =
+  | { readonly topic: 'jobs'; readonly item: ItemOf<'job'> | ItemOf<'transaction'> }
+  | {
+      readonly topic: 'proposals';
+      readonly proposal: Proposal;
+      /** The body, where the leader pushes it. */
+      readonly items: readonly Uint8Array[] | null;
+    }
+  | { readonly topic: 'votes'; readonly ballot: Ballot }
+  | { readonly topic: 'statements'; readonly signed: SignedStatement };
+
+/** What a replica can judge messages by. */
+export function judgeRules({ rules, otherSeats }: ReplicaState): GossipRules {
+  return { ...rules.ledger, otherSeats };
+}
+
+// A message is validated first and processed later: it is decoded once for both.
+const readings = new WeakMap<Uint8Array, GossipMessage>();
+
+/** Decodes a message; null if its bytes are not a message of that topic. */
+export function readGossip(topic: Topic, bytes: Uint8Array): GossipMessage | null {
+  const known = readings.get(bytes);
+  if (known?.topic === topic) return known;
+  const message = decodeGossip(topic, bytes);
+  if (message !== null) readings.set(bytes, message);
+  return message;
+}
+
+function decodeGossip(topic: Topic, bytes: Uint8Array): GossipMessage | null {
+  switch (topic) {
+    case 'jobs': {
+      const job = tryDecode(signedJobCodec, bytes);
+      if (job !== null) return { topic, item: { kind: 'job', signed: job } };
+      const signed = tryDecode(signedTransactionCodec, bytes);
+      return signed === null ? null : { topic, item: { kind: 'transaction', signed } };
+    }
+    case 'proposals': {
+      const proposal = tryDecode(proposalCodec, bytes);
+      if (proposal !== null) return { topic, proposal, items: null };
+      const pushed = tryDecode(pushedBlockCodec, bytes);
+      if (pushed === null) return null;
+      const { header, signature, items } = pushed.block;
+      return { topic, proposal: { header, signature, rests: [] }, items };
+    }
+    case 'votes': {
+      const ballot = tryDecode(ballotCodec, bytes);
+      return ballot === null ? null : { topic, ballot };
+    }
+    case 'statements': {
+      const signed = tryDecode(signedStatementCodec, bytes);
+      return signed === null ? null : { topic, signed };
+    }
+  }
+}
+
+/** The rules of the epoch that goes on, and other seats that may still speak about their lanes. */
+export type GossipRules = LedgerRules & {
+  readonly otherSeats?: readonly (readonly Seat[])[];
+};
+
+/**
+ * Rejects what is false whatever else the judge may learn, ignores what is for another time, and
+ * accepts the rest.
+ * @see spec/protocol/replica.md R1 to R11
+ */
+export function judgeGossip(topic: Topic, bytes: Uint8Array, rules: GossipRules): Verdict {
+  // Our bug is no reason to penalize the sender.
+  return unlessFault(
+    () => judgeMessage(topic, bytes, rules),
+    () => ignore(itemFault),
+  );
+}
+
+function judgeMessage(topic: Topic, bytes: Uint8Array, rules: GossipRules): Verdict {
+  const message = readGossip(topic, bytes);
+  if (message === null) return refuse('R1', 'GOSSIP_MALFORMED');
+  switch (message.topic) {
+    case 'jobs': {
+      const { network, suite, genesis, seats } = rules;
+      const { version } = genesis;
+      const { item } = message;
+      if (item.kind === 'job')
+        return admitJob(item.signed, { network, seats: seats.length, suite, version });
+      const { transaction } = item.signed;
+      const isEarly =
+        version < machineRules &&
+        (transaction.actions.some(({ kind }) => kind === 'update') ||
+          transactionCodec.encode(transaction).length > plainBytesMax);
+      if (version === 1 || isEarly) return refuse('Q14', 'GOSSIP_MALFORMED');
+      return admitTransaction(item.signed, rules);
+    }
+    case 'proposals':
+      return judgeProposal(message.proposal, message.items, rules);
+    case 'votes':
+      return judgeBallot(message.ballot, rules);
+    case 'statements':
+      return judgeStatement(message.signed, rules);
+  }
+}
+
+function judgeProposal(
+  { header, signature }: Proposal,
+  items: readonly Uint8Array[] | null,
+  rules: LedgerRules,
+): Verdict {
+  const verdict = judgeHeader(header, signature, rules);
+  if (verdict.verdict !== 'accept' || items === null) return verdict;
+  return sameBytes(itemsRoot(items), header.itemsRoot) ? accept : refuse('R11', 'PROPOSAL_BODY');
+}
+
+/** Validates a header and its leader's signature. */
+export function judgeHeader(header: Header, signature: Uint8Array, rules: LedgerRules): Verdict {
+  if (!sameBytes(header.network, rules.network)) return refuse('R2', 'GOSSIP_OTHER_NETWORK');
+  if (header.epoch !== rules.epoch) return otherEpoch();
+  const { network, leaderSeed, suite, seats } = rules;
+  const { epoch, view } = header;
+  const leader = leaderOf({ network, leaderSeed, epoch, view, seats: seats.length });
+  if (view === 0 || header.proposer !== leader) return refuse('R4', 'PROPOSAL_NOT_LEADER');
+  const { publicKey } = seats[header.proposer]!;
+  if (!suite.verify(publicKey, proposalMessage(header), signature))
+    return refuse('R5', 'PROPOSAL_SIGNATURE');
+  mark('R6');
+  return accept;
+}
+
+function judgeBallot(ballot: Ballot, rules: LedgerRules): Verdict {
+  const { network, suite, epoch, seats } = rules;
+  const verify = (seat: number, message: Uint8Array, signature: Uint8Array): boolean => {
+    const holder = seats[seat];
+    return holder !== undefined && suite.verify(holder.publicKey, message, signature);
+  };
+  if (ballot.kind === 'vote') {
+    const { vote } = ballot;
+    if (vote.epoch !== epoch) return otherEpoch();
+    if (!wellFormed(vote)) return refuse('R7', 'VOTE_SUBJECT');
+    if (!verify(vote.seat, voteMessage(network, vote, vote.seat), vote.signature))
+      return refuse('R7', 'VOTE_SIGNATURE');
+    mark('R8');
+    return accept;
+  }
+  const { certificate } = ballot;
+  if (certificate.epoch !== epoch) return otherEpoch();
+  const error = checkCertificate(certificate, { network, epoch, seats: seats.length, verify });
+  return error === null ? accept : refuse('R9', error);
+}
+
+function judgeStatement(signed: SignedStatement, rules: GossipRules): Verdict {
+  const { suite, seats, otherSeats = [] } = rules;
+  const { statement } = signed;
+  const { version } = rules.genesis;
+  const isLong =
+    statement.kind === 'publish' && (statement.value?.length ?? 0) > inlineValueBytesMax;
+  if (!knowsStatement(version, statement.kind) || (isLong && version < machineRules))
+    return refuse('R1', 'GOSSIP_MALFORMED');
+  const message = statementMessage(signed.statement, rules.network);
+  const { seat } = signed.statement;
+  const isSigned = [seats, ...otherSeats].some((some) => {
+    const holder = some[seat];
+    return holder !== undefined && suite.verify(holder.publicKey, message, signed.signature);
+  });
+  if (isSigned) return accept;
+  if (!hasEpochs(rules)) return refuse('R10', 'STATEMENT_SIGNATURE');
+  // It may be of seats that we have not heard of.
+  mark('G46');
+  return ignore('STATEMENT_SIGNATURE');
+}
+
+function refuse(line: string, code: string): Verdict {
+  mark(line);
+  return reject(code);
+}
+
+function otherEpoch(): Verdict {
+  mark('R3');
+  return ignore('GOSSIP_OTHER_EPOCH');
+}

@@ -1,0 +1,329 @@
+// Goal: an auditor drops a file on one page and reads the right verdict; the page asks nobody, runs
+// nothing that a receipt says, and works by keys alone.
+// Method: Chromium opens the page as a file and from a server, with released receipts, changed ones,
+// and one by liars whose result is markup (the harmless program of fixtures/programs on one line,
+// seven seats, two with wrong results).
+import { readFileSync } from 'node:fs';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { gzipSync } from 'node:zlib';
+import type { Page } from 'playwright-core';
+import { afterAll, beforeAll, describe, expect, type TestContext, test } from 'vitest';
+import { type App, guardedApp } from '../../node/api/app.ts';
+import { pageRoutes } from '../../node/api/pages.ts';
+import { json, route } from '../../node/api/route.ts';
+import { type Listening, startApi } from '../../node/api/server.ts';
+import { bundledProgram } from '../../node/authoring/load-program.ts';
+import { auditPageText } from '../../packaging/bundle.ts';
+import { utf8 } from '../../protocol/brand.ts';
+import { developmentSentence } from '../../protocol/receipt/signers.ts';
+import { checkpointOf, devPolicy, formatTrust, type Policy } from '../../protocol/receipt/trust.ts';
+import { type Browser, chromiumPath, startChromium } from '../fixtures/browser/chromium.ts';
+import { flipped } from '../fixtures/browser/mutants.ts';
+import { program } from '../fixtures/programs/assemble.ts';
+import { ask } from '../support/api.ts';
+import { impostor } from '../support/impostor.ts';
+import { devWorld } from '../support/ledger-world.ts';
+import { scene } from '../support/receipt-scene.ts';
+import { fixtures } from '../support/released.ts';
+import { renewalScene } from '../support/renewal-scene.ts';
+
+/** Bytes of the page, compressed, with the readers of all forms of input. */
+const pageBytesMax = 125 * 1000;
+
+const patience = { timeout: 20_000 };
+
+const text = auditPageText();
+const markup = fileURLToPath(new URL('../fixtures/browser/markup.receipt', import.meta.url));
+const released = (name: string): string => join(fixtures, name);
+
+let directory: string;
+let browser: Browser | null = null;
+let app: App;
+let listening: Listening;
+const requests: string[] = [];
+
+beforeAll(async () => {
+  const secret = route({
+    method: 'get',
+    path: '/secret',
+    summary: 'What needs the token',
+    answers: { 200: { description: 'It.' } },
+    problems: [],
+    handle: () => json('secret'),
+  });
+  const log = () => {};
+  app = guardedApp({ token: 't'.repeat(40), allowedHosts: [] }, log, [...pageRoutes(), secret]);
+  listening = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log });
+  directory = await mkdtemp(join(tmpdir(), 'anwansi-audit-page-'));
+  await writeFile(join(directory, 'audit.html'), text);
+  if (chromiumPath === null) return;
+  browser = await startChromium(chromiumPath);
+  browser.context.on('request', (request) => requests.push(request.url()));
+});
+afterAll(async () => {
+  await browser?.close();
+  await listening.stop();
+  await rm(directory, { recursive: true, force: true });
+});
+
+describe('the route', () => {
+  test('gives the page to anyone who reaches the node, and nothing else', async () => {
+    const headers = { 'sec-fetch-site': 'cross-site' };
+    const answer = await ask(app, '/audit', { headers });
+    expect(answer.status).toBe(200);
+    expect(await answer.text()).toBe(text);
+    const policy = answer.headers.get('content-security-policy');
+    expect(policy).toMatch(/default-src 'none'; connect-src 'none'.*; sandbox allow-scripts/);
+    expect(policy).not.toContain('unsafe-inline');
+    expect(answer.headers.get('x-content-type-options')).toBe('nosniff');
+    expect((await ask(app, '/secret')).status).toBe(401);
+    expect((await ask(app, '/audit/')).status).toBe(401);
+    expect((await ask(app, '/audit', { headers: { host: 'evil.example' } })).status).toBe(403);
+    expect((await ask(app, '/audit', { method: 'POST' })).status).toBe(405);
+  });
+});
+
+test('the page is small, and is one file', () => {
+  expect(gzipSync(text, { level: 9 }).length).toBeLessThan(pageBytesMax);
+  const address = /<[^>]*\b(src|href)=(?!"data:)/;
+  const [head] = text.split('<script>');
+  expect(head).not.toMatch(address);
+  expect('<link href="a.css">').toMatch(address);
+});
+
+/** A test that needs a browser. */
+function browse(name: string, run: (context: TestContext) => Promise<void>): void {
+  test(name, (context) => {
+    if (chromiumPath === null) context.skip('Chromium is missing: apt-get install chromium');
+    return run(context);
+  });
+}
+
+async function openPage(url = pathToFileURL(join(directory, 'audit.html')).href): Promise<Page> {
+  const page = await browser!.context.newPage();
+  await page.goto(url);
+  return page;
+}
+
+type Chosen = string | { readonly name: string; readonly bytes: Uint8Array };
+
+/** What the page says after it was given files, first of all the verdict. */
+async function report(page: Page, ...files: readonly Chosen[]): Promise<string> {
+  const chosen = files.map((file) => {
+    const { name, bytes } =
+      typeof file === 'string' ? { name: file, bytes: readFileSync(released(file)) } : file;
+    return { name, mimeType: '', buffer: Buffer.from(bytes) };
+  });
+  await page.evaluate("document.getElementById('report').replaceChildren()");
+  await page.setInputFiles('#file', chosen);
+  return verdictOf(page);
+}
+
+/** Without the warning that comes first for a development network. */
+async function verdictOf(page: Page): Promise<string> {
+  await page.locator('.verdict').waitFor();
+  const shown = await page.locator('#report').innerText();
+  return shown.replace(/\n+/g, '\n').replace(`${developmentSentence}\n`, '');
+}
+
+describe('the page', () => {
+  browse('says of each file what the command says', async () => {
+    const page = await openPage();
+    expect(await report(page, 'primes.receipt')).toMatch(/^CANNOT TELL\n.*development network/);
+    await page.click('#trust-dev');
+    await expect.poll(() => verdictOf(page), patience).toMatch(/^VERIFIED\n/);
+    const shown = await verdictOf(page);
+    expect(shown).toMatch(
+      /\nProgram\nprimes 1\.0\.0, an example .*\nDate\n20.*\nResult\n.*wrong only if 2 or more seats lie/s,
+    );
+    expect(await page.locator('#report').innerText()).toMatch(/^Anyone could have made this file/);
+    expect(await page.locator('.verdict').getAttribute('class')).toBe('verdict development');
+    expect(await page.locator('.number').textContent()).toBe('78498');
+    expect(shown).toContain('{"from":0,"to":1000000}');
+    expect(await report(page, 'failed.receipt')).toMatch(/^VERIFIED: failed\nThe job failed: trap/);
+    const bytes = flipped(readFileSync(released('primes.receipt')), 8 * 5_411);
+    const refuted = await report(page, { name: 'flipped.receipt', bytes });
+    expect(refuted).toMatch(/^REFUTED\nDo not rely on this file: .*\n.*\.\nFindings/);
+    expect(refuted).not.toContain('78498');
+    await page.close();
+  });
+
+  browse('crosses epochs in both directions from a renewed trust file', async () => {
+    const { renewed, honest, forged } = renewalScene();
+    const trust = { name: 'trust.json', bytes: Buffer.from(formatTrust(renewed)) };
+    const page = await openPage();
+    const told = (bytes: Uint8Array) => report(page, trust, { name: 'a.proof', bytes });
+    expect(await told(honest.earlyProof)).toMatch(/^VERIFIED\n/);
+    expect(await told(honest.lateProof)).toMatch(/^VERIFIED\n/);
+    expect(await page.locator('#trusted').innerText()).toContain('known up to epoch 4');
+    expect(await told(forged.nobodyLeft)).toMatch(/^REFUTED\n/);
+    await page.close();
+  });
+
+  browse('takes a trust file with the receipt, and shows JSON as it was written', async () => {
+    const page = await openPage();
+    expect(await report(page, 'trust.json', 'mean.receipt')).toMatch(/^VERIFIED\n/);
+    expect(await page.locator('.tree').innerText()).toMatch(/mean: 13\.25000000\n/);
+    expect(await page.locator('.tree').innerText()).toContain('21.50');
+    expect(await page.locator('#trusted').innerText()).toContain(
+      'trust.json: network fcdd6d990fcc',
+    );
+    expect(await report(page, 'job.proof')).toMatch(/^VERIFIED\n[\s\S]*a job that is settled/);
+    const strange = await report(page, { name: 'markup.receipt', bytes: readFileSync(markup) });
+    expect(strange).toMatch(/^CANNOT TELL\n.*another network/);
+    await page.close();
+  });
+
+  browse('tells of a file that it cannot use, and keeps the last verdict', async () => {
+    const page = await openPage();
+    const notice = async (name: string, content: string): Promise<string> => {
+      await page.setInputFiles('#file', { name, mimeType: '', buffer: Buffer.from(content) });
+      await page.locator('#notice', { hasText: name }).waitFor();
+      return page.locator('#notice').innerText();
+    };
+    const useless = 'is no receipt, state proof or trust file.';
+    expect(await notice('a.txt', 'text')).toBe(`a.txt ${useless}`);
+    await report(page, 'trust.json', 'primes.receipt');
+    const still = 'What you see below is still about primes.receipt.';
+    expect(await notice('b.json', '{"schema":"anwansi/trust/1"}')).toMatch(
+      new RegExp(`^b\\.json is not a valid trust file: .*schema.* ${still}$`),
+    );
+    expect(await verdictOf(page)).toMatch(/^VERIFIED\n/);
+    await page.close();
+  });
+
+  browse(
+    'shows a program that takes the name of an example as unknown, and compares it',
+    async () => {
+      const page = await openPage();
+      await page.click('#trust-dev');
+      const { receipt, module } = await impostor();
+      const shown = await report(page, { name: 'mean.receipt', bytes: receipt });
+      expect(shown).toMatch(/^VERIFIED\n.*an unknown program that calls itself "mean 2\.0\.0"/s);
+      expect(await page.locator('.doubtful').first().innerText()).toContain('unknown program');
+      await page.click('text=The source inside the program');
+      expect(await page.locator('.question pre').innerText()).toContain('13.25');
+      const real = { name: 'mean.wasm', bytes: readFileSync(bundledProgram('mean')) };
+      expect(await report(page, real)).toMatch(/^CANNOT TELL\n.*NOT the same as mean\.wasm/s);
+      expect(await page.locator('.result').count()).toBe(0);
+      expect(await report(page, { name: 'mine.wasm', bytes: module })).toMatch(
+        /^VERIFIED\n.*\nthe same as mine\.wasm/s,
+      );
+      await page.close();
+    },
+  );
+
+  browse('compares the input, and forgets it with the next receipt', async () => {
+    const page = await openPage();
+    expect(await report(page, 'trust.json', 'mean.receipt')).toContain('\nnot compared; ');
+    expect(await report(page, 'readings.csv')).toMatch(/^VERIFIED\n.*\nthe same as readings\.csv/s);
+    expect(await report(page, 'hamlet.txt')).toMatch(/^CANNOT TELL\n.*NOT the same as hamlet/s);
+    await page.click('#no-copies');
+    await expect.poll(() => verdictOf(page), patience).toMatch(/^VERIFIED\n/);
+    await page.setInputFiles('#input-file', released('trust.json'));
+    await expect.poll(() => verdictOf(page), patience).toContain('NOT the same as trust.json');
+    expect(await report(page, 'wordcount.receipt')).toMatch(/^VERIFIED\n.*not compared/s);
+    await page.close();
+  });
+
+  browse('shows who dissented, and takes no text for markup', async () => {
+    const page = await openPage();
+    await page.click('#trust-dev');
+    const name = '<img src=x onerror="document.title=2">.receipt';
+    const shown = await report(page, { name, bytes: readFileSync(markup) });
+    expect(shown).toMatch(/^VERIFIED\n/);
+    expect(shown).toContain('<h2>VERIFIED</h2>\\u{202e}gnorw</script>');
+    expect(await page.locator('#chosen').innerText()).toBe(name);
+    expect(await page.locator('img').count()).toBe(0);
+    expect(await page.title()).toBe('Anwansi audit');
+    expect(shown).toContain('6 of 7 seats were drawn.');
+    expect(await page.locator('.drawn .dissenting').count()).toBe(2);
+    expect(new Set(shown.match(/Seat \d/g)).size).toBe(6);
+    expect(await page.locator('.drawn li').count()).toBe(6);
+    await page.close();
+  });
+
+  browse('shows a copier of a network of version 2', async () => {
+    const page = await openPage();
+    await page.click('#trust-dev');
+    const roles = { 4: 'unproven', 5: 'unproven' } as const;
+    const network = (seats: number) => devWorld(seats, 2);
+    const { bytes } = scene({ seats: 7, roles, network });
+    const shown = await report(page, { name: 'copied.receipt', bytes });
+    expect(shown).toContain('repeated the result without proof that it had it');
+    expect(await page.locator('.drawn .unproven').count()).toBeGreaterThan(0);
+    await page.close();
+  });
+
+  browse('says that nothing was checked, also to a reader who accepts that', async () => {
+    const network = (seats: number) => devWorld(seats, 2);
+    const { bytes, world } = scene({
+      seats: 4,
+      job: { tier: 'none' },
+      program: { program: program() },
+      network,
+    });
+    const page = await openPage();
+    const told = (tiers: Policy['tiers']) => {
+      const trust = formatTrust(checkpointOf(world.genesis, { ...devPolicy, tiers }));
+      return report(page, { name: 'trust.json', bytes: utf8(trust) }, { name: 'a.receipt', bytes });
+    };
+    expect(await told(['exact'])).toMatch(/^CANNOT TELL\n/);
+    expect(await told(['exact', 'none'])).toMatch(/^VERIFIED.*\nNothing was checked: /s);
+    await page.close();
+  });
+
+  browse('works by keys alone, and from a drop anywhere', async () => {
+    const page = await openPage();
+    await page.bringToFront();
+    await page.keyboard.press('Tab');
+    expect(await page.evaluate('document.activeElement.id')).toBe('file');
+    const chooser = page.waitForEvent('filechooser');
+    // The browser hears of the line above before it gets the key.
+    await page.evaluate('0');
+    await page.keyboard.press('Enter');
+    await (await chooser).setFiles(released('wordcount.receipt'));
+    expect(await verdictOf(page)).toMatch(/^CANNOT TELL\n/);
+    // The verdict has the focus; behind it come the trust file and the development networks.
+    for (const key of ['Tab', 'Tab', 'Space']) await page.keyboard.press(key);
+    await expect.poll(() => verdictOf(page), patience).toMatch(/^VERIFIED\n/);
+    const bytes = [...readFileSync(released('primes.receipt'))];
+    await page.evaluate(
+      `{ const dataTransfer = new DataTransfer();
+         dataTransfer.items.add(new File([new Uint8Array([${bytes}])], 'dropped.receipt'));
+         document.body.dispatchEvent(new DragEvent('drop', { dataTransfer, bubbles: true })); }`,
+    );
+    await expect.poll(() => page.locator('#chosen').innerText(), patience).toBe('dropped.receipt');
+    expect(await verdictOf(page)).toContain('SHA-256 c9ab187dc9a3');
+    await page.close();
+  });
+
+  browse('gives no verdict where a known digest comes out wrong', async () => {
+    const page = await browser!.context.newPage();
+    await page.addInitScript('DataView.prototype.getUint32 = () => 1;');
+    await page.goto(pathToFileURL(join(directory, 'audit.html')).href);
+    const file = released('primes.receipt');
+    await page.setInputFiles('#file', file);
+    await page.locator('#notice:not(:empty)').waitFor();
+    expect(await page.locator('#notice').innerText()).toMatch(/^No verdict: .*wrong SHA-256/);
+    expect(await page.locator('.verdict').count()).toBe(0);
+    await page.close();
+  });
+
+  browse('does the same when a node serves it, and reaches neither it nor others', async () => {
+    const page = await openPage(`${listening.address}/audit`);
+    expect(await report(page, 'trust.json', 'primes.receipt')).toMatch(/^VERIFIED\n/);
+    await expect(page.evaluate("fetch('/livez')")).rejects.toThrow(/fetch/);
+    const elsewhere = requests.filter((url) => !/^(file|blob|data):/.test(url));
+    expect(elsewhere).toEqual([`${listening.address}/audit`]);
+    const saved = page.waitForEvent('download');
+    await page.click('text=Save the result');
+    const download = await saved;
+    expect(download.suggestedFilename()).toBe('primes.txt');
+    expect(readFileSync(await download.path(), 'utf8')).toBe('78498');
+    await page.close();
+  });
+});

@@ -1,0 +1,151 @@
+// Goal: docs/collections.md works as it is written, in a shell and in two browsers, offline and back.
+// Method: its files are saved and its commands run in order, on free ports; Chromium uses its page.
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { delimiter, dirname, join } from 'node:path';
+import type { Page } from 'playwright-core';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { wait } from '../../node/async.ts';
+import { freePort } from '../../node/operator/dev.ts';
+import { chromiumPath, startChromium } from '../fixtures/browser/chromium.ts';
+import { newPlace, packageRoot, script } from '../support/anwansi-process.ts';
+
+const place = newPlace();
+const { directory } = place;
+const [peerPort, pagePort] = [await freePort(), await freePort()];
+const page = readFileSync(join(packageRoot, 'docs/collections.md'), 'utf8')
+  .replaceAll('26924', `${peerPort}`)
+  .replaceAll(':8000', `:${pagePort}`);
+const blocks = [...page.matchAll(/^```\w+\n([\s\S]*?)^```$/gm)].map(([, text]) => text!);
+const nameOf = (block: string) => /^(?:\/\/|#|<!--) (\w+\.\w+)/.exec(block)?.[1];
+const commands = blocks
+  .filter((block) => nameOf(block) === undefined)
+  .flatMap((block) => block.trim().split('\n'));
+const patience = { timeout: 60_000 };
+
+type Shell = { readonly child: ChildProcess; out: string; err: string };
+const running = new Map<string, Shell>();
+
+function start(line: string): Shell {
+  const { INIT_CWD: _, FORCE_COLOR: __, ...inherited } = process.env;
+  const names = ['AUTHOR', 'COMMITTER'].flatMap((who) => [
+    [`GIT_${who}_NAME`, 'Ada'],
+    [`GIT_${who}_EMAIL`, 'ada@example.org'],
+  ]);
+  const env = {
+    ...{ ...inherited, ...Object.fromEntries(names), TMPDIR: place.temporary },
+    PATH: [join(directory, 'node_modules/.bin'), dirname(process.execPath), inherited.PATH].join(
+      delimiter,
+    ),
+    ANWANSI_DATA_DIR: join(directory, 'data'),
+  };
+  const words = line
+    .replace('collection serve', `collection serve --port ${peerPort}`)
+    .replace(/collection prove \S+/, '$& --api embedded');
+  const child = spawn('sh', ['-c', words], { cwd: directory, env, detached: true });
+  const shell = { child, out: '', err: '' };
+  child.stdout.on('data', (text) => (shell.out += text));
+  child.stderr.on('data', (text) => (shell.err += text));
+  return shell;
+}
+
+async function stop({ child }: Shell): Promise<void> {
+  if (child.exitCode !== null || child.signalCode !== null) return;
+  process.kill(-child.pid!, 'SIGTERM');
+  await once(child, 'close');
+}
+
+async function run(line: string): Promise<void> {
+  const [, text = '', told = ''] = /^(.*?)(?: +# (.*))?$/.exec(line)!;
+  const shell = start(text.replace(/ &$/, ''));
+  if (text.endsWith(' &')) {
+    running.set(/serve |esbuild|watch /.exec(text)![0].trim(), shell);
+    const said = (): string => shell.out + shell.err;
+    for (let turn = 0; !/serving at|Local:|buy milk/.test(said()); turn++) {
+      expect(turn, said()).toBeLessThan(600);
+      await wait(100);
+    }
+    return;
+  }
+  expect((await once(shell.child, 'close'))[0], `${line}\n${shell.err}`).toBe(0);
+  expect(shell.out, line).toContain(told);
+}
+
+beforeAll(async () => {
+  const modules = join(directory, 'node_modules');
+  mkdirSync(join(modules, '.bin'), { recursive: true });
+  symlinkSync(packageRoot, join(modules, 'anwansi'));
+  symlinkSync(script, join(modules, '.bin/anwansi'));
+  for (const name of ['yjs', 'esbuild', '.bin/esbuild'])
+    symlinkSync(join(packageRoot, 'node_modules', name), join(modules, name));
+  for (const block of blocks)
+    if (nameOf(block)) writeFileSync(join(directory, nameOf(block)!), block);
+  for (const line of commands.slice(0, 3)) await run(line);
+}, 180_000);
+afterAll(async () => {
+  await Promise.all([...running.values()].map(stop));
+  place.remove();
+});
+
+test('two browsers and a second tab share the list, offline and back', async (context) => {
+  if (chromiumPath === null) return context.skip('Chromium is not installed');
+  const browsers = [await startChromium(chromiumPath), await startChromium(chromiumPath)];
+  context.onTestFinished(
+    async () => void (await Promise.all(browsers.map(({ close }) => close()))),
+  );
+  const [a, b, tab] = (await Promise.all(
+    [0, 1, 1].map((at) => browsers[at]!.context.newPage()),
+  )) as [Page, Page, Page];
+  const shows = async (one: Page, items: readonly string[], status: string): Promise<void> => {
+    await expect.poll(() => one.locator('li').allTextContents(), patience).toEqual(items);
+    await expect.poll(() => one.getByRole('status').textContent(), patience).toBe(status);
+  };
+  const add = async (one: Page, text: string): Promise<void> => {
+    await one.getByLabel('To do').fill(text);
+    await one.getByText('Add').click();
+  };
+  for (const one of [a, b, tab]) {
+    await one.goto(`http://127.0.0.1:${pagePort}`);
+    await shows(one, [], 'in sync');
+  }
+  await add(a, '<b>tea</b>');
+  await shows(b, ['<b>tea</b>'], 'in sync');
+
+  await stop(running.get('serve')!);
+  await add(a, 'rice');
+  await add(b, 'salt');
+  await b.getByText('tea').click();
+  await shows(tab, ['salt'], 'only copy');
+  await shows(a, ['<b>tea</b>', 'rice'], 'only copy');
+  await a.reload();
+  await shows(a, ['<b>tea</b>', 'rice'], 'only copy');
+
+  await run(commands[1]!);
+  for (const one of [a, b, tab]) await shows(one, ['rice', 'salt'], 'in sync');
+}, 300_000);
+
+test('each further command prints what its comment says', async () => {
+  expect(commands.length).toBeGreaterThan(30);
+  for (const line of commands.slice(3)) await run(line);
+  expect(running.get('watch')!.out).toMatch(/^milk {2}"buy milk"\nmilk {2}removed$/m);
+}, 600_000);
+
+test('the demonstration has three guesses, then one exact value, then the proved one', async () => {
+  const shell = start(`${/`(anwansi collection demo)`/.exec(page)![1]} --json`);
+  expect((await once(shell.child, 'close'))[0], shell.err).toBe(0);
+  expect(
+    shell.out
+      .trim()
+      .split('\n')
+      .map((line) => JSON.parse(line)),
+  ).toMatchObject([
+    { S: 95, N: 5 },
+    { S: 98, N: 4 },
+    { S: 89, N: 3 },
+    { S: 193, N: 9 },
+    { S: 282, N: 12, final: false },
+    { mean: 23.5, count: 12, since: 1, final: true },
+    { success: true },
+  ]);
+}, 300_000);

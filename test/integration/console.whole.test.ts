@@ -1,0 +1,299 @@
+// Goal: whoever opens the address of a node sees the network live, and runs a job with a file whose
+// result is checked before it is shown; by keys alone; and no text of a stranger becomes markup.
+// Method: Chromium on the page of a real node in a network of four; made-up answers where a real job
+// would be too large or too honest. Each check also runs where it must fail.
+import { randomBytes } from 'node:crypto';
+import type { Page, Route } from 'playwright-core';
+import { afterAll, afterEach, beforeAll, describe, expect, type TestContext, test } from 'vitest';
+import type { App } from '../../node/api/app.ts';
+import { type Listening, startApi } from '../../node/api/server.ts';
+import type { JobView } from '../../node/contract/contract.ts';
+import { type Embedded, startEmbedded } from '../../node/runtime/embedded.ts';
+import type { Action } from '../../protocol/account/transaction.ts';
+import { hex } from '../../protocol/brand.ts';
+import { jobId, signedJobCodec } from '../../protocol/job/job.ts';
+import { devAccount, devSeatKeys } from '../../protocol/receipt/dev.ts';
+import { type Browser, chromiumPath, startChromium } from '../fixtures/browser/chromium.ts';
+import { flipped } from '../fixtures/browser/mutants.ts';
+import { ask, testApi } from '../support/api.ts';
+import { primesJob } from '../support/nodes.ts';
+import { signedTransfer } from '../support/transactions.ts';
+
+const patience = { timeout: 100_000 };
+const msMax = 150_000;
+const token = 't'.repeat(40);
+const html = { accept: 'text/html,*/*;q=0.8' };
+
+let network: Embedded;
+let browser: Browser | null = null;
+let open: App;
+let guarded: App;
+let watched: App;
+const listening: Listening[] = [];
+
+beforeAll(async () => {
+  network = await startEmbedded({
+    ...{ seats: 4, faulty: 0, fault: null, nonce: randomBytes(32), readable: [] },
+    parameters: { stepMinMs: 100, heartbeatMs: 1_000 },
+  });
+  const lent = { node: network.nodes[0]!, executor: network.executor, scratch: network.scratch };
+  open = testApi(lent).app;
+  guarded = testApi(lent, { token }).app;
+  watched = testApi(lent, { token, openToRead: true }).app;
+  const place = { host: '127.0.0.1', port: 0, allowRemote: false, log: () => undefined };
+  for (const app of [open, guarded, watched]) listening.push(await startApi({ app, ...place }));
+  if (chromiumPath !== null) browser = await startChromium(chromiumPath);
+});
+afterAll(async () => {
+  await browser?.close();
+  for (const one of listening) await one.stop();
+  await network.stop();
+});
+
+describe('the route', () => {
+  test('gives the page to browsers, and to programs what it always gave', async () => {
+    const answer = await ask(guarded, '/', { headers: html });
+    expect([answer.status, answer.headers.get('vary')]).toEqual([200, 'accept']);
+    const policy = answer.headers.get('content-security-policy')!;
+    expect(policy).toMatch(/default-src 'none'; connect-src 'self'; .*; frame-ancestors 'none'$/);
+    expect(policy).not.toMatch(/unsafe-(inline|eval')(?<!wasm-unsafe-eval')/);
+    for (const [app, method, expected] of [
+      [open, 'GET', '404 API_NOT_FOUND'],
+      [open, 'POST', '404 API_NOT_FOUND'],
+      [guarded, 'GET', '401 API_UNAUTHORIZED'],
+    ] as const) {
+      const refused = await ask(app, '/', { method });
+      const { code } = (await refused.json()) as { code: string };
+      expect(`${refused.status} ${code}`).toBe(expected);
+    }
+    const strange = await ask(open, '/', { headers: { ...html, host: 'evil.example' } });
+    expect(strange.status).toBe(403);
+  });
+});
+
+/** A test that needs a browser. */
+function browse(name: string, run: (context: TestContext) => Promise<void>): void {
+  test(
+    name,
+    (context) => {
+      if (chromiumPath === null) context.skip('Chromium is missing: apt-get install chromium');
+      return run(context);
+    },
+    msMax,
+  );
+}
+
+/** What the browser complained about. */
+const complaints: string[] = [];
+afterEach(() => expect(complaints.splice(0)).toEqual([]));
+
+/** The console in a new tab. */
+async function openPage(
+  at = 0,
+  prepare: (page: Page) => Promise<unknown> = async () => undefined,
+): Promise<Page> {
+  const page = await browser!.context.newPage();
+  page.on('pageerror', ({ message }) => complaints.push(message));
+  page.on('console', (line) => {
+    if (line.type() === 'error' && !/status of 40[14]/.test(line.text()))
+      complaints.push(line.text());
+  });
+  await prepare(page);
+  await page.goto(listening[at]!.address);
+  return page;
+}
+
+const heights = async (page: Page): Promise<number[]> =>
+  (await page.locator('#blocks strong').allInnerTexts()).map(Number);
+
+/** Nothing is wider than a narrow screen, and dark mode is dark. */
+async function fitsPhone(page: Page): Promise<void> {
+  await page.setViewportSize({ width: 360, height: 640 });
+  const overhang = 'document.documentElement.scrollWidth - innerWidth';
+  expect(await page.evaluate(overhang)).toBe(0);
+  const ground = 'getComputedStyle(document.documentElement).backgroundColor';
+  const seen = new Set<unknown>();
+  for (const colorScheme of ['light', 'dark'] as const) {
+    await page.emulateMedia({ colorScheme });
+    seen.add(await page.evaluate(ground));
+  }
+  expect(seen.size).toBe(2);
+  await page.evaluate(`document.querySelector('h1').append('x'.repeat(200))`);
+  expect(await page.evaluate(overhang)).toBeGreaterThan(0);
+}
+
+describe('the page', () => {
+  browse('shows the epoch, and a seat that wants to leave', async () => {
+    const page = await openPage();
+    const shown = () => page.locator('#epoch').innerText();
+    await expect.poll(shown, patience).toMatch(/^Epoch \d+ ends .*\. The seats stay\./);
+    const [node, keys] = [network.nodes[0]!, devSeatKeys(3)];
+    const key = keys.publicKey;
+    const send = (from: typeof keys, action: Action): string =>
+      node.submitTransaction(
+        signedTransfer(from, key, node.state().final, { price: 1n, actions: [action] }),
+      ).verdict;
+    expect(send(devAccount(9), { kind: 'transfer', to: key, tokens: 9n })).toBe('accept');
+    await expect.poll(() => send(keys, { kind: 'leave', key }), patience).toBe('accept');
+    await expect.poll(shown, patience).toContain('Seat 3 waits to leave.');
+    await page.close();
+  });
+
+  browse('shows blocks as they come, and who takes part', async () => {
+    const page = await openPage();
+    await page.locator('#blocks li').first().waitFor();
+    const [first = 0] = await heights(page);
+    await expect.poll(async () => (await heights(page))[0], patience).toBeGreaterThan(first);
+    const shown = await heights(page);
+    expect(shown).toEqual([...shown].sort((a, b) => b - a));
+    await expect.poll(() => page.locator('#seats .agreed').count(), patience).toBe(4);
+    expect(await page.locator('#seats-state').innerText()).toMatch(/^All take part\. .* 3 of 4/);
+    await page.route('**/v1/status', async (route) => {
+      const response = await route.fetch();
+      await route.fulfill({ response, json: { ...(await response.json()), heard: [0, 1, 3] } });
+    });
+    await page.locator('text=Missing: seat 2.').waitFor();
+    expect(await page.locator('#seats .silent').innerText()).toContain('Seat 2 is missing');
+    await fitsPhone(page);
+    // With no answers, nothing new comes, and the page says so.
+    await page.route('**/v1/**', (route) => route.abort());
+    await page.locator('#notice:not(:empty)').waitFor();
+    await page.close();
+    expect(complaints.splice(0).join('\n')).toMatch(/^(.*ERR_FAILED\n?)+$/);
+  });
+
+  browse('runs a program with a file by keys alone, and shows what it verified', async () => {
+    const page = await openPage();
+    await page.locator('#program').waitFor();
+    await page.bringToFront();
+    for (const expected of ['Check a receipt', 'program']) {
+      await page.keyboard.press('Tab');
+      const { id, text } = (await page.evaluate(
+        '({ id: document.activeElement.id, text: document.activeElement.textContent })',
+      )) as { id: string; text: string };
+      expect(id || text).toBe(expected);
+    }
+    await page.keyboard.press('Tab');
+    const chooser = page.waitForEvent('filechooser');
+    // The browser hears of the line above before it gets the key.
+    await page.evaluate('0');
+    await page.keyboard.press('Enter');
+    const buffer = Buffer.from('to be or not to be');
+    await (await chooser).setFiles({ name: 'hamlet.txt', mimeType: 'text/plain', buffer });
+    for (const key of ['Tab', 'Enter']) await page.keyboard.press(key);
+    await page.locator('#job .verdict').waitFor(patience);
+    expect(await page.locator('#job .verdict h2').innerText()).toBe('VERIFIED');
+    expect(await page.locator('#job .report .tree').innerText()).toMatch(
+      /be: 2\nnot: 1\nor: 1\nto: 2/,
+    );
+    expect(await page.locator('#jobs a').first().innerText()).toContain('wordcount: hamlet.txt');
+    await page.close();
+  });
+
+  browse('does not show the result of a receipt that is wrong', async () => {
+    const wrong = async (route: Route): Promise<void> => {
+      const answer = await route.fetch();
+      const body = Buffer.from(flipped(await answer.body(), 8 * 5_411));
+      await route.fulfill({ response: answer, body });
+    };
+    const page = await openPage(0, (one) => one.route('**/receipt', wrong));
+    await page.click('#job >> text=Check and show the result');
+    await page.locator('#job .verdict').waitFor(patience);
+    expect(await page.locator('#job .verdict h2').innerText()).toBe('REFUTED');
+    expect(await page.locator('#job .result').count()).toBe(0);
+    await page.close();
+  });
+
+  browse('takes no name of a job for markup', async () => {
+    const name = '<img src=x onerror="document.title=2">';
+    const signed = await primesJob({ executor: network.executor } as never, network.nodes[0]!);
+    const headers = { 'content-type': 'application/vnd.ipld.dag-cbor' };
+    const body = signedJobCodec.encode(signed) as never;
+    const named = { ...headers, 'job-name': encodeURIComponent(name) };
+    expect((await ask(open, '/v1/jobs', { method: 'POST', headers: named, body })).status).toBe(
+      202,
+    );
+    const page = await openPage();
+    await page.click(`#jobs a[href="#job=${hex(jobId(signed.job))}"]`);
+    await expect.poll(() => page.locator('#job h2 span').first().innerText(), patience).toBe(name);
+    expect([await page.locator('img').count(), await page.title()]).toEqual([0, 'Anwansi console']);
+    // The browser would refuse markup in any case.
+    await expect(page.evaluate(`document.body.innerHTML = '<img>'`)).rejects.toThrow(/TrustedHTML/);
+    await page.close();
+    expect(complaints.splice(0).join('\n')).toMatch(/^(.*TrustedHTML.*\n?)+$/);
+  });
+
+  browse('asks for the token of a node that wants one, and keeps it in the tab', async () => {
+    const page = await openPage(1);
+    await page.locator('#token').waitFor();
+    expect(await page.locator('#columns').isVisible()).toBe(false);
+    for (const [typed, isRight] of [
+      ['w'.repeat(40), false],
+      [token, true],
+    ] as const) {
+      await page.fill('#token', typed);
+      await page.keyboard.press('Enter');
+      const expected = isRight ? '#blocks li' : 'text=does not accept this token';
+      await page.locator(expected).first().waitFor();
+    }
+    expect(await page.evaluate('[localStorage.length, document.cookie]')).toEqual([0, '']);
+    const other = await openPage(1);
+    await other.locator('#token').waitFor();
+    for (const one of [page, other]) await one.close();
+  });
+
+  browse('only watches where reading is open, until it has the token', async () => {
+    const page = await openPage(2);
+    await page.locator('#blocks li').first().waitFor();
+    expect(await page.locator('#start').isVisible()).toBe(false);
+    await page.click('text=Enter the token');
+    await page.keyboard.type(token);
+    await page.keyboard.press('Enter');
+    await page.locator('#start').waitFor();
+    await page.close();
+  });
+
+  browse('draws a hundred thousand subtasks', async () => {
+    const job = largeJob(100_000);
+    const page = await openPage(0, async (one) => {
+      await one.route('**/v1/jobs?*', (route) =>
+        route.fulfill({ json: { data: [job], next: null } }),
+      );
+      await one.route(`**/v1/jobs/${job.id}`, (route) => route.fulfill({ json: job }));
+      await one.route('**/events', () => {});
+    });
+    await page.locator('canvas[aria-label^="100000 subtasks: 35000 accepted"]').waitFor();
+    const colours = await page.evaluate(`{
+      const canvas = document.querySelector('canvas');
+      const { data } = canvas.getContext('2d').getImageData(0, 0, canvas.width, canvas.height);
+      new Set(new Uint32Array(data.buffer)).size;
+    }`);
+    // Accepted, being executed, and nothing behind the last one.
+    expect(colours).toBe(3);
+    expect(await page.locator('.lane-list li').count()).toBe(12);
+    await page.close();
+  });
+});
+
+/** A running job in twenty lanes, some of them done. */
+function largeJob(subtasks: number): JobView {
+  const lanes = Array.from({ length: 20 }, (_, lane) => ({
+    ...({
+      lane,
+      phase: lane % 3 === 0 ? 'closed' : 'committing',
+      accepted: lane % 3 === 0,
+    } as const),
+    ...{ leading: null, votes: 3, needed: 3, wave: 0, awaited: [1, 2], until: null, bound: '1' },
+  }));
+  const coverage = { lanes: 7, lanesAll: 20, items: 1, itemsAll: subtasks };
+  return {
+    ...{ id: 'ab'.repeat(32), name: 'large', state: 'running', reason: null, awaits: null },
+    ...{ submitter: null, items: subtasks, subtasks, fee: '1', fuelItem: '1', mapFuel: null },
+    ...{
+      includedHeight: 1,
+      endedHeight: null,
+      at: 2,
+      provisional: { bound: '1', coverage, lanes },
+    },
+  };
+}

@@ -1,0 +1,80 @@
+// Goal: real nodes prove what a later epoch holds to a reader who knows only the genesis, whether they
+// were there when the seats changed or have caught up since.
+// Method: five nodes with real disks, of which one is away while its seat leaves; then it comes back.
+import { rename, rm } from 'node:fs/promises';
+import { afterAll, expect, test } from 'vitest';
+import { nativeKeys, nativeSuite } from '../../node/crypto.ts';
+import type { AnwansiNode } from '../../node/runtime/node.ts';
+import { hex } from '../../protocol/brand.ts';
+import { jobId } from '../../protocol/job/job.ts';
+import { StateCursor, stateKeys } from '../../protocol/ledger/state.ts';
+import { auditReceipt, concludeAudit } from '../../protocol/receipt/audit.ts';
+import { devAccount, devSeatSeed } from '../../protocol/receipt/dev.ts';
+import { auditStateProof } from '../../protocol/receipt/state-audit.ts';
+import { devTrust } from '../../protocol/receipt/trust.ts';
+import { createMachines, type Machines, primesJob, until } from '../support/nodes.ts';
+import { rendered } from '../support/receipt-scene.ts';
+import { signedTransfer } from '../support/transactions.ts';
+
+const patienceMs = 120_000;
+let machines: Machines;
+afterAll(() => machines?.remove());
+
+async function prove(node: AnwansiNode): Promise<void> {
+  const audit = auditStateProof(await node.stateProof(stateKeys.epoch()), devTrust, {
+    suite: nativeSuite,
+  });
+  expect(audit.findings.filter(({ status }) => status !== 'ok')).toEqual([]);
+  expect(audit.verdict).toBe('verified');
+  expect(audit.proof!.final.epoch).toBeGreaterThanOrEqual(3);
+  expect(audit.proof!.handovers!.length).toBe(1);
+}
+
+test(
+  'a seat leaves, and the nodes prove who came after',
+  async () => {
+    const leaver = nativeKeys(devSeatSeed(4));
+    machines = await createMachines(5, {
+      changes: {
+        ...{ version: 2, leastFee: 0n, epochMs: 3_000, leastBond: 100n },
+        accounts: [leaver, devAccount(0)].map(({ publicKey: key }) => ({
+          key,
+          tokens: 1_000_000n,
+        })),
+      },
+    });
+    const [first] = await machines.start([0, 1, 2, 3]);
+    const epochOf = (node: AnwansiNode): number => node.state().final.header.epoch;
+    await until('there are final blocks', () => first!.state().final.header.height > 0);
+    const leave = signedTransfer(leaver, leaver.publicKey, first!.state().final, {
+      ...{ price: 1n, actions: [{ kind: 'leave', key: leaver.publicKey }] },
+    });
+    expect(first!.submitTransaction(leave).verdict).toBe('accept');
+    await until('the third epoch', () => epochOf(first!) >= 3);
+    expect(first!.state().rules.ledger.seats.length).toBe(4);
+    await prove(first!);
+    const signed = await primesJob(machines, first!);
+    const id = jobId(signed.job);
+    expect((await first!.submit(signed)).verdict).toBe('accept');
+    const endOf = () => new StateCursor(first!.state().final.map).job(id)?.ended ?? null;
+    await until('the job settles', () => endOf() !== null);
+    const audit = auditReceipt(await first!.receipt(id), devTrust, { suite: nativeSuite });
+    expect(concludeAudit(audit, rendered).verdict).toBe('verified');
+    expect(audit.receipt!.handovers!.length).toBe(1);
+    await machines.stop();
+    const [again, ...others] = await machines.start([4, 0, 1, 2, 3]);
+    const { epoch } = others[0]!.state().final.header;
+    await until('it has caught up', () => epochOf(again!) > epoch);
+    await prove(again!);
+
+    // The data of one seat with the key of another is refused, and both keys are named.
+    await machines.stop();
+    await rm(machines.directoryOf(1), { recursive: true });
+    await rename(machines.directoryOf(0), machines.directoryOf(1));
+    const [found, given] = machines.genesis.seats.map(({ publicKey }) => hex(publicKey));
+    await expect(machines.start([1])).rejects.toThrow(
+      `votes of key ${found} and is started as key ${given}`,
+    );
+  },
+  patienceMs,
+);

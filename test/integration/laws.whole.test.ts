@@ -1,0 +1,132 @@
+// Goal: a lawless program is refused before it costs anything; one that is submitted all the same
+// is refused by its seats, by name; a fault that no look finds harms nobody.
+// Method: `run` as a user types it, on one network of four real hosts; the remembered reports spoiled
+// in between.
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { runOn } from '../../node/cli/commands/run.ts';
+import { readLawReport } from '../../node/program/laws/report.ts';
+import { type Embedded, startEmbedded } from '../../node/runtime/embedded.ts';
+import { nameBlob } from '../../node/storage/blob-files.ts';
+import { utf8 } from '../../protocol/brand.ts';
+import { sha256 } from '../../protocol/crypto/hash.ts';
+import { formatCid } from '../../protocol/merkle/cid.ts';
+import { eightByteProgram } from '../fixtures/programs/lawless.ts';
+import { newPlace } from '../support/anwansi-process.ts';
+import { runWords } from '../support/command-line.ts';
+
+// A wave that lacks a seat lasts its whole time. Later ones are longer, where a machine is slow.
+const parameters = { commitWindowMs: 1_000, revealWindowMs: 500, openingWindowMs: 500 };
+const patienceMs = 240_000;
+const place = newPlace();
+const data = join(place.directory, 'data');
+const files = {
+  averages: eightByteProgram('average'),
+  'rare-fault': eightByteProgram('sum but for one'),
+} as const;
+let shared: Embedded;
+
+beforeAll(async () => {
+  const nonce = sha256(utf8('laws.test'));
+  const common = { faulty: 0, fault: null, readable: [] };
+  shared = await startEmbedded({ seats: 4, nonce, ...common, parameters });
+  for (const [name, bytes] of Object.entries(files))
+    writeFileSync(join(place.directory, `${name}.wasm`), bytes);
+  // Subtasks of one item each: there every seat folds alike, so that the job itself shows nothing.
+  writeFileSync(
+    join(place.directory, 'numbers'),
+    new Uint8Array(Float64Array.of(1, 2, 3, 4).buffer),
+  );
+}, patienceMs);
+
+afterAll(async () => {
+  await shared?.stop();
+  place.remove();
+}, patienceMs);
+
+function run(name: keyof typeof files, ...rest: string[]) {
+  const words = ['run', `./${name}.wasm`, '--input', 'numbers', ...rest, '--json'];
+  const environment = { ANWANSI_DATA_DIR: data };
+  const world = { directory: place.directory, environment };
+  return runWords([runOn(async () => shared)], words, world);
+}
+
+const cidOf = (name: keyof typeof files) => nameBlob(files[name]).cid;
+const jobCount = async (): Promise<number> => (await shared.nodes[0]!.jobs(null, 100)).ids.length;
+
+describe('a lawless program', () => {
+  test('is refused before it is submitted, each time, with an example', {
+    timeout: patienceMs,
+  }, async () => {
+    const first = await run('averages');
+    expect(first.exitCode, first.err).toBe(4);
+    const [error] = first.document.errors;
+    expect(error.code).toBe('LAW_ASSOCIATIVE');
+    expect(error.message).toMatch(/ {2}a = .*\n.*\n {2}b = /);
+    expect(error.hint).toContain('--unchecked');
+    // Remembered: the same seed is told again. Without the memory another one is drawn.
+    const again = await run('averages');
+    expect(again.document.errors).toEqual(first.document.errors);
+    const folder = join(data, 'cache', 'laws');
+    const [name] = readdirSync(folder);
+    expect(name).toMatch(new RegExp(`^${formatCid(cidOf('averages'))}-[0-9a-f]{16}\\.law$`));
+    expect(readLawReport(readFileSync(join(folder, name!)))).toMatchObject({ verdict: 'refuted' });
+    writeFileSync(join(folder, name!), 'spoiled');
+    const anew = await run('averages');
+    expect(anew.exitCode).toBe(4);
+    expect(anew.document.errors).not.toEqual(first.document.errors);
+    expect(await jobCount()).toBe(0);
+  });
+
+  test(
+    'that is submitted all the same is refused by its seats, by name',
+    async () => {
+      const before = await jobCount();
+      const { exitCode, document } = await run('averages', '--unchecked');
+      expect(exitCode).toBe(8);
+      expect(document.errors).toMatchObject([{ code: 'PROGRAM_LAWLESS' }]);
+      expect(document.data).toMatchObject({ state: 'voided', result: null });
+      expect(await jobCount()).toBe(before + 1);
+      const duties = await Promise.all(shared.nodes.map((node) => node.duties(null, 10)));
+      const refused = duties.flatMap(({ data: rows }) =>
+        rows.filter(({ state }) => state === 'abstained'),
+      );
+      expect(refused.length).toBeGreaterThan(1);
+      expect(refused[0]!.why).toContain('its own folds of the values differ');
+    },
+    patienceMs,
+  );
+
+  test(
+    'whose fault no look finds settles like an honest one',
+    async () => {
+      const { exitCode, err } = await run('rare-fault');
+      expect(exitCode, err).toBe(0);
+      const next = await run('rare-fault', '--unchecked');
+      expect(next.exitCode, next.err).toBe(0);
+    },
+    patienceMs,
+  );
+
+  test(
+    'settles on what shows no fault, where nobody is to look',
+    async () => {
+      const nonce = sha256(utf8('laws.test, unchecked'));
+      const common = { faulty: 0, fault: null, readable: [] };
+      const options = { seats: 4, nonce, ...common, parameters, unchecked: true };
+      const network = await startEmbedded(options);
+      try {
+        for (let time = 0; time < 2; time++) {
+          const words = ['run', './averages.wasm', '--input', 'numbers', '--unchecked', '--json'];
+          const world = { directory: place.directory };
+          const { exitCode, err } = await runWords([runOn(async () => network)], words, world);
+          expect(exitCode, err).toBe(0);
+        }
+      } finally {
+        await network.stop();
+      }
+    },
+    patienceMs,
+  );
+});

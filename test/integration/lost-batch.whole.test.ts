@@ -1,0 +1,42 @@
+// Goal: after one lost request for many items, a seat does not fetch all the others one by one.
+// Method: a network of four in this process, in which the first such request to each peer fails.
+import { randomBytes } from 'node:crypto';
+import { expect, test } from 'vitest';
+import { runJob } from '../../node/client/run.ts';
+import { localNode } from '../../node/embedded/local-node.ts';
+import { isBatchRequest } from '../../node/network/blob-batch.ts';
+import type { Network } from '../../node/ports.ts';
+import { startEmbedded } from '../../node/runtime/embedded.ts';
+import { eightByteProgram } from '../fixtures/programs/lawless.ts';
+
+test('items come together again after a lost request', async ({ onTestFinished }) => {
+  let [lost, single] = [0, 0];
+  const wrap = (inner: Network): Network => {
+    const failed = new Set<string>();
+    const request: Network['request'] = async (peer, protocol, body, signal) => {
+      if (protocol === 'blob' && !isBatchRequest(body)) single += 1;
+      else if (protocol === 'blob' && !failed.has(peer)) {
+        failed.add(peer);
+        throw new Error(`lost request ${++lost}`);
+      }
+      return inner.request(peer, protocol, body, signal);
+    };
+    return { ...inner, request };
+  };
+  const network = await startEmbedded({
+    seats: 4,
+    faulty: 0,
+    fault: null,
+    nonce: randomBytes(32),
+    readable: [],
+    wrap,
+  });
+  onTestFinished(network.stop);
+  const input = new Uint8Array(BigUint64Array.from({ length: 600 }, (_, at) => BigInt(at)).buffer);
+  let last: unknown;
+  for await (const event of runJob({ program: eightByteProgram('sum'), input }, localNode(network)))
+    last = event;
+  expect(last).toMatchObject({ verdict: 'verified' });
+  expect(lost).toBeGreaterThan(0);
+  expect(single).toBeLessThan(150);
+}, 120_000);

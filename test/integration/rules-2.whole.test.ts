@@ -1,0 +1,85 @@
+// Goal: networks of version 2 serve the same commands: run, verify, show; a job without checks says
+// so, and a reader does not take it for verified.
+// Method: the commands as a user types them, on one network of four real nodes.
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { jobView } from '../../node/api/job-view.ts';
+import { runOn } from '../../node/cli/commands/run.ts';
+import { verify } from '../../node/cli/commands/verify.ts';
+import { type Embedded, startEmbedded } from '../../node/runtime/embedded.ts';
+import { utf8 } from '../../protocol/brand.ts';
+import { sha256 } from '../../protocol/crypto/hash.ts';
+import { newPlace } from '../support/anwansi-process.ts';
+import { runWords } from '../support/command-line.ts';
+
+const patienceMs = 120_000;
+const place = newPlace();
+let shared: Embedded;
+
+beforeAll(async () => {
+  const common = { faulty: 0, fault: null, readable: [], nonce: sha256(utf8('rules 2')) };
+  shared = await startEmbedded({ seats: 4, rules: 2, ...common });
+}, patienceMs);
+
+afterAll(async () => {
+  await shared?.stop();
+  place.remove();
+}, patienceMs);
+
+const words = (...more: string[]) =>
+  runWords([runOn(async () => shared), verify], more, {
+    directory: place.directory,
+    environment: { ANWANSI_DATA_DIR: join(place.directory, 'data') },
+  });
+const primes = ['run', 'primes', '--params', '{"from":0,"to":100}', '--json'];
+
+test(
+  'a job settles, its receipt is verified, and the node tells of it',
+  async () => {
+    const ran = await words(...primes, '--receipt', 'a.receipt');
+    expect(ran.exitCode, ran.err).toBe(0);
+    expect(ran.document.data).toMatchObject({ state: 'settled' });
+    const verified = await words('verify', 'a.receipt', '--trust', 'dev');
+    expect([verified.exitCode, verified.out + verified.err]).toEqual([
+      0,
+      expect.stringMatching(/^VERIFIED /m),
+    ]);
+    const [node] = shared.nodes;
+    const { ids } = await node!.jobs(null, 9);
+    expect(await jobView(node!, ids[0]!)).toMatchObject({ state: 'settled', provisional: null });
+    const duties = await Promise.all(shared.nodes.map((one) => one.duties(null, 9)));
+    expect(duties.flatMap(({ data }) => data.map(({ state }) => state))).toContain('counted');
+  },
+  patienceMs,
+);
+
+test(
+  'without checks the command says so, and no reader verifies its receipt',
+  async () => {
+    const ran = await words(...primes, '--receipt', 'b.receipt', '--loss', 'none');
+    expect(ran.exitCode, ran.err).toBe(0);
+    expect(ran.err).toContain('nothing is checked');
+    expect(ran.err).not.toContain('verified');
+    const read = await words('verify', 'b.receipt', '--trust', 'dev');
+    expect(read.exitCode).not.toBe(0);
+    expect(read.out + read.err).toMatch(/CANNOT TELL/);
+    expect(read.out + read.err).toContain('tier none');
+  },
+  patienceMs,
+);
+
+test.each([
+  ['1', 3],
+  ['16', 4],
+])(
+  'with --spare %s a lane has %i seats',
+  async (spare, perLane) => {
+    const ran = await words(...primes, '--receipt', 'c.receipt', '--spare', spare);
+    expect(ran.exitCode, ran.err).toBe(0);
+    expect(ran.document.data.loss).toMatchObject({
+      perLane,
+      condition: 'more than 1 of 4 collude',
+    });
+  },
+  patienceMs,
+);

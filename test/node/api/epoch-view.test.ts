@@ -1,0 +1,191 @@
+// Goal: what a node says of its epoch comes true: who votes, from when on and until when.
+// Method: whole ledgers in which owners ask for things; then nobody does any more, and each epoch is
+// compared with what was foretold. The log of a seat is held against the same epochs.
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { bondsOf, epochOf, seatsOwnedBy } from '../../../node/api/epoch-view.ts';
+import { epochLines, ownState, turnText } from '../../../node/cli/print/seats.ts';
+import type { EpochView } from '../../../node/contract/contract.ts';
+import { openLog } from '../../../node/operator/log.ts';
+import { seatWords } from '../../../node/operator/seat-log.ts';
+import type { Action } from '../../../protocol/account/transaction.ts';
+import { hex } from '../../../protocol/brand.ts';
+import { StateCursor } from '../../../protocol/ledger/state.ts';
+import { join, keyOf, rekey } from '../../support/changing-world.ts';
+import { hiddenWorld, type LedgerWorld } from '../../support/ledger-world.ts';
+import { signedTransfer } from '../../support/transactions.ts';
+import { viewNode } from '../../support/view-node.ts';
+
+// Long enough for each seat to have a block in every epoch.
+const epochMs = 30_000;
+
+/** Seats that change every 30 seconds; keys 0 to 99 have an account each. */
+function changing(seats: number): LedgerWorld {
+  const { keys } = hiddenWorld(seats, 3);
+  const accounts = Array.from({ length: 100 }, (_, index) => ({
+    ...{ key: keys.seat(index).publicKey, tokens: 1_000_000n },
+  }));
+  return hiddenWorld(seats, 3, { epochMs, leastBond: 100n, accounts });
+}
+
+let nonce = 1n;
+/** Orders an action of an account. Returns the codes with which it was refused. */
+function act(world: LedgerWorld, who: number, action: Action): readonly string[] {
+  const keys = world.keys.seat(who);
+  const more = { nonce: nonce++, actions: [action], price: 1n };
+  const signed = signedTransfer(keys, keys.publicKey, world.tip, more);
+  return world.block([{ kind: 'transaction', signed }]).map(({ code }) => code);
+}
+function nextEpoch(world: LedgerWorld): void {
+  const before = world.nextRules().epoch;
+  for (let block = 0; world.nextRules().epoch === before; block++) {
+    expect(block).toBeLessThan(100);
+    world.block();
+  }
+  world.block();
+}
+const view = (world: LedgerWorld, own: number | null = null): EpochView =>
+  epochOf(
+    viewNode({
+      ...{ rules: world.rules, chain: world.tip },
+      change: (state) => {
+        const keys = own === null ? null : world.keys.seat(own);
+        state.rules = { ...state.rules, keys };
+      },
+    }),
+  );
+
+/** The keys that vote in an epoch, by what was said before. */
+function foretold({ seats }: EpochView, epoch: number): readonly string[] {
+  return seats
+    .filter(({ seat, joins, leaves }) => {
+      const joined = joins?.epoch ?? Number.POSITIVE_INFINITY;
+      const left = leaves?.epoch ?? Number.POSITIVE_INFINITY;
+      if (joined > epoch && left > epoch) return seat !== null;
+      return left > epoch || (joined <= epoch && joined > left);
+    })
+    .map(({ key }) => key)
+    .sort();
+}
+
+test('law: seats vote from and until the epochs that were foretold', () => {
+  const wish = fc.record({
+    who: fc.integer({ min: 0, max: 12 }),
+    kind: fc.constantFrom('join', 'join', 'leave', 'rekey'),
+    pause: fc.boolean(),
+  });
+  const wishes = fc.array(wish, { minLength: 1, maxLength: 8 });
+  let changes = 0;
+  fc.assert(
+    fc.property(fc.integer({ min: 4, max: 6 }), wishes, (seats, wanted) => {
+      const world = changing(seats);
+      for (const { who, kind, pause } of wanted) {
+        const key = keyOf(world, who);
+        if (kind === 'join') act(world, who, join(world, who));
+        else if (kind === 'leave') act(world, who, { kind, key });
+        else act(world, who, rekey(world, who, who + 20));
+        if (pause) nextEpoch(world);
+      }
+      const said = view(world);
+      for (let ahead = 0; ahead < 10; ahead++) {
+        const rules = world.nextRules();
+        const voting = rules.seats.map(({ publicKey }) => hex(publicKey)).sort();
+        expect(voting, `epoch ${rules.epoch}`).toEqual(foretold(said, rules.epoch));
+        if (`${voting}` !== `${foretold(said, said.number)}`) changes += 1;
+        nextEpoch(world);
+      }
+    }),
+    { numRuns: 10, seed: 1 },
+  );
+  // Otherwise the law would say nothing.
+  expect(changes).toBeGreaterThan(10);
+}, 60_000);
+
+test('a bond is shown in every epoch until it comes back, in the one that was foretold', () => {
+  const world = changing(4);
+  const owner = keyOf(world, 7);
+  const cursor = () => new StateCursor(world.tip.map);
+  const bonds = () => bondsOf(cursor(), view(world), owner);
+  /** State and epoch of return, now and after each of some epochs. */
+  const watch = (epochs: number): readonly string[] =>
+    Array.from({ length: epochs + 1 }, (_, at) => {
+      if (at > 0) nextEpoch(world);
+      const staked = bonds().reduce((sum, { tokens }) => sum + BigInt(tokens), 0n);
+      // All but what at most three transactions have cost.
+      expect(1_000_000n - cursor().tokens(owner) - staked).toBeLessThanOrEqual(3n);
+      return bonds()
+        .map(({ state, returns }) => `${state} ${returns?.epoch}`)
+        .join();
+    });
+  act(world, 7, join(world, 7, 1_234n));
+  expect(watch(2)).toEqual(['joining undefined', 'joining undefined', 'staked undefined']);
+  expect(bonds()).toMatchObject([{ key: hex(owner), tokens: '1234' }]);
+  expect(bondsOf(cursor(), view(world), keyOf(world, 8))).toEqual([]);
+  act(world, 7, rekey(world, 7, 27));
+  expect(watch(2)).toEqual(['staked undefined', 'joining undefined', 'staked undefined']);
+  expect(act(world, 7, { kind: 'leave', key: keyOf(world, 27) })).toEqual([]);
+  expect(watch(4)).toEqual(['leaving 8', 'leaving 8', 'held 8', 'held 8', '']);
+  expect(view(world).number).toBe(8);
+});
+
+test('a node tells its own seat from others, before it votes and until it has ended', () => {
+  const lines: { msg: string; epoch?: number; seat?: number }[] = [];
+  const log = openLog('info', { write: (text) => lines.push(JSON.parse(text)) });
+  const words = seatWords(log);
+  const world = changing(4);
+  const look = () => {
+    words(view(world, 7));
+    words(view(world, 7));
+    return { ...ownState(view(world, 7)), told: lines.splice(0) };
+  };
+  expect(look()).toMatchObject({
+    state: 'unseated',
+    told: [{ msg: expect.stringContaining('no seat yet') }],
+  });
+  expect(act(world, 7, join(world, 7, 500n))).toEqual([]);
+  expect(look()).toMatchObject({ state: 'joining', told: [{ epoch: 2 }] });
+  expect(ownState(view(world, 8)).state).toBe('unseated');
+  expect(ownState(view(world)).state).toBe('observer');
+  nextEpoch(world);
+  expect(look()).toMatchObject({ state: 'joining', told: [{ epoch: 2 }] });
+  nextEpoch(world);
+  expect(look()).toMatchObject({ state: 'voting', told: [{ epoch: 2, seat: 4 }] });
+  const { stake, leastBond, number, ends, seats } = view(world);
+  expect({ stake, leastBond, number }).toEqual({
+    ...{ stake: { seats: 2, tokens: '0' }, leastBond: '100', number: 2 },
+  });
+  expect(seatsOwnedBy(view(world), keyOf(world, 7))).toEqual([seats[4]]);
+  expect(Date.parse(ends!)).toBeGreaterThan(world.tip.header.timeMs);
+  expect(epochLines(view(world, 7)).join('\n')).toMatch(
+    /4 +[0-9a-f]{12} \(this node\) +its own key +500/,
+  );
+  expect(act(world, 7, { kind: 'leave', key: keyOf(world, 7) })).toEqual([]);
+  expect(look()).toMatchObject({ state: 'leaving', told: [{ seat: 4 }, { epoch: 4 }] });
+  nextEpoch(world);
+  expect(look().told).toHaveLength(2);
+  nextEpoch(world);
+  const { state, told } = look();
+  expect([state, told.length, told[0]?.msg]).toEqual([
+    'unseated',
+    1,
+    expect.stringMatching(/ended/),
+  ]);
+  nextEpoch(world);
+  expect(look().told).toEqual([]);
+});
+
+test('who cannot leave yet is told so, and a network without epochs has none', () => {
+  const world = changing(4);
+  expect(act(world, 1, { kind: 'leave', key: keyOf(world, 1) })).toEqual([]);
+  const { leaves } = view(world).seats[1]!;
+  expect(leaves).toEqual({ epoch: null, time: null });
+  expect(turnText(leaves!)).toBe('once another seat joins');
+  const soon = { epoch: 7, time: '2031-05-01T12:00:00.000Z' };
+  expect(turnText(soon, Date.parse('2031-05-01T11:59:00Z'))).toBe(
+    'with epoch 7, in about 60 s (12:00:00Z)',
+  );
+  const fixed = view(hiddenWorld(4, 3));
+  expect(fixed).toMatchObject({ number: 0, ends: null, lengthMs: 0 });
+  expect(fixed.seats.map(({ seat }) => seat)).toEqual([0, 1, 2, 3]);
+  expect(epochLines(fixed)).toEqual([]);
+});

@@ -1,0 +1,61 @@
+// Goal: `anwansi-verify`, one file without dependencies, says what `anwansi verify` says.
+// Method: the bundle, run by itself, and the command, on what the first release left.
+import { execFile } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, test } from 'vitest';
+import { verify } from '../../../node/cli/commands/verify.ts';
+import { verifierText } from '../../../packaging/bundle.ts';
+import { packageRoot } from '../../support/anwansi-process.ts';
+import { runWords } from '../../support/command-line.ts';
+import { fixtures } from '../../support/released.ts';
+
+const directory = mkdtempSync(join(tmpdir(), 'anwansi-verifier-'));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
+const script = join(directory, 'anwansi-verify.mjs');
+writeFileSync(script, verifierText());
+
+/** Runs the bundle where nothing of ours can be found, and without an environment. */
+const run = (...words: string[]) =>
+  new Promise<{ code: number; out: string; err: string }>((resolve) => {
+    const child = execFile(
+      process.execPath,
+      [script, ...words],
+      { cwd: directory, env: {} },
+      (_, out, err) => resolve({ code: child.exitCode!, out, err }),
+    );
+  });
+
+test.each(['wordcount.receipt', 'failed.receipt', 'job.proof'])('%s', async (name) => {
+  const words = [join(fixtures, name), '--trust', 'dev', '--json'];
+  const [mine, full] = await Promise.all([run(...words), runWords([verify], ['verify', ...words])]);
+  expect(mine.code, mine.err).toBe(0);
+  expect(JSON.parse(mine.out)).toEqual(full.document);
+  expect(JSON.parse(mine.out).data.verdict).toBe('verified');
+});
+
+test('what is false, unbelieved or missing has the exit code of its kind', async () => {
+  const file = join(fixtures, 'primes.receipt');
+  const bytes = readFileSync(file);
+  bytes[bytes.length >> 1]! ^= 1;
+  writeFileSync(join(directory, 'flipped'), bytes);
+  const all = await Promise.all([
+    run('flipped', '--trust', 'dev'),
+    run(file),
+    run('nothing'),
+    run(file, '--reexecute', '1'),
+    run(file, '--trust', 'dev', '--out', 'result'),
+  ]);
+  expect(all.map(({ code }) => code)).toEqual([4, 5, 3, 2, 0]);
+  expect(all[0]!.out).toMatch(/\nREFUTED.*\n$/);
+  expect(all[1]!.out).toMatch(/\nCANNOT TELL.*\n$/);
+  expect(readFileSync(join(directory, 'result'), 'utf8')).toBe('78498');
+});
+
+test('both packages have one version', () => {
+  const [one, other] = ['package.json', 'packaging/anwansi-verify/package.json'].map(
+    (path) => JSON.parse(readFileSync(join(packageRoot, path), 'utf8')).version,
+  );
+  expect(one).toBe(other);
+});

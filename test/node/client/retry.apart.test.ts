@@ -1,0 +1,74 @@
+// Goal: whoever asks a node outlasts its restart, and is not kept by one that refuses or is gone.
+// Method: scripted answers in virtual time.
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { ApiError, ClientError } from '../../../node/client/http.ts';
+import { awayMsMax, outlast, outlastEach } from '../../../node/client/retry.ts';
+import { problem } from '../../support/client-answers.ts';
+
+beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] }));
+afterEach(() => void vi.useRealTimers());
+
+const url = 'http://127.0.0.1:1';
+const away = () => new ClientError({ code: 'CLIENT_UNREACHABLE', url, reason: 'refused' });
+const signal = new AbortController().signal;
+
+test('a node that is away is asked until it is back, and its absence is told once', async () => {
+  const backAt = performance.now() + awayMsMax / 2;
+  const told = vi.fn();
+  const ask = async () => {
+    if (performance.now() < backAt) throw away();
+    return 'here';
+  };
+  const answer = outlast(ask, { signal, away: told });
+  await vi.advanceTimersByTimeAsync(awayMsMax / 2 + 2_000);
+  expect(await answer).toBe('here');
+  expect(told).toHaveBeenCalledTimes(1);
+});
+
+test('one that stays away, refuses, or is not to be waited for ends the question', async () => {
+  const ask = vi.fn(async () => {
+    throw away();
+  });
+  const failing = expect(outlast(ask, { signal })).rejects.toThrow('refused');
+  await vi.advanceTimersByTimeAsync(awayMsMax + 2_000);
+  await failing;
+  ask.mockClear();
+  await expect(outlast(ask, { signal, awayMs: 0 })).rejects.toThrow('refused');
+  const { type: _, ...detail } = problem;
+  const refusal = new ApiError(detail, 'it refuses');
+  const refuse = vi.fn(async () => {
+    throw refusal;
+  });
+  await expect(outlast(refuse, { signal })).rejects.toBe(refusal);
+  expect([ask, refuse].map((one) => one.mock.calls.length)).toEqual([1, 1]);
+  const stop = new AbortController();
+  const asking = outlast(ask, { signal: stop.signal });
+  stop.abort(new Error('enough'));
+  await expect(asking).rejects.toThrow('enough');
+});
+
+test('a stream is opened again where the node went away, and closed when nobody reads on', async () => {
+  const closed: number[] = [];
+  let opened = 0;
+  const open = async function* () {
+    const number = ++opened;
+    try {
+      yield number;
+      if (number < 3) throw away();
+      yield 'more';
+    } finally {
+      closed.push(number);
+    }
+  };
+  const seen: unknown[] = [];
+  const reading = (async () => {
+    for await (const one of outlastEach(open, { signal })) {
+      seen.push(one);
+      if (one === 3) break;
+    }
+  })();
+  await vi.advanceTimersByTimeAsync(5_000);
+  await reading;
+  expect(seen).toEqual([1, 2, 3]);
+  expect(closed).toEqual([1, 2, 3]);
+});

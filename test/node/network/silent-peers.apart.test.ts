@@ -1,0 +1,71 @@
+// Goal: an address or a peer that is silent at first is not the end: another address is tried, and
+// the peer is asked again who it is.
+// Method: real hosts on the loopback whose clocks run out sooner.
+
+import { createServer } from 'node:net';
+import { generateKeyPairFromSeed } from '@libp2p/crypto/keys';
+import type { Stream } from '@libp2p/interface';
+import { multiaddr } from '@multiformats/multiaddr';
+import { expect, test, vi } from 'vitest';
+import { banList } from '../../../node/network/bans.ts';
+import { createHost, stopHost } from '../../../node/network/host.ts';
+import { dialMsMax } from '../../../node/network/limits.ts';
+import { createRedial } from '../../../node/network/peers.ts';
+import { eventually } from '../../ports/network.ts';
+import { addressOf, bare, logged, names, ours, quiet } from './hosts.ts';
+
+vi.mock('../../../node/network/limits.ts', async (original) => ({
+  ...(await original<typeof import('../../../node/network/limits.ts')>()),
+  dialMsMax: 500,
+  foundPoliteMs: 1,
+  watchMs: 200,
+  watchGraceMs: 1_000,
+}));
+
+test('a peer whose first address is silent is reached by its second', async () => {
+  const silent = createServer(() => undefined).listen(0, '127.0.0.1');
+  await eventually('it listens', () => silent.listening);
+  const good = await ours('good');
+  await good.start(quiet);
+  const key = await generateKeyPairFromSeed('Ed25519', new Uint8Array(32));
+  const { host } = await createHost(key, [], { names, bans: banList(), discover: false });
+  await host.handle(names.protocol('sync'), () => undefined);
+  await host.start();
+  const isHere = (peer: string): boolean => host.getPeers().some((id) => id.toString() === peer);
+  const redial = createRedial(
+    () => host,
+    host.peerId.toString(),
+    isHere,
+    () => undefined,
+  );
+  try {
+    const { port } = silent.address() as { port: number };
+    const targets = [multiaddr(`/ip4/127.0.0.1/tcp/${port}/p2p/${good.self}`), addressOf(good)];
+    const signal = AbortSignal.timeout(dialMsMax);
+    await expect(host.dial(targets, { signal }), 'the twin: one time for both').rejects.toThrow();
+    redial.found(good.self, targets);
+    await eventually('it is reached', () => isHere(good.self));
+  } finally {
+    await redial.stop();
+    await stopHost(host);
+    silent.close();
+  }
+});
+
+test('a peer that did not say who it is, is hung up on and asked again', async () => {
+  const busy = await bare();
+  const { registrar } = (busy as unknown as { components: { registrar: Registrar } }).components;
+  const identify = registrar.handlers.get('/ipfs/id/1.0.0')!;
+  const answer = identify.handler;
+  let asked = 0;
+  identify.handler = async (...all) => (asked++ === 0 ? undefined : answer(...all));
+  const a = await ours('a', { peers: [busy.getMultiaddrs()[0]!.toString()] });
+  await a.start(quiet);
+  await eventually('it is a peer', () => a.peers().includes(busy.peerId.toString()));
+  expect(asked).toBeGreaterThan(1);
+  expect(logged(a, 'zombie').length).toBeGreaterThan(0);
+});
+
+type Registrar = {
+  readonly handlers: Map<string, { handler: (stream: Stream, ...more: unknown[]) => unknown }>;
+};

@@ -1,0 +1,121 @@
+// Goal: an adapter reaches what it was given and nothing beside it, and says why it refuses.
+// Method: a web server on the loopback and a folder, both made here.
+import { once } from 'node:events';
+import {
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { fileAdapter, httpAdapter, logAdapter } from '../../../node/operator/adapters.ts';
+import type { Adapter } from '../../../node/program/machine.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'anwansi-adapters-'));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+/** The answer, or the code of the refusal. */
+const calling = (adapter: Adapter) => (method: string, value: unknown) =>
+  Promise.resolve(adapter({ id: 7, method, value }, new AbortController().signal)).catch(
+    ({ code }) => code,
+  );
+
+async function serve(seen: string[]) {
+  const server = createServer(async (request, response) => {
+    const { url = '', method, headers } = request;
+    seen.push(url);
+    if (url.endsWith('away')) response.writeHead(302, { location: '/secret' }).end();
+    else if (url.endsWith('endless')) response.write('x'.repeat(20_000));
+    else if (url.includes('charset'))
+      response
+        .setHeader('content-type', `text/plain; ${url.split('?')[1]}`)
+        .end(Buffer.from('Zürich', 'latin1'));
+    else if (url.endsWith('broken')) response.destroy();
+    else response.end(`${method} ${headers['idempotency-key']} ${await text(request)}`);
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => server.close().closeAllConnections());
+  return `//127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+test('requests stay below their URL', async () => {
+  const seen: string[] = [];
+  const [own, other] = [await serve(seen), await serve(seen)];
+  const call = calling(httpAdapter(new URL(`http:${own}/api`)));
+  const outside = [
+    '../a',
+    '/a',
+    '/apiary',
+    '%2e%2e/a',
+    '..%2fa',
+    '..\\a',
+    '..;/a',
+    `${other}/api/a`,
+    `http:${other}/api/`,
+    5,
+  ];
+  for (const path of outside)
+    expect(await call('get', { path }), `${path}`).toBe('MESSAGE_INVALID');
+  expect(await call('delete', { path: 'a' })).toBe('MESSAGE_INVALID');
+  expect(await call('post', { path: 'a?b=%2f', body: [1] })).toEqual({
+    status: 200,
+    body: 'POST "7" [1]',
+  });
+  expect(await call('get', { path: 'away' })).toEqual({ status: 302, body: '' });
+  expect(seen).toEqual(['/api/a?b=%2f', '/api/away']);
+  for (const path of ['endless', 'broken'])
+    expect(await call('get', { path })).toBe('ADAPTER_FAILED');
+});
+
+test('an answer is read in its charset, or refused', async () => {
+  const call = calling(httpAdapter(new URL(`http:${await serve([])}`)));
+  for (const charset of ['iso-8859-1', 'Windows-1252'])
+    expect(await call('get', { path: `?charset=${charset}` })).toMatchObject({ body: 'Zürich' });
+  for (const charset of ['utf-8', 'unknown', ''])
+    expect(await call('get', { path: `?charset=${charset}` })).toBe('ADAPTER_FAILED');
+});
+
+test('a file is read as it was written, or refused', async () => {
+  const call = calling(await fileAdapter(join(folder, 'texts')));
+  await call('write', { name: 'a', text: '\ufeffä\r\n' });
+  expect(await call('read', { name: 'a' })).toBe('\ufeffä\r\n');
+  expect(await call('write', { name: 'a', text: '\ud800' })).toBe('MESSAGE_INVALID');
+  writeFileSync(join(folder, 'texts/a'), '\ufeffZürich', 'utf16le');
+  expect(await call('read', { name: 'a' })).toBe('Zürich');
+  writeFileSync(join(folder, 'texts/a'), 'Zürich', 'latin1');
+  expect(await call('read', { name: 'a' })).toBe('ADAPTER_FAILED');
+});
+
+test('files stay in their folder', async () => {
+  const call = calling(await fileAdapter(join(folder, 'given')));
+  writeFileSync(join(folder, 'secret'), 'kept');
+  symlinkSync(join(folder, 'secret'), join(folder, 'given/link'));
+  for (const name of ['../secret', join(folder, 'secret'), '..', '', 'link', null])
+    for (const method of ['read', 'write', 'delete'])
+      expect(await call(method, { name, text: 'lost' })).toBe('MESSAGE_INVALID');
+  expect(readFileSync(join(folder, 'secret'), 'utf8')).toBe('kept');
+  await call('write', { name: 'a.txt', text: 'ä' });
+  expect(await call('read', { name: 'a.txt' })).toBe('ä');
+  writeFileSync(join(folder, 'given/a.txt'), 'x'.repeat(20_000));
+  expect(await call('read', { name: 'a.txt' })).toBe('ADAPTER_FAILED');
+  await call('delete', { name: 'a.txt' });
+  expect([await call('read', { name: 'a.txt' }), readdirSync(join(folder, 'given'))]).toEqual([
+    null,
+    ['link'],
+  ]);
+});
+
+test('a log has one line for each message', async () => {
+  const file = join(folder, 'log');
+  for (const value of ['a\nb', 2]) await calling(await logAdapter(file))('say', value);
+  expect(readFileSync(file, 'utf8')).toBe(
+    '{"id":7,"method":"say","value":"a\\nb"}\n{"id":7,"method":"say","value":2}\n',
+  );
+});

@@ -1,0 +1,96 @@
+// Goal: nobody fills the network with jobs that he cannot pay, or with more than it can order; what is
+// paid for passes, and nobody is punished for what he only passes on.
+// Method: real signed jobs and a real replica state; a clock by hand.
+import { expect, test } from 'vitest';
+import { nativeSha256 } from '../../../node/crypto.ts';
+import { jobBytesPerSecondMax, judgeByChain } from '../../../node/runtime/gossip-admission.ts';
+import { installSha256 } from '../../../protocol/crypto/hash.ts';
+import { accept, ignore } from '../../../protocol/errors.ts';
+import { type Job, signedJobCodec } from '../../../protocol/job/job.ts';
+import { genesisChain } from '../../../protocol/ledger/chain.ts';
+import { boot, nothingKept } from '../../../protocol/replica/boot.ts';
+import { judgeGossip } from '../../../protocol/replica/validate-gossip.ts';
+import { simulatedJob, simulatedNetwork, strangerJob } from '../../simulation/network.ts';
+import { linesElsewhere } from '../../support/line-shares.ts';
+import { reachEveryLine } from '../../support/lines.ts';
+
+installSha256(nativeSha256);
+reachEveryLine('network', linesElsewhere('network', [[52, 55]]));
+
+const network = simulatedNetwork(4, 1);
+const { header } = genesisChain(network.rules);
+const paces = { repeatMs: 1_000, retryMs: 300, standstillMs: 3_000 };
+const { state } = boot(
+  { ledger: network.rules, seat: null, keys: null, ...paces },
+  nothingKept,
+  network.startMs,
+);
+
+let now = 0;
+const judge = judgeByChain(
+  (topic, bytes) => judgeGossip(topic, bytes, network.rules),
+  () => state,
+  () => now,
+);
+const told = (make: typeof simulatedJob, changes: Partial<Job>, from = 'a'): string => {
+  const verdict = judge('jobs', signedJobCodec.encode(make(network, header, changes)), from);
+  return verdict.verdict === 'accept' ? 'accept' : `${verdict.verdict} ${verdict.code}`;
+};
+
+test('a job that its submitter can pay is passed on, another one is ignored', () => {
+  expect(told(simulatedJob, {})).toBe('accept');
+  expect(told(strangerJob, {})).toBe('ignore JOB_ESCROW');
+  // Another fault of the job does not hide that.
+  expect(told(strangerJob, { anchorHash: new Uint8Array(32) })).toBe('ignore JOB_ESCROW');
+  expect(told(simulatedJob, { subtasks: 9 })).toBe('reject JOB_MORE_SUBTASKS_THAN_ITEMS');
+});
+
+test('a peer that brings more than a network orders is ignored for a while, and others are not', () => {
+  const parameters = new Uint8Array(32_768);
+  const flood = Array.from({ length: 300 }, (_, nonce) =>
+    told(simulatedJob, { parameters, nonce: BigInt(nonce) }, 'flood'),
+  );
+  expect(flood[0]).toBe('accept');
+  expect(flood.at(-1)).toBe('ignore PEER_TOO_MANY_JOBS');
+  const passed = flood.filter((one) => one === 'accept').length * parameters.length;
+  expect(passed).toBeGreaterThan(jobBytesPerSecondMax);
+  expect(told(simulatedJob, { parameters }, 'b')).toBe('accept');
+  now += 1_000;
+  expect(told(simulatedJob, { parameters }, 'flood')).toBe('accept');
+});
+
+test('a peer that brings many statements of strangers is ignored for a while, and others are not', () => {
+  const known = new Uint8Array(1);
+  let judged = 0;
+  const judgeStatement = judgeByChain(
+    (_topic, bytes) => {
+      judged += 1;
+      return bytes === known ? accept : ignore('STATEMENT_SIGNATURE');
+    },
+    () => state,
+    () => now,
+  );
+  const tell = (bytes: Uint8Array, from: string): string => {
+    const verdict = judgeStatement('statements', bytes, from);
+    return verdict.verdict === 'accept' ? 'accept' : verdict.code;
+  };
+  for (let count = 0; count < 1_000; count++) tell(new Uint8Array(2), 'stranger');
+  expect(judged).toBe(512);
+  expect(tell(known, 'stranger')).toBe('PEER_TOO_MANY_STATEMENTS');
+  expect(tell(known, 'b')).toBe('accept');
+  now += 1_000;
+  expect(tell(known, 'stranger')).toBe('accept');
+});
+
+test('jobs without tokens get few checks, also while the clock moves between any two', () => {
+  const flood = Array.from({ length: 3_000 }, () => {
+    now += 1;
+    return told(strangerJob, {}, 'poor');
+  });
+  const checked = flood.filter((one) => one === 'ignore JOB_ESCROW').length;
+  expect(checked).toBeGreaterThan(1_024);
+  expect(checked).toBeLessThanOrEqual(1_024 + 3 * 128 + 1);
+  expect(told(simulatedJob, {}, 'b')).toBe('accept');
+  now += 1_000;
+  expect(told(simulatedJob, {}, 'poor')).toBe('accept');
+});

@@ -1,0 +1,174 @@
+// Goal: a node that cannot go on says so: to its health, to its watchers, once, and never before.
+// Method: a real node whose network fails in the middle of an effect; one whose lane fails beside;
+// one that hears its own votes again, and then one that it has not made.
+import { join } from 'node:path';
+import { afterAll, expect, test } from 'vitest';
+import { healthSchema, statusSchema } from '../../../node/contract/contract.ts';
+import { nativeKeys } from '../../../node/crypto.ts';
+import { findingsOf } from '../../../node/operator/health-checks.ts';
+import type { Network } from '../../../node/ports.ts';
+import { type AnwansiNode, startNode } from '../../../node/runtime/node.ts';
+import type { NodeEvent } from '../../../node/runtime/node-interface.ts';
+import { type Vote, voteMessage } from '../../../protocol/consensus/message.ts';
+import { accept } from '../../../protocol/errors.ts';
+import { devSeatSeed } from '../../../protocol/receipt/dev.ts';
+import { readGossip } from '../../../protocol/replica/validate-gossip.ts';
+import { ballotCodec } from '../../../protocol/replica/wire.ts';
+import { ask, testApi } from '../../support/api.ts';
+import { createMemoryNetworks } from '../../support/memory-network.ts';
+import { createMachines, primesJob, until } from '../../support/nodes.ts';
+
+const machines = await createMachines(4);
+const { genesis, executor, directoryOf, root } = machines;
+afterAll(() => machines.remove());
+
+/** Starts all seats; the network and the sandbox of the last are as they are given. */
+async function startAll(change: {
+  readonly network?: (real: Network) => Network;
+  readonly executor?: typeof executor;
+}) {
+  const networks = createMemoryNetworks();
+  const nodes = await Promise.all(
+    genesis.seats.map((_, seat) => {
+      const real = networks.create(`seat ${seat}`);
+      const isLast = seat === genesis.seats.length - 1;
+      return startNode({
+        genesis,
+        seat,
+        keys: nativeKeys(devSeatSeed(seat)),
+        network: isLast ? (change.network?.(real) ?? real) : real,
+        executor: isLast ? (change.executor ?? executor) : executor,
+        directory: directoryOf(seat),
+        blobQuotaBytes: 256 * 1024 * 1024,
+      });
+    }),
+  );
+  return nodes;
+}
+
+/** What the API of a node says about its health, with the findings that a real node has. */
+async function healthOf(node: AnwansiNode) {
+  const { app } = testApi(
+    { node, executor, scratch: root },
+    {
+      findings: async () =>
+        (await findingsOf({ node, peers: () => [], directory: root })).filter(
+          ({ name }) => name === 'node',
+        ),
+    },
+  );
+  const health = await ask(app, '/v1/health');
+  const status = statusSchema.parse(await (await ask(app, '/v1/status')).json());
+  return { code: health.status, body: healthSchema.parse(await health.json()), status };
+}
+
+const failuresOf = (node: AnwansiNode) => {
+  const failures: Extract<NodeEvent, { kind: 'failed' }>[] = [];
+  node.watch((event) => {
+    if (event.kind === 'failed') failures.push(event);
+  });
+  return failures;
+};
+
+test('what stops its replica is fatal: unready from then on, and told once', async () => {
+  let broken = false;
+  const nodes = await startAll({
+    network: (real) => ({
+      ...real,
+      publish: (topic, bytes) => {
+        if (broken) throw new Error('the cable is cut in two');
+        real.publish(topic, bytes);
+      },
+    }),
+  });
+  const node = nodes.at(-1)!;
+  try {
+    const failures = failuresOf(node);
+    await until('blocks become final', () => node.state().final.header.height > 3);
+    expect(node.failure()).toBeNull();
+    expect((await healthOf(node)).code).toBe(200);
+    broken = true;
+    await until('it fails', () => failures.length > 0);
+    expect(failures).toMatchObject([
+      { fatal: true, reason: { message: 'the cable is cut in two' } },
+    ]);
+    expect(node.failure()).toEqual({ reason: failures[0]!.reason });
+    const { code, body, status } = await healthOf(node);
+    expect([code, body.state]).toEqual([503, 'unready']);
+    expect(body.findings[0]).toMatchObject({ name: 'node', state: 'failed' });
+    expect(body.findings[0]!.cause).toContain('the cable is cut in two');
+    expect(status).toMatchObject({ sync: 'stalled', reason: { code: 'NODE_STOPPED' } });
+    // The others need it not.
+    const { height } = nodes[0]!.state().final.header;
+    await until('they go on', () => nodes[0]!.state().final.header.height > height + 2);
+    expect(failures).toHaveLength(1);
+  } finally {
+    await Promise.all(nodes.map((one) => one.stop()));
+  }
+});
+
+test('a lane that is lost is not fatal: the node goes on and stays ready', async () => {
+  const unable = async () => {
+    throw new Error('no sandbox today');
+  };
+  const nodes = await startAll({
+    executor: { ...executor, runSubtask: unable, runSubtasks: unable },
+  });
+  const node = nodes.at(-1)!;
+  try {
+    const failures = failuresOf(node);
+    for (let jobs = 0; failures.length === 0 && jobs < 8; jobs++) {
+      await nodes[0]!.submit(await primesJob(machines, nodes[0]!));
+      const { height } = node.state().final.header;
+      await until('blocks', () => node.state().final.header.height > height + 8);
+    }
+    expect(failures[0]).toMatchObject({ fatal: false, reason: { message: 'no sandbox today' } });
+    expect(node.failure()).toBeNull();
+    expect((await healthOf(node)).code).toBe(200);
+  } finally {
+    await Promise.all(nodes.map((one) => one.stop()));
+  }
+});
+
+test('a vote that another process made with its key is a warning, its own votes are none', async () => {
+  const [networks, keys] = [createMemoryNetworks(), nativeKeys(devSeatSeed(0))];
+  const peer = networks.create('peer');
+  const own: Vote[] = [];
+  const tell = (vote: Vote) => peer.publish('votes', ballotCodec.encode({ kind: 'vote', vote }));
+  await peer.start({
+    judge: () => accept,
+    heard: (topic, bytes) => {
+      const message = readGossip(topic, bytes);
+      if (message?.topic === 'votes' && message.ballot.kind === 'vote')
+        own.push(message.ballot.vote);
+    },
+    answer: async () => new Uint8Array(0),
+  });
+  const node = await startNode({
+    ...{ genesis, seat: 0, keys, executor, network: networks.create('seat 0') },
+    ...{ directory: join(root, 'twin'), blobQuotaBytes: 1024 ** 2 },
+  });
+  try {
+    const failures = failuresOf(node);
+    await until('it votes', () => own.length > 0);
+    const [vote] = own;
+    expect((await healthOf(node)).status.warnings).toEqual([]);
+    const other = { ...vote!, view: vote!.view + 40 };
+    const signature = keys.sign(voteMessage(node.rules.network, other, 0));
+    tell({ ...other, signature });
+    await until('it has noted that', () => node.unknownVote() !== null);
+    expect(node.unknownVote()).toMatchObject({ view: other.view });
+    expect((await healthOf(node)).status.warnings).toMatchObject([{ code: 'KEY_SIGNS_ELSEWHERE' }]);
+    const found = await findingsOf({ node, peers: () => [], directory: root });
+    expect(found.find(({ name }) => name === 'key')).toMatchObject({ state: 'warning' });
+    // A peer may have kept it from before the disk was lost: it must not keep the seat out.
+    tell(vote!);
+    const said = own.length;
+    await until('it votes on', () => own.length > said);
+    expect(node.unknownVote(), 'its own vote is known').toMatchObject({ view: other.view });
+    expect([failures, node.failure()]).toEqual([[], null]);
+  } finally {
+    await node.stop();
+    await peer.stop();
+  }
+});

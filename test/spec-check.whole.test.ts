@@ -1,0 +1,340 @@
+// Goal: the pages of spec/protocol say enough to verify a receipt: spec/check.py, which follows
+// them and shares no code with us, comes to the verdict of our auditor, whatever is wrong with a file.
+// Method: honest receipts, lies that a quorum signed, fields changed one at a time, and turned bits,
+// many files in one run of Python. Needs Python 3.11.
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import * as dagCbor from '@ipld/dag-cbor';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { nativeSha256, nativeSuite } from '../node/crypto.ts';
+import type { Wire } from '../protocol/codec/schema.ts';
+import { hash, installSha256 } from '../protocol/crypto/hash.ts';
+import { stream } from '../protocol/crypto/stream.ts';
+import { stateKeys } from '../protocol/ledger/state.ts';
+import { auditReceipt, concludeAudit } from '../protocol/receipt/audit.ts';
+import { issueReceipt } from '../protocol/receipt/issue.ts';
+import { parseReceipt, receiptCodec } from '../protocol/receipt/receipt.ts';
+import { auditStateProof } from '../protocol/receipt/state-audit.ts';
+import { stateProofCodec } from '../protocol/receipt/state-proof.ts';
+import {
+  checkpointOf,
+  devPolicy,
+  devTrust,
+  formatTrust,
+  parseTrust,
+  type Trust,
+} from '../protocol/receipt/trust.ts';
+import {
+  acts,
+  changingGenesis,
+  join as joins,
+  keyOf,
+  nextEpoch,
+  order,
+} from './support/changing-world.ts';
+import { devWorld, smallProgram } from './support/ledger-world.ts';
+import { forge, mutations } from './support/receipt-forger.ts';
+import { lateLies, lies } from './support/receipt-lies.ts';
+import { redrawnScene, rendered, scene } from './support/receipt-scene.ts';
+import { renewalScene } from './support/renewal-scene.ts';
+import { proofOf, resigned } from './support/state-proof-scene.ts';
+
+const checker = fileURLToPath(new URL('../spec/check.py', import.meta.url));
+const vectors = fileURLToPath(new URL('../spec/vectors/', import.meta.url));
+const released = fileURLToPath(new URL('fixtures/released/', import.meta.url));
+const modern = 'import sys; sys.exit(sys.version_info < (3, 11))';
+const hasPython = spawnSync('python3', ['-c', modern]).status === 0;
+
+let folder: string;
+beforeAll(() => {
+  installSha256(nativeSha256);
+  folder = mkdtempSync(join(tmpdir(), 'anwansi-check-'));
+});
+afterAll(() => rmSync(folder, { recursive: true }));
+
+type Case = readonly [name: string, bytes: Uint8Array];
+
+/** What check.py says of each case: its verdict, and the check that refuted. */
+function checked(cases: readonly Case[], trust: string | null): readonly string[] {
+  const files = cases.map(([, bytes], at) => {
+    const file = join(folder, `${at}`);
+    writeFileSync(file, bytes);
+    return file;
+  });
+  const words = trust === null ? [] : ['--trust', trust];
+  const run = spawnSync('python3', [checker, ...words, ...files], {
+    encoding: 'utf8',
+    timeout: 200_000,
+  });
+  expect(run.stderr).toBe('');
+  const reports = run.stdout.split(/(?<=^(?:VERIFIED|REFUTED|CANNOT TELL)\n)/m);
+  return reports.map((report) => {
+    const [refuting = ''] = /^\w+(?= +failed )/m.exec(report) ?? [];
+    return `${report.trimEnd().split('\n').at(-1)} ${refuting}`.trimEnd();
+  });
+}
+
+/** The same of our own auditor, with a sandbox that would render anything. */
+function audited(bytes: Uint8Array, trust: Trust | null): string {
+  const options = { suite: nativeSuite, nowMs: Date.now() };
+  const proof = auditStateProof(bytes, trust, options);
+  const { verdict, findings } =
+    proof.code === 'STATE_PROOF_NOT_A_PROOF'
+      ? concludeAudit(auditReceipt(bytes, trust, options), rendered)
+      : proof;
+  const refuting = findings.find(({ status }) => status === 'failed')?.check ?? '';
+  return `${verdict.replace('-', ' ').toUpperCase()} ${refuting}`.trimEnd();
+}
+
+function compare(cases: readonly Case[], file: string | null = 'dev'): readonly string[] {
+  const trust =
+    file === null ? null : file === 'dev' ? devTrust : parseTrust(readFileSync(file, 'utf8'));
+  const verdicts = checked(cases, file);
+  const told = cases.map(([name], at) => `${name}: ${verdicts[at]}`);
+  expect(told).toEqual(cases.map(([name, bytes]) => `${name}: ${audited(bytes, trust)}`));
+  return verdicts;
+}
+
+const read = (name: string): Case => [name, new Uint8Array(readFileSync(join(released, name)))];
+
+/** The bytes with some bits turned, one at a time, and cut at some places. */
+function damaged([name, bytes]: Case, count: number): readonly Case[] {
+  const chance = stream(hash('dev', 'damage', name));
+  return Array.from({ length: count }, (_, at): Case => {
+    const bit = chance.below(bytes.length * 8);
+    if (at % 8 === 0) return [`${name}, cut at ${bit >> 3}`, bytes.subarray(0, bit >> 3)];
+    return [`${name}, bit ${bit}`, bytes.with(bit >> 3, bytes[bit >> 3]! ^ (1 << (bit & 7)))];
+  });
+}
+
+// Whoever only uses the network has no need of Python.
+describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
+  const files = [
+    'primes.receipt',
+    'wordcount.receipt',
+    'mean.receipt',
+    'failed.receipt',
+    'job.proof',
+  ];
+  const trust = join(released, 'trust.json');
+
+  test('released files, with trust and without', () => {
+    const cases = files.map(read);
+    expect(new Set(compare(cases, trust))).toEqual(new Set(['VERIFIED']));
+    expect(new Set(compare(cases, null))).toEqual(new Set(['CANNOT TELL']));
+    expect(new Set(compare(cases))).toEqual(new Set(['VERIFIED']));
+  });
+
+  test('trust files', () => {
+    const [known, file] = [JSON.parse(readFileSync(trust, 'utf8')), join(folder, 'trust.json')];
+    const { policy, seats } = known;
+    const verdictFor = (changes: object): string => {
+      writeFileSync(file, JSON.stringify({ ...known, ...changes }));
+      return compare([read('primes.receipt')], file)[0]!;
+    };
+    expect(verdictFor({ policy: { ...policy, loss: '0.000000001' } })).toBe('VERIFIED');
+    for (const other of [
+      { network: known.headerHash },
+      { headerHash: known.network },
+      { seats: [...seats].reverse() },
+      { policy: { ...policy, loss: '9.9e-10' } },
+      { policy: { ...policy, tiers: ['proved'] } },
+    ])
+      expect(verdictFor(other)).toBe('CANNOT TELL');
+    for (const wrong of [{ height: 1 }, { more: 1 }, { policy: { ...policy, loss: '-1' } }]) {
+      const text = JSON.stringify({ ...known, ...wrong });
+      writeFileSync(file, text);
+      expect(() => parseTrust(text)).toThrow();
+      expect(spawnSync('python3', [checker, '--trust', file, trust]).status).toBe(2);
+    }
+  });
+
+  test('released files with a bit turned, or cut short', () => {
+    const cases = ['primes.receipt', 'job.proof'].flatMap((name) => damaged(read(name), 24));
+    expect(compare(cases, trust)).not.toContain('VERIFIED');
+    expect(compare(cases, null)).not.toContain('VERIFIED');
+  });
+
+  test('a released receipt with one field changed', () => {
+    const all = [...mutations(dagCbor.decode<Wire>(read('primes.receipt')[1]))];
+    const cases = all.flatMap((wire, at): Case[] =>
+      at % 14 === 0 ? [[`mutation ${at}`, dagCbor.encode(wire)]] : [],
+    );
+    expect(cases.length).toBeGreaterThan(30);
+    expect(compare(cases, trust)).not.toContain('VERIFIED');
+  });
+
+  test('jobs among seats of all kinds', () => {
+    const chance = stream(hash('dev', 'seats of all kinds'));
+    const roles = [
+      'lie',
+      'miscount',
+      'silent',
+      'abstain',
+      'equivocate',
+      'unopened',
+      'late',
+    ] as const;
+    const mixed = Array.from({ length: 6 }, (_, at): Case => {
+      const seats = 7 + chance.below(7);
+      const bad = [0, 1].map(() => [chance.below(seats), roles[chance.below(roles.length)]!]);
+      const items = 1 + chance.below(30);
+      const job = {
+        subtasks: 1 + chance.below(items),
+        input: { kind: 'generated', items },
+      } as const;
+      const program = at % 3 === 0 ? { failing: chance.below(items) } : {};
+      const setting = {
+        seats,
+        roles: Object.fromEntries(bad),
+        job,
+        program,
+        skip: chance.below(4),
+      };
+      return [JSON.stringify(setting), scene({ ...setting, network: devWorld }).bytes];
+    });
+    // All but one are silent until each seat was drawn, and the lanes are opened again.
+    const silent = (seats: number) => {
+      const world = devWorld(seats);
+      world.roles.get = (seat) => (world.tip.header.height < 30 && seat > 0 ? 'silent' : 'honest');
+      return world;
+    };
+    const reopened = scene({ seats: 4, network: silent });
+    const { lanes } = reopened.world.record(reopened.id)!;
+    expect(lanes.some(({ waves }) => waves.at(-1)!.reopened)).toBe(true);
+    expect(new Set(compare([...mixed, ['reopened', reopened.bytes]]))).toEqual(
+      new Set(['VERIFIED']),
+    );
+  });
+
+  test('jobs of version 2, among seats of all kinds', () => {
+    const chance = stream(hash('dev', 'hidden claims'));
+    const roles = ['lie', 'silent', 'abstain', 'equivocate', 'late', 'unproven', 'keeper'] as const;
+    const jobs = [{}, { spare: 1 }, { tier: 'none' }, { lossExponent: 2 }, { spare: 16 }] as const;
+    const made = Array.from({ length: 12 }, (_, at) => {
+      const seats = 7 + chance.below(7);
+      const bad = [0, 1].map(() => [chance.below(seats), roles[chance.below(roles.length)]!]);
+      const job = jobs[at % jobs.length]!;
+      const setting = { seats, roles: Object.fromEntries(bad), job, skip: chance.below(3) };
+      return [setting, scene({ ...setting, network: (n) => devWorld(n, 2) }).bytes] as const;
+    });
+    const cases = made.map(([setting, bytes]): Case => [JSON.stringify(setting), bytes]);
+    const verdicts = compare(cases);
+    for (const [at, verdict] of verdicts.entries())
+      expect(verdict).toBe(at % jobs.length === 2 ? 'CANNOT TELL' : 'VERIFIED');
+    const fields = [...mutations(dagCbor.decode<Wire>(cases[0]![1]))];
+    const changed = fields.flatMap((wire, at): Case[] =>
+      at % 29 === 0 ? [[`mutation ${at}`, dagCbor.encode(wire)]] : [],
+    );
+    expect(compare(changed)).not.toContain('VERIFIED');
+  });
+
+  test('a lane that was drawn again, by policies just above and below its bound', () => {
+    const world = devWorld(31, 2);
+    const { bytes, audit } = redrawnScene({ silent: 1, world, adversary: 'max', lossExponent: 2 });
+    const { bound, isRedrawn } = audit('1').assurance!;
+    const thousandths = Number((1_000n * bound!.numerator) / bound!.denominator);
+    expect([isRedrawn, thousandths > 10]).toEqual([true, true]);
+    const verdicts = [thousandths, thousandths + 1].flatMap((limit) => {
+      const file = join(folder, 'redrawn.json');
+      const trust = checkpointOf(world.genesis, { ...devPolicy, loss: `${limit}e-3` });
+      // As an editor of Windows saves it.
+      writeFileSync(file, `\ufeff${formatTrust(trust)}`);
+      return compare([['redrawn', bytes]], file);
+    });
+    expect(verdicts).toEqual(['CANNOT TELL', 'VERIFIED']);
+  });
+
+  test('headers that no chain has reached', () => {
+    const world = devWorld(4, 2, changingGenesis(devWorld(4, 2)));
+    const later = devWorld(4, 2, { timeMs: Date.now() + 3_600_000 });
+    for (const one of [world, later]) one.block();
+    const proofs = [
+      ...[{}, { epoch: 1 }, { timeMs: 2 ** 48 }].map((change) => resigned(world, change)),
+      resigned(later, {}),
+    ];
+    const cases = proofs.map((proof, at): Case => [`${at}`, stateProofCodec.encode(proof)]);
+    const refuted = 'REFUTED finality';
+    expect(compare(cases)).toEqual(['VERIFIED', refuted, refuted, 'CANNOT TELL']);
+  });
+
+  test('a job and a state of later epochs, whose seats have changed', () => {
+    const world = devWorld(5, 2, changingGenesis(devWorld(5, 2)));
+    for (const [comes, leaves] of [[7, 1] as const, [8, 2] as const]) {
+      const leave = { kind: 'leave', key: keyOf(world, leaves) } as const;
+      order(world, acts(world, comes, joins(world, comes)), acts(world, leaves, leave));
+      nextEpoch(world);
+      nextEpoch(world);
+    }
+    const [id] = world.run([world.job(smallProgram)]);
+    const receipt = receiptCodec.encode(issueReceipt(world.pieces(id!)));
+    const proof = stateProofCodec.encode(proofOf(world, stateKeys.epoch()));
+    expect(parseReceipt(receipt).handovers!.length).toBe(2);
+    const honest: Case[] = [
+      ['receipt', receipt],
+      ['state proof', proof],
+    ];
+    expect(compare(honest)).toEqual(['VERIFIED', 'VERIFIED']);
+    expect(compare(honest, null)).toEqual(['CANNOT TELL', 'CANNOT TELL']);
+    const file = join(folder, 'changing.json');
+    writeFileSync(file, formatTrust(checkpointOf(world.genesis, devPolicy)));
+    expect(compare(honest, file)).toEqual(['VERIFIED', 'VERIFIED']);
+    const changed = [...mutations(dagCbor.decode<Wire>(proof))].map(
+      (wire, at): Case => [`mutation ${at}`, dagCbor.encode(wire)],
+    );
+    expect(compare(changed.filter((_, at) => at % 5 === 0))).not.toContain('VERIFIED');
+  });
+
+  test('a renewed trust file, with files from before it, after it, and of other histories', () => {
+    const { renewed, honest, forged } = renewalScene();
+    const file = join(folder, 'renewed.json');
+    const verdicts = (trust: typeof renewed, cases: Record<string, Uint8Array>) => {
+      writeFileSync(file, formatTrust(trust));
+      return [...new Set(compare(Object.entries(cases), file))];
+    };
+    expect(verdicts(renewed, honest)).toEqual(['VERIFIED']);
+    expect(verdicts(renewed, forged)).toEqual(['REFUTED finality']);
+    const old = { ...renewed, policy: { ...devPolicy, recent: true } };
+    expect(verdicts(old, honest)).toEqual(['CANNOT TELL']);
+    const fresh = { ...old, renewed: { ...old.renewed!, timeMs: Date.now() + 240_000 } };
+    expect(verdicts(fresh, honest)).toEqual(['CANNOT TELL', 'VERIFIED']);
+    const spoilt = { ...renewed, renewed: { ...renewed.renewed!, timeMs: 2 ** 48 } };
+    expect(verdicts(spoilt, honest)).toEqual(['CANNOT TELL']);
+  });
+
+  test('lies that a quorum signed', () => {
+    const quiet = scene({ seats: 7, network: devWorld });
+    const disturbed = scene({ seats: 7, network: devWorld, roles: { 1: 'lie', 3: 'silent' } });
+    const honest: Case[] = [quiet, disturbed].map(({ bytes }, at) => [`honest ${at}`, bytes]);
+    expect(compare(honest)).toEqual(['VERIFIED', 'VERIFIED']);
+    const forged = (made: typeof quiet, told: ReturnType<typeof lies>): Case[] =>
+      told.map(([name, forgery]) => [
+        name,
+        receiptCodec.encode(forge(made.world, parseReceipt(made.bytes), forgery)),
+      ]);
+    const cases = [...forged(quiet, lies(quiet)), ...forged(disturbed, lateLies(disturbed))];
+    for (const verdict of compare(cases)) expect(verdict).toMatch(/^REFUTED /);
+  });
+
+  test('spec/vectors, and a changed vector is told by its name', () => {
+    const run = (...words: readonly string[]) =>
+      spawnSync('python3', [checker, '--vectors', ...words], { encoding: 'utf8' });
+    const { status, stdout } = run();
+    expect(stdout).toMatch(/^(\d+) of \1 vectors are met\n$/);
+    expect(status).toBe(0);
+    const names = ['types', 'crypto', 'merkle', 'sampling', 'algebra', 'receipt'];
+    for (const name of names) {
+      const text = readFileSync(join(vectors, `${name}.json`), 'utf8');
+      // The last digest of a file belongs to what its last function gives.
+      const at = text.search(/[0-9a-f]"[^0-9a-f"]*$/);
+      const other = text[at] === '0' ? '1' : '0';
+      writeFileSync(join(folder, `${name}.json`), text.slice(0, at) + other + text.slice(at + 1));
+    }
+    const spoiled = run(folder);
+    expect(spoiled.status).toBe(1);
+    for (const name of names) expect(spoiled.stdout).toMatch(new RegExp(`^${name}`, 'm'));
+  });
+});
