@@ -3,8 +3,8 @@
 import { type MachineAccount, openAccount } from '../node/client/machines.ts';
 import { nativeKeys } from '../node/crypto.ts';
 import { localNode } from '../node/embedded/local-node.ts';
-import { machineRules } from '../protocol/params.ts';
 import { devAccountSeed } from '../protocol/receipt/dev.ts';
+import { machineRules } from '../protocol/versions.ts';
 import { buildMachine } from '../test/support/machine-programs.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { hasEtcd, startEtcd } from './etcd.ts';

@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { nativeSuite } from '../node/crypto.ts';
 import type { Store } from '../node/ports.ts';
 import { createKeeper } from '../node/runtime/driver.ts';
-import { contractsOf } from '../node/runtime/parts.ts';
 import { openLevelStore } from '../node/storage/level.ts';
 import { readKept } from '../node/storage/recovery.ts';
 import {
@@ -15,6 +14,7 @@ import {
   ledgerRules,
 } from '../protocol/ledger/chain.ts';
 import { headerHash } from '../protocol/ledger/header.ts';
+import { contractsOf } from '../protocol/ledger/pricing.ts';
 import { frontierRoot } from '../protocol/merkle/list.ts';
 import { type MapChange, mapRoot, mapUpdate } from '../protocol/merkle/map.ts';
 import { devGenesis } from '../protocol/receipt/dev.ts';

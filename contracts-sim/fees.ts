@@ -1,7 +1,12 @@
 /** The contract `fees`: pays the fuel of each execution that counts, and refunds the rest. */
-import { type Contracts, fuelUnit, type JobEnd } from '../protocol/ledger/contracts.ts';
 
-export const fees: Contracts = {
+import { type Contracts, fuelUnit, type JobEnd } from './contracts.ts';
+import { prices } from './prices.ts';
+import { stake } from './stake.ts';
+
+export const fees: Required<Contracts> = {
+  ...prices,
+  ...stake,
   name: 'fees',
   // An item is of one lane, which pays a seat once, for no more than the limits of its items; and
   // rounding down, lane by lane, gives no more than rounding up at once. So no job can owe more. A

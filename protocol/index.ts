@@ -1,4 +1,6 @@
 /** The public API of the protocol core, `anwansi`; to audit receipts, `anwansi/verify` is enough. */
+
+export type { Contracts, JobEnd, JobTerms, Settlement } from '../contracts-sim/contracts.ts';
 export { offerSeat } from './account/seat.ts';
 export {
   type Action,
@@ -40,7 +42,6 @@ export {
   type LedgerRules,
   ledgerRules,
 } from './ledger/chain.ts';
-export type { Contracts, JobEnd, JobTerms, Settlement } from './ledger/contracts.ts';
 export {
   devParameters,
   type Genesis,

@@ -42,8 +42,6 @@ export const fuelMax = 2n ** 63n - 1n;
 /** Maximum fuel limits: of an item, a combine or the rendering; and of a whole fold. */
 export const fuelCallMax = 2n ** 36n;
 export const fuelFoldMax = 2n ** 40n;
-/** The amount of fuel that a job's fee refers to. */
-export const fuelUnit = 1_000_000n;
 /**
  * Maximum time of a unit of fuel, in picoseconds. Products of subnormal numbers take up to 35,000 on a
  * busy Xeon of 2 GHz.
@@ -97,16 +95,6 @@ export const secondNonceCountMax = 1_024;
 export const actionCountMax = 16;
 /** Jobs that may be open at once. */
 export const openJobCountMax = 4_096;
-/** Versions of the rules that a genesis may name, and the one for new networks. */
-export const rulesVersions: readonly number[] = [1, 2, 3];
-export const usualRules = 2;
-/** The first version that has machines. */
-export const machineRules = 3;
-
-/** Whether this program knows the rules of a version. */
-export function isKnownVersion(version: number): boolean {
-  return rulesVersions.includes(version);
-}
 
 assert(seatCountMin >= 4, 'three faults of one need four seats');
 assert(itemBytesTarget <= itemBytesMax, 'a normal item is an item');

@@ -9,7 +9,7 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 
 /** Folders of protocol/, low to high: a file imports its own folder or a lower row, nothing else. */
 const protocolRows = [
-  ['assert', 'brand'],
+  ['assert', 'brand', 'versions'],
   ['errors'],
   ['steps', 'lru'],
   ['ratio'],
@@ -62,9 +62,6 @@ const packagePlaces: readonly (readonly [packages: RegExp, place: string])[] = [
   [/^eventsource-parser/, 'node/client/'],
   [/^(smol-toml|env-paths|pino)$/, 'node/operator/'],
 ];
-
-/** What contracts-sim/ may import besides its own files. */
-const contractsImports = /^protocol\/(ledger\/contracts|errors|ratio|brand)\.ts$/;
 
 /** Words that protocol/ does without, and what takes their place. */
 const bans: readonly (readonly [word: RegExp, instead: string])[] = [
@@ -136,12 +133,13 @@ const rules = {
       const fault = `imports ${target}`;
       if (path.startsWith('protocol/')) {
         if (rowOf(path) < 0) return [`${roomOf(path)} is no room of protocol/`];
+        if (target.startsWith('contracts-sim/')) return [];
         const own = roomOf(target) === roomOf(path) && target.startsWith('protocol/');
         const lower = target.startsWith('protocol/') && rowOf(target) >= 0;
         return own || (lower && rowOf(target) < rowOf(path)) ? [] : [fault];
       }
       if (path.startsWith('contracts-sim/'))
-        return target.startsWith('contracts-sim/') || contractsImports.test(target) ? [] : [fault];
+        return target.startsWith('contracts-sim/') ? [] : [fault];
       if (!path.startsWith('node/') || path === nodeEntry) return [];
       if (nodeRowOf(path) < 0) return [`${nodeFolder(path)} is no folder of node/`];
       if (!target.startsWith('node/')) return /^(test|bench)\//.test(target) ? [fault] : [];
@@ -162,7 +160,7 @@ const rules = {
         : [`${fault}: only ${place} does`];
     }),
   'protocol/ is pure, synchronous and whole-numbered': (path, text) => {
-    if (!path.startsWith('protocol/')) return [];
+    if (!/^(protocol|contracts-sim)\//.test(path)) return [];
     const code = codeOf(text);
     return bans.flatMap(([word, instead]) => {
       const found = word.exec(code);
@@ -195,6 +193,11 @@ const rules = {
     /(?<!\.apart|\.long)\.test\.ts$/.test(path) && /\bvi\.(mock|useFakeTimers)\b/.test(codeOf(text))
       ? ['name it *.apart.test.ts']
       : [],
+  'only the table of versions compares a version of the rules with a number': (path, text) => {
+    if (!/^(protocol|node|pages)\//.test(path)) return [];
+    const compared = /\b(version|rules) ([=!]==|[<>]=?) (\d|(usual|machine)Rules\b)/;
+    return compared.exec(codeOf(text))?.slice(0, 1) ?? [];
+  },
   'names say something': (path, text) => {
     const exported = codeOf(text).matchAll(
       /^export (?:abstract )?(?:async )?(?:const|let|function\*?|type|class|interface) (\w+)/gm,
@@ -411,6 +414,12 @@ const twins: readonly (readonly [keyof typeof rules, string, string, string])[] 
     'apart',
   ],
   ['imports point down', 'node/client/a.ts', "from '../api/app.ts'", 'api/app.ts'],
+  [
+    'only the table of versions compares a version of the rules with a number',
+    'node/a.ts',
+    'if (genesis.version > 1)',
+    'version > 1',
+  ],
   ['names say something', 'node/storage/store-utils.ts', '', 'store-utils'],
   ['a test file says its goal and its method', 'test/a.test.ts', '// Goal: x.\nimport 1', 'Method'],
   ['a test file says its goal and its method', 'test/a.test.ts', 'test()\n// Goal: x.', 'Goal'],
@@ -462,7 +471,7 @@ test('what is good passes every rule', () => {
     'protocol/crypto/a.ts': `${head}import { sha256 } from '@noble/hashes/sha2.js';\n`,
     'protocol/job/a.ts': `/**\n * Say a thing.\n */\nexport const a = Math.floor(1 / 2); // await 0.5\n`,
     'protocol/job/b.ts': `${head}const s = 'a process, 1e-9' + \`Date \${a[0]}\`; const v = 2 ** 48;\n`,
-    'contracts-sim/a.ts': `${head}import type { C } from '../protocol/ledger/contracts.ts';\n`,
+    'contracts-sim/a.ts': `${head}import type { C } from './contracts.ts';\n`,
     'node/network/a.ts': `${head}import { tcp } from '@libp2p/tcp';\n`,
     'node/cli/a.mjs': `#!/usr/bin/env node\n${head}export const useful = 1;\n`,
     'test/a.test.ts':

@@ -24,8 +24,8 @@ import {
   updateShape,
 } from '../../protocol/machine/value.ts';
 import { blobCid, formatCid } from '../../protocol/merkle/blob.ts';
-import { machineRules } from '../../protocol/params.ts';
 import { devGenesis } from '../../protocol/receipt/dev.ts';
+import { machineRules } from '../../protocol/versions.ts';
 import { nativeSuite } from '../crypto.ts';
 import {
   dataOf,

@@ -3,13 +3,13 @@ import { hex, sameBytes, unhex } from '../../protocol/brand.ts';
 import { tryDecode } from '../../protocol/codec/codec.ts';
 import { jobId, type SignedJob } from '../../protocol/job/job.ts';
 import { type Genesis, networkId } from '../../protocol/ledger/genesis.ts';
-import { leastFee } from '../../protocol/ledger/jobs/entry-fee.ts';
 import {
   type JobRecord,
   type JobState,
   jobStates,
   recordCodec,
 } from '../../protocol/ledger/jobs/record.ts';
+import { leastFee } from '../../protocol/ledger/pricing.ts';
 import { stateKeys } from '../../protocol/ledger/state.ts';
 import type { Cid } from '../../protocol/merkle/cid.ts';
 import type { LanePhase } from '../../protocol/replica/job-progress.ts';

@@ -1,4 +1,5 @@
 /** Creates a signed job from a program, its parameters and its input. */
+
 import type { Digest } from '../../protocol/crypto/hash.ts';
 import { signedMessage } from '../../protocol/crypto/signature.ts';
 import type { SeatKeys } from '../../protocol/crypto/suite.ts';
@@ -20,6 +21,7 @@ import {
   waveCountMin,
 } from '../../protocol/params.ts';
 import { planFor, tolerableSeats } from '../../protocol/sampling/plan.ts';
+import { featuresOf } from '../../protocol/versions.ts';
 import { blobSetCountMax } from '../contract/blob-set.ts';
 import type { Executor, Files } from '../ports.ts';
 import { ClientError } from '../program/error.ts';
@@ -202,7 +204,7 @@ export function usualSpare(
   { tier, lossExponent, adversary }: Pick<JobOptions, 'tier' | 'lossExponent' | 'adversary'>,
   { genesis, seats }: { readonly genesis: { readonly version: number }; readonly seats: number },
 ): number {
-  if (genesis.version === 1 || tier === 'none') return 0;
+  if (!featuresOf(genesis.version).tiers || tier === 'none') return 0;
   const adversarial = tolerableSeats(seats, adversaryDenominator(adversary));
   return planFor({ seats, adversarial, lossExponent, skippedViews: 0 }).certain ? 0 : 1;
 }
@@ -212,7 +214,7 @@ const fetcherCountMax = 8;
 
 /** Seats that share the line of the submitter's node. The wide windows of version 1 allow for them. */
 function fetcherCount({ genesis, seats }: Gateway): number {
-  return genesis.version === 1 ? 1 : Math.min(seats, fetcherCountMax);
+  return featuresOf(genesis.version).shortWindows ? Math.min(seats, fetcherCountMax) : 1;
 }
 
 export function freshNonce(): bigint {

@@ -1,7 +1,9 @@
 /** An account that creates machines, sends them messages, and gives and revokes capabilities. */
+
 import { hex, unhex } from '../../protocol/brand.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
-import { machineKeys, machinePrice } from '../../protocol/ledger/machines/store.ts';
+import { machineKeys } from '../../protocol/ledger/machines/store.ts';
+import { machinePrice } from '../../protocol/ledger/pricing.ts';
 import { capabilityName, narrowed, publicCapability } from '../../protocol/machine/capability.ts';
 import { isReserved, reserveOf } from '../../protocol/machine/update.ts';
 import {
@@ -15,9 +17,9 @@ import {
   updateShape,
 } from '../../protocol/machine/value.ts';
 import { formatCid } from '../../protocol/merkle/cid.ts';
-import { machineRules } from '../../protocol/params.ts';
 import { devAccount } from '../../protocol/receipt/dev.ts';
 import { parseTrust } from '../../protocol/receipt/trust.ts';
+import { featuresOf } from '../../protocol/versions.ts';
 import { threadExecutor } from '../executor/thread.ts';
 import {
   type Adapter,
@@ -128,13 +130,13 @@ export async function openAccount(
 ): Promise<MachineAccount> {
   const { node, signal = new AbortController().signal, patience } = request;
   const genesis = await node.genesis({ signal });
-  if (genesis.version < machineRules)
+  if (!featuresOf(genesis.version).machines)
     throw new MachineError(
       'MACHINES_UNSUPPORTED',
       `the network has rules of version ${genesis.version}`,
     );
   const address = (request.keys ?? devAccount(0)).publicKey;
-  const price = machinePrice(genesis);
+  const price = machinePrice({ genesis });
   const read: string[] = [];
   const inbox = { node, address, patience: { ...patience, signal } };
 

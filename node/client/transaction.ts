@@ -8,8 +8,8 @@ import {
 } from '../../protocol/account/transaction.ts';
 import { hex } from '../../protocol/brand.ts';
 import type { SeatKeys } from '../../protocol/crypto/suite.ts';
-import { leastPrice } from '../../protocol/ledger/accounts/transactions.ts';
 import { networkId } from '../../protocol/ledger/genesis.ts';
+import { leastPrice } from '../../protocol/ledger/pricing.ts';
 import { devAccount } from '../../protocol/receipt/dev.ts';
 import { isDevGenesis } from '../../protocol/receipt/trust.ts';
 import { wait } from '../async.ts';

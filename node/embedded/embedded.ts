@@ -11,7 +11,7 @@
  * keys. All data lies in a temporary folder, which `stop` removes.
  */
 import { randomBytes } from 'node:crypto';
-import { isKnownVersion, usualRules } from '../../protocol/params.ts';
+import { isKnownVersion, usualRules } from '../../protocol/versions.ts';
 import type { Client } from '../client/http.ts';
 import type { FiledExecutor } from '../executor/thread.ts';
 import { checkNodeVersion } from '../node-version.ts';

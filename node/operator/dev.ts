@@ -11,7 +11,6 @@ import {
   type NetworkParameters,
   networkId,
 } from '../../protocol/ledger/genesis.ts';
-import { usualRules } from '../../protocol/params.ts';
 import { devGenesis, devSeatSeed } from '../../protocol/receipt/dev.ts';
 import {
   checkpointOf,
@@ -20,6 +19,7 @@ import {
   isDevGenesis,
   parseTrust,
 } from '../../protocol/receipt/trust.ts';
+import { usualRules } from '../../protocol/versions.ts';
 import { abortable } from '../async.ts';
 import { peerIdOf } from '../network/peers.ts';
 import { devPeerSeed, type Embedded, seatDirectory, startEmbedded } from '../runtime/embedded.ts';

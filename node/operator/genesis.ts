@@ -1,4 +1,5 @@
 /** Makes the genesis of a network, and reads that of a node. */
+
 import { basename } from 'node:path';
 import { publicSeat } from '../../protocol/account/seat.ts';
 import { hex, sameBytes } from '../../protocol/brand.ts';
@@ -17,15 +18,14 @@ import {
   usualParameters,
 } from '../../protocol/ledger/genesis.ts';
 import {
-  isKnownVersion,
   protocolVersion,
   publicKeyBytes,
-  rulesVersions,
   seatCountMax,
   seatCountMin,
   vrfProofBytes,
 } from '../../protocol/params.ts';
 import { checkpointOf, formatTrust, type Policy } from '../../protocol/receipt/trust.ts';
+import { featuresOf, isKnownVersion, rulesVersions } from '../../protocol/versions.ts';
 import { nativeKeys, nativeSuite } from '../crypto.ts';
 import { savedBytes, savedText } from '../saved-text.ts';
 import { nearestWord } from '../text.ts';
@@ -86,7 +86,7 @@ export function makeGenesis(wish: GenesisOptions): Genesis {
     seats: seats.map(({ seat }) => seat),
     accounts,
     contracts,
-    ...(version === 1
+    ...(!featuresOf(version).entryFees
       ? {}
       : {
           leastFee: wish.leastFee ?? (contracts === 'none' ? 0n : 1n),

@@ -1,7 +1,9 @@
 /** The fuel limits of a job, its price, and the notation of fuel (`64M`). */
+
+import { fuelUnit } from '../../contracts-sim/contracts.ts';
 import { callFuel } from '../../protocol/execution/fuel.ts';
 import type { Job } from '../../protocol/job/job.ts';
-import { fuelCallMax, fuelFoldMax, fuelUnit, valueBytesMax } from '../../protocol/params.ts';
+import { fuelCallMax, fuelFoldMax, valueBytesMax } from '../../protocol/params.ts';
 import { ClientError } from './error.ts';
 
 /** The four limits of a job, in units of fuel. */

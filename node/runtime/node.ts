@@ -26,7 +26,7 @@ import { hasEpochs } from '../../protocol/ledger/epochs/epoch-change.ts';
 import type { Seat } from '../../protocol/ledger/genesis.ts';
 import type { JobRecord } from '../../protocol/ledger/jobs/record.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
-import { jobLifeMsMax, machineRules } from '../../protocol/params.ts';
+import { jobLifeMsMax } from '../../protocol/params.ts';
 import { jobFault } from '../../protocol/replica/block-content.ts';
 import { boot, type Kept } from '../../protocol/replica/boot.ts';
 import type { Effect } from '../../protocol/replica/effect.ts';
@@ -120,7 +120,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
     final.header.timeMs - jobLifeMsMax - clockDoubtMs,
   );
   await pins.restore(store, submissions, final);
-  const hasMachines = rules.genesis.version >= machineRules;
+  const hasMachines = rules.features.machines;
   if (hasMachines) parts.machines.follow(final);
   await blobs.trim();
   const certified = kept.finalCertificate?.block ?? null;

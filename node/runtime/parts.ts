@@ -1,14 +1,13 @@
 /** Opens what a node is made of before it runs: store, blobs, network. */
+
 import { join } from 'node:path';
-import { fees } from '../../contracts-sim/fees.ts';
-import { none } from '../../contracts-sim/none.ts';
 import { hex } from '../../protocol/brand.ts';
 import type { Certificate } from '../../protocol/consensus/message.ts';
 import type { SeatKeys } from '../../protocol/crypto/suite.ts';
 import type { SignedJob } from '../../protocol/job/job.ts';
 import { type ChainState, type LedgerRules, ledgerRules } from '../../protocol/ledger/chain.ts';
-import type { Contracts } from '../../protocol/ledger/contracts.ts';
 import type { Genesis } from '../../protocol/ledger/genesis.ts';
+import { contractsOf } from '../../protocol/ledger/pricing.ts';
 import { recent } from '../../protocol/lru.ts';
 import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
 import { programBytesMax } from '../../protocol/params.ts';
@@ -210,11 +209,4 @@ function peersFrom(network: Parts['network'], first: string | null): readonly st
   return first !== null && all.includes(first)
     ? [first, ...all.filter((peer) => peer !== first)]
     : all;
-}
-
-// The contracts that a genesis names.
-
-/** The contracts of a network. */
-export function contractsOf({ contracts }: Genesis): Contracts {
-  return contracts === 'none' ? none : fees;
 }

@@ -11,9 +11,9 @@
  * `packaging/bundle.ts` makes one HTML file of this folder. Its only script is also that of the
  * worker, so that nothing is loaded or kept twice.
  */
+import { featuresOf } from '../../protocol/versions.ts';
 import './strict.ts';
 
-import { machineRules } from '../../protocol/params.ts';
 import { byId } from '../elements.ts';
 import { showEpoch } from './epoch.ts';
 import { openForm } from './form.ts';
@@ -51,7 +51,7 @@ function openConsole(): void {
         jobs.show(change.jobs);
         return panel.offer(change.jobs);
       case 'network':
-        byId('machines-panel').hidden = change.rules < machineRules;
+        byId('machines-panel').hidden = !featuresOf(change.rules).machines;
         return form.isFor(change.isDev);
       case 'refused':
         byId('columns').hidden = true;

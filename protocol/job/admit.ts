@@ -1,4 +1,5 @@
 /** Admission of a job, as far as it can be judged from the job alone. */
+
 import { mark } from '../assert.ts';
 import { sameBytes } from '../brand.ts';
 import type { Digest } from '../crypto/hash.ts';
@@ -17,6 +18,7 @@ import {
   waveCountMin,
 } from '../params.ts';
 import { adversarialSeats } from '../sampling/plan.ts';
+import { featuresOf } from '../versions.ts';
 import { adversaryDenominator, itemCount, type Job, jobCodec, type SignedJob } from './job.ts';
 
 /** What the admission of jobs needs to know about the network. */
@@ -40,16 +42,16 @@ export function admitJob(signed: SignedJob, rules: JobRules): Verdict {
   if (job.rewriter !== rewriterVersion || job.costTable !== costTableVersion)
     return refuse('J5', 'JOB_METERING_VERSION');
   if (!fuelInRange(job)) return refuse('J6', 'JOB_FUEL_OUT_OF_RANGE');
-  const { version = 1 } = rules;
-  const known = version === 1 ? ['exact'] : ['exact', 'none'];
+  const { tiers, epochs } = featuresOf(rules.version ?? 1);
+  const known = tiers ? ['exact', 'none'] : ['exact'];
   if (!known.includes(job.tier)) return refuse('J7', 'JOB_TIER_UNSUPPORTED');
-  if (job.spare > (version === 1 ? 0 : spareCountMax)) return refuse('J8', 'JOB_SPARE_UNSUPPORTED');
+  if (job.spare > (tiers ? spareCountMax : 0)) return refuse('J8', 'JOB_SPARE_UNSUPPORTED');
   if (job.subtasks > itemCount(job)) return refuse('J9', 'JOB_MORE_SUBTASKS_THAN_ITEMS');
   if ((job.input.kind === 'generated') !== (job.cut === 'generated') || !namesBlob(job.program))
     return refuse('J10', 'JOB_INPUT_MALFORMED');
   if (job.waves < waveCountMin) return refuse('J11', 'JOB_TOO_FEW_WAVES');
   // Where seats change, there may be fewer of them when it is drawn: K is f then.
-  if (version === 1 && !adversaryFits(signed, rules.seats))
+  if (!epochs && !adversaryFits(signed, rules.seats))
     return refuse('J12', 'JOB_ADVERSARY_TOO_LARGE');
   const message = signedMessage('job', rules.network, jobCodec.encode(job));
   if (!rules.suite.verify(job.submitter, message, signed.signature))

@@ -1,4 +1,5 @@
 /** The signed statements of a seat about its lane. Which ones count depends on the network's rules. */
+
 import { openingShape } from '../algebra/transcript.ts';
 import { mark } from '../assert.ts';
 import { type Codec, codec } from '../codec/codec.ts';
@@ -31,6 +32,7 @@ import {
   subtaskCountMax,
   waveCountMax,
 } from '../params.ts';
+import type { RulesFeatures } from '../versions.ts';
 
 /** Why a seat could not, or refused to, run its lane. This is local and never part of a result. */
 export const abstainClasses = [
@@ -107,16 +109,10 @@ export type Statement = ShapeOf<typeof statementShape>;
 export type StatementKind = Statement['kind'];
 export const statementKinds = ['commit', 'abstain', 'reveal', 'open', 'name', 'publish'] as const;
 
-/** The kinds of statements that networks of each version know. */
-const kindsOfVersion: Readonly<Record<number, readonly StatementKind[]>> = {
-  1: ['commit', 'abstain', 'reveal', 'open'],
-  2: ['commit', 'abstain', 'name', 'publish'],
-  3: ['commit', 'abstain', 'name', 'publish'],
-};
-
-/** Whether a network whose genesis has this version knows a kind of statement. */
-export function knowsStatement(version: number, kind: StatementKind): boolean {
-  return kindsOfVersion[version]?.includes(kind) ?? false;
+/** Whether the lanes of a network know a kind of statement. */
+export function knowsStatement({ hiddenLanes }: RulesFeatures, kind: StatementKind): boolean {
+  const foreign = hiddenLanes ? ['reveal', 'open'] : ['name', 'publish'];
+  return !foreign.includes(kind);
 }
 
 const domains: { readonly [K in StatementKind]: SignatureDomain } = {

@@ -1,11 +1,14 @@
 /** The chain at one block: its header, its state, and the history below it. */
+
+import type { Contracts } from '../../contracts-sim/contracts.ts';
 import { mark } from '../assert.ts';
 import { type Digest, hash } from '../crypto/hash.ts';
 import type { CryptoSuite } from '../crypto/suite.ts';
 import { appendLeaf, emptyFrontier, frontierRoot, type ListFrontier } from '../merkle/list.ts';
 import { emptyMap, mapRoot, type StateMap } from '../merkle/map.ts';
+import type { RulesFeatures } from '../versions.ts';
+import { featuresOf } from '../versions.ts';
 import { itemsRoot } from './block.ts';
-import type { Contracts } from './contracts.ts';
 import { type Genesis, networkId, type Seat, seatSetHash } from './genesis.ts';
 import { type Header, headerHash, noParent, noProof } from './header.ts';
 import { StateCursor } from './state.ts';
@@ -13,6 +16,7 @@ import { StateCursor } from './state.ts';
 /** What a ledger must know to apply blocks; the same for every block of an epoch. */
 export type LedgerRules = {
   readonly genesis: Genesis;
+  readonly features: RulesFeatures;
   readonly network: Digest;
   /** The epoch, and its seats with their digest. */
   readonly epoch: number;
@@ -41,6 +45,7 @@ export function ledgerRules(
   const network = networkId(genesis);
   return {
     genesis,
+    features: featuresOf(genesis.version),
     network,
     epoch: 0,
     seats: genesis.seats,

@@ -1,4 +1,5 @@
 /** The genesis of a network: its parameters, seats and accounts. */
+
 import { type Seat, seatShape } from '../account/seat.ts';
 import { mark } from '../assert.ts';
 import { type Codec, codec } from '../codec/codec.ts';
@@ -24,6 +25,7 @@ import {
   seatCountMin,
   timeMsMax,
 } from '../params.ts';
+import { featuresOf } from '../versions.ts';
 
 const durationMs = uint(3_600_000, 1);
 /** A year. */
@@ -75,7 +77,7 @@ export const quickParameters: NetworkParameters = {
 
 /** Parameters for new networks of a version, if nobody chooses others. */
 export function usualParameters(version: number): NetworkParameters {
-  return version === 1 ? devParameters : quickParameters;
+  return featuresOf(version).shortWindows ? quickParameters : devParameters;
 }
 
 /** Incentives that a network may name; the core knows none of them. */
@@ -129,7 +131,7 @@ function ofItsVersion(genesis: GenesisFields, at: string): GenesisFields {
     throw new CodecError({ code: 'CODEC_SHAPE', at, expected });
   };
   const { version, leastFee, epochMs = 0, contracts } = genesis;
-  if (version === 1 && leastFee !== undefined)
+  if (!featuresOf(version).entryFees && leastFee !== undefined)
     refuse('a least fee, the time of an epoch and a least bond only from version 2 on');
   if (epochMs > 0 && contracts === 'none')
     refuse('seats that never change where nothing is at stake');

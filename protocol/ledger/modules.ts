@@ -1,5 +1,7 @@
 /** The modules of the ledger, each with the rules for a part of the state. */
+
 import { knowsStatement } from '../job/statement.ts';
+import { isKnownVersion } from '../versions.ts';
 import { orderTransaction } from './accounts/transactions.ts';
 import type { BlockItem, ItemOf } from './block.ts';
 import type { LedgerRules } from './chain.ts';
@@ -41,8 +43,8 @@ const jobItems: LedgerModule['order'] = {
   statement: (cursor, { signed }, block, rules) => orderSeatStatement(cursor, signed, block, rules),
 };
 
-/** Jobs whose seats show their claims one after the other: networks of version 1. */
-const shownJobs: LedgerModule = {
+/** Jobs whose seats reveal their claims. */
+const revealedJobs: LedgerModule = {
   begin: (cursor, block, rules) => {
     drawJobs(cursor, block, rules);
     drawWaves(cursor, block, rules);
@@ -51,14 +53,14 @@ const shownJobs: LedgerModule = {
   end: endLanes,
 };
 
-/** Jobs whose claims stay hidden until they are accepted: networks of version 2. */
+/** Jobs whose claims stay hidden until they are accepted. */
 const hiddenJobs: LedgerModule = {
   begin: drawHiddenJobs,
   order: jobItems,
   end: endHiddenJobs,
 };
 
-/** Accounts that sign transactions: networks of version 2. */
+/** Accounts that sign transactions. */
 const accounts: LedgerModule = {
   begin: () => undefined,
   order: {
@@ -68,7 +70,7 @@ const accounts: LedgerModule = {
   end: () => [],
 };
 
-/** Seats that change from epoch to epoch: networks of version 2. */
+/** Seats that change from epoch to epoch. */
 const epochs: LedgerModule = {
   begin: beginEpoch,
   order: {},
@@ -78,7 +80,7 @@ const epochs: LedgerModule = {
   },
 };
 
-/** Machines, whose turns are jobs: networks of version 3. Their updates are actions of accounts. */
+/** Machines, whose turns are jobs. Their updates are actions of accounts. */
 const machines: LedgerModule = {
   begin: () => undefined,
   order: {},
@@ -88,23 +90,21 @@ const machines: LedgerModule = {
   },
 };
 
-/** The modules of each version, in the order in which they begin and end a block. */
-const modulesOf: Readonly<Record<number, readonly LedgerModule[]>> = {
-  1: [shownJobs],
-  2: [epochs, hiddenJobs, accounts],
-  3: [epochs, hiddenJobs, accounts, machines],
-};
-
-/** The modules of a network. */
-export function ledgerModules({ genesis }: LedgerRules): readonly LedgerModule[] {
-  return modulesOf[genesis.version] ?? [];
+/** The modules of a network, in the order in which they begin and end a block. */
+export function ledgerModules({ genesis, features }: LedgerRules): readonly LedgerModule[] {
+  if (!isKnownVersion(genesis.version)) return [];
+  return [
+    ...(features.epochs ? [epochs] : []),
+    features.hiddenLanes ? hiddenJobs : revealedJobs,
+    ...(features.transactions ? [accounts] : []),
+    ...(features.machines ? [machines] : []),
+  ];
 }
 
 /** Orders one item by the module that knows its kind. */
 export const orderItem: OrderItem<BlockItem> = (cursor, item, block, rules) => {
-  const { version } = rules.genesis;
   const isForeign =
-    item.kind === 'statement' && !knowsStatement(version, item.signed.statement.kind);
+    item.kind === 'statement' && !knowsStatement(rules.features, item.signed.statement.kind);
   const order = ledgerModules(rules)
     .map((module) => module.order[item.kind])
     .find((one) => one);

@@ -1,9 +1,11 @@
 /** Runs a program over the batches of a turn. Whoever drives it makes the calls, in any sandbox. */
+
+import { fuelUnit } from '../../contracts-sim/contracts.ts';
 import { mark } from '../assert.ts';
 import { type Codec, codec } from '../codec/codec.ts';
 import { CodecError } from '../codec/error.ts';
 import { bigUint, list, oneOf, type ShapeOf, struct, uint, union } from '../codec/schema.ts';
-import { fuelUnit, ledgerValueBytesMax } from '../params.ts';
+import { ledgerValueBytesMax } from '../params.ts';
 import { Unexpected } from './json.ts';
 import { reasonLengthMax, type StepOutput, stepCall } from './step.ts';
 import { accountFor, costOf, type Owner, spendable } from './update.ts';

@@ -1,7 +1,8 @@
 /** The conservation rules: what an update may do with the capabilities and tokens of its owner. */
+
+import { fuelUnit } from '../../contracts-sim/contracts.ts';
 import { mark } from '../assert.ts';
 import { hex, sameBytes } from '../brand.ts';
-import { fuelUnit } from '../params.ts';
 import { capabilityName, isCopyOf, isMadeBy, publicCapability } from './capability.ts';
 import {
   type Batch,

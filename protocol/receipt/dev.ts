@@ -1,4 +1,5 @@
 /** The keys of development networks, which are public: what they sign proves nothing. */
+
 import { assert, mark } from '../assert.ts';
 import { type Digest, hash } from '../crypto/hash.ts';
 import { portableKeys } from '../crypto/signature.ts';
@@ -6,6 +7,7 @@ import type { SeatKeys } from '../crypto/suite.ts';
 import { vrfPossession } from '../crypto/vrf.ts';
 import { type Genesis, type Seat, usualParameters } from '../ledger/genesis.ts';
 import { protocolVersion, seatCountMin } from '../params.ts';
+import { featuresOf } from '../versions.ts';
 
 /** Seats that a development network has at most, and its funded accounts with their tokens. */
 export const devSeatCountMax = 31;
@@ -90,6 +92,6 @@ export function devGenesis({
     seats: devSeats(count),
     accounts,
     contracts: 'fees',
-    ...(version === 1 ? {} : laterRules),
+    ...(featuresOf(version).entryFees ? laterRules : {}),
   };
 }

@@ -1,4 +1,5 @@
 /** Checks the job in a receipt and recomputes its draw. */
+
 import { mark } from '../assert.ts';
 import { sameBytes } from '../brand.ts';
 import { admitJob, lifeFits } from '../job/admit.ts';
@@ -9,6 +10,7 @@ import { planOf } from '../ledger/jobs/draw.ts';
 import { type JobPlan, type JobRecord, recordCodec } from '../ledger/jobs/record.ts';
 import { blockJobCountMax } from '../params.ts';
 import { skippedViews } from '../sampling/plan.ts';
+import { featuresOf } from '../versions.ts';
 import { type HeaderAt, type Network, type ProvedRecord, short } from './finality.ts';
 import { type CheckOutcome, fails, holds } from './finding.ts';
 import { isFirstItem, pathRoot } from './inclusion.ts';
@@ -63,7 +65,7 @@ export function checkJob(
     parentView: headerAt(h - 1).view,
     anchorView: anchor.view,
     anchorHeight: anchor.height,
-    ...(genesis.version === 1 ? {} : { tier: job.tier, spare: job.spare }),
+    ...(featuresOf(genesis.version).tiers ? { tier: job.tier, spare: job.spare } : {}),
   };
   if (!sameBytes(recordCodec.encode(told), receipt.record)) {
     mark('V23');

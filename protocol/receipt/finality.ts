@@ -18,7 +18,7 @@ import { hidesClaims, type JobPlan, type JobRecord, recordCodec } from '../ledge
 import { stateKeys } from '../ledger/state.ts';
 import { verifyInclusion } from '../merkle/list.ts';
 import { verifyMapProof } from '../merkle/proof.ts';
-import { isKnownVersion } from '../params.ts';
+import { isKnownVersion } from '../versions.ts';
 import { isFuture, whyImpossible } from './chain-time.ts';
 import { type CheckOutcome, fails, holds, untold } from './finding.ts';
 import { followHandovers, type SeatSet } from './handover.ts';

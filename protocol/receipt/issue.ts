@@ -1,4 +1,5 @@
 /** Issues the receipt of a settled or failed job from what a node keeps. */
+
 import { type LaneLeaf, laneRoot } from '../algebra/result.ts';
 import { assert, mark } from '../assert.ts';
 import { sameBytes } from '../brand.ts';
@@ -16,6 +17,7 @@ import { listRoot } from '../merkle/list.ts';
 import { mapGet, mapRoot, type StateMap } from '../merkle/map.ts';
 import { proveKey } from '../merkle/proof.ts';
 import { receiptValueBytesMax } from '../params.ts';
+import { featuresOf } from '../versions.ts';
 import { ReceiptError } from './error.ts';
 import type { Handover } from './handover.ts';
 import { neededHeights } from './heights.ts';
@@ -84,7 +86,9 @@ export function issueReceipt(pieces: ReceiptPieces): Receipt {
     'the certificate is of Final votes for the final header',
   );
   const key = stateKeys.job(pieces.jobId);
-  const own = genesis.version === 1 ? null : (pieces.ended ?? missing('the record of the job'));
+  const own = featuresOf(genesis.version).hiddenLanes
+    ? (pieces.ended ?? missing('the record of the job'))
+    : null;
   const { bytes: record, value: job } = endedJob(own?.record ?? mapGet(map, key), final.height);
   const { signed, path } = orderedJob(pieces, job.record.includedHeight);
   const lanes = laneEvidence(pieces, job.record);

@@ -1,7 +1,8 @@
 /** Recomputes the first header of a network from its genesis. */
+
+import type { Contracts } from '../../contracts-sim/contracts.ts';
 import { portableSuite } from '../crypto/signature.ts';
 import { genesisChain, ledgerRules } from '../ledger/chain.ts';
-import type { Contracts } from '../ledger/contracts.ts';
 import type { Genesis } from '../ledger/genesis.ts';
 import type { Header } from '../ledger/header.ts';
 

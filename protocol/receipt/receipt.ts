@@ -23,13 +23,13 @@ import { listProofShape } from '../merkle/list.ts';
 import { mapProofShape } from '../merkle/proof.ts';
 import {
   heightMax,
-  isKnownVersion,
   programBytesMax,
   receiptValueBytesMax,
   seatCountMax,
   subtaskCountMax,
   valueBytesMax,
 } from '../params.ts';
+import { isKnownVersion } from '../versions.ts';
 import { ReceiptError } from './error.ts';
 import { handoverCountMax, handoverShape } from './handover.ts';
 import { pathShape } from './inclusion.ts';

@@ -22,7 +22,8 @@ import { recordCodec } from '../ledger/jobs/record.ts';
 import { listProofShape } from '../merkle/list.ts';
 import { mapGet, mapPath, mapRoot, type StateMap } from '../merkle/map.ts';
 import { mapProofShape, proveKey } from '../merkle/proof.ts';
-import { digestBytes, isKnownVersion, machineRules } from '../params.ts';
+import { digestBytes } from '../params.ts';
+import { featuresOf, isKnownVersion } from '../versions.ts';
 import { StateProofError } from './error.ts';
 import { type Handover, handoverCountMax, handoverShape } from './handover.ts';
 import { type History, historyProofs } from './inclusion.ts';
@@ -117,7 +118,7 @@ export function issueStateProof(pieces: StateProofPieces): StateProof {
     certificate.kind === 'final' && sameBytes(certificate.block, headerHash(final)),
     'the certificate is of Final votes for the final header',
   );
-  const keyBytesMax = genesis.version < machineRules ? stateKeyBytesMax : entryKeyBytesMax;
+  const keyBytesMax = featuresOf(genesis.version).machines ? entryKeyBytesMax : stateKeyBytesMax;
   if (key.length > keyBytesMax)
     return refuse({
       code: 'STATE_PROOF_KEY_TOO_LONG',

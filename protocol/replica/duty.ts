@@ -9,7 +9,7 @@ import { currentWave } from '../lane/revealed/lane.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
 import { seatsOf } from '../ledger/epochs/epoch-change.ts';
 import { hidesClaims, type JobRecord } from '../ledger/jobs/record.ts';
-import { machinePrice } from '../ledger/machines/store.ts';
+import { machinePrice } from '../ledger/pricing.ts';
 import { type LaneRef, StateCursor } from '../ledger/state.ts';
 import { openJobs } from './block-content.ts';
 import { seatIndex } from './epoch.ts';
@@ -85,8 +85,8 @@ function* openDraws(chain: ChainState, refs: Iterable<LaneRef>): Generator<OpenD
 }
 
 /** Lanes that a block may have drawn. */
-function drawnBy(chain: ChainState, { genesis }: LedgerRules): Iterable<LaneRef> {
-  return genesis.version === 1 ? openLanes(chain) : new StateCursor(chain.map).drawn();
+function drawnBy(chain: ChainState, { features }: LedgerRules): Iterable<LaneRef> {
+  return features.hiddenLanes ? new StateCursor(chain.map).drawn() : openLanes(chain);
 }
 
 /**
@@ -131,7 +131,7 @@ export function startDuties(
       saltKey: keys.keyedHash(saltInput(drawId, job, lane)),
       patienceMs: Math.min(patience, patienceMs.max),
       ...(record.tier === 'ledger'
-        ? { task: { map: chain.map, price: machinePrice(ledger.genesis) } }
+        ? { task: { map: chain.map, price: machinePrice(ledger) } }
         : {}),
     };
     state.duties.set(key, { duty, drawnHeight, outcome: null });

@@ -10,7 +10,7 @@ import { type EndedJob, proveEnd } from '../ledger/jobs/end.ts';
 import { hidesClaims } from '../ledger/jobs/record.ts';
 import { machineStore } from '../ledger/machines/store.ts';
 import { StateCursor } from '../ledger/state.ts';
-import { machineRules, signatureBytes } from '../params.ts';
+import { signatureBytes } from '../params.ts';
 import { isOrdered, openJobs } from './block-content.ts';
 import { askFinal, wantBlock, wantFinal } from './block-requests.ts';
 import { followDuties, startDuties } from './duty.ts';
@@ -197,7 +197,7 @@ export function learn(state: ReplicaState, { items, chain }: TreeEntry): void {
 
 /** The jobs that the ledger itself has ordered in a block. Their signatures are zeros. */
 function tasksOf({ rules }: ReplicaState, { map }: ChainState) {
-  if (rules.ledger.genesis.version < machineRules) return [];
+  if (!rules.ledger.features.machines) return [];
   const { cursor, task } = machineStore(new StateCursor(map));
   return cursor.ordered().flatMap((id) => {
     const job = task(id).get()?.job;

@@ -16,8 +16,8 @@ const absentViews = 3;
  */
 export function workDueAt(state: ReplicaState): number | null {
   if (!state.busy) return null;
-  const { version, parameters } = state.rules.ledger.genesis;
-  const parent = version === 1 ? null : parentOf(state.engine);
+  const { parameters } = state.rules.ledger.genesis;
+  const parent = state.rules.ledger.features.shortWindows ? parentOf(state.engine) : null;
   const chain = parent && chainAt(state, parent.id);
   if (parent === null || chain === null || isClosed(chain)) return state.now;
   return busyDueAt(state, parent) - parameters.stepMinMs;
@@ -29,7 +29,7 @@ export function workDueAt(state: ReplicaState): number | null {
  */
 export function isLeaderAbsent({ engine: { view }, rules, voted, now }: ReplicaState): boolean {
   const { leaderOf, self, heartbeatMs, viewTimeoutMs } = rules.engine;
-  if (rules.ledger.genesis.version === 1 || leaderOf(view) === self) return false;
+  if (!rules.ledger.features.shortWindows || leaderOf(view) === self) return false;
   const last = voted.seats.get(leaderOf(view)) ?? voted.since;
   if (
     last === null ||
@@ -52,6 +52,6 @@ export function noteVoter({ voted, engine: { view }, now: ms }: ReplicaState, se
  * in version 2 the next block may already end its window.
  */
 export function isOutage({ rules }: ReplicaState, viewMs: number): boolean {
-  const { version, parameters } = rules.ledger.genesis;
-  return version > 1 && viewMs > 2 * (parameters.heartbeatMs + parameters.viewTimeoutMs);
+  const { heartbeatMs, viewTimeoutMs } = rules.ledger.genesis.parameters;
+  return rules.ledger.features.shortWindows && viewMs > 2 * (heartbeatMs + viewTimeoutMs);
 }

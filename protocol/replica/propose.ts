@@ -93,7 +93,8 @@ function neededMs(state: ReplicaState, parent: BlockRef): number {
   const { stepMinMs, heartbeatMs } = genesis.parameters;
   const least = parent.time + stepMinMs;
   const chain = chainAt(state, parent.id);
-  if (genesis.version === 1 || chain === null || awaitsDraw(chain)) return least;
+  if (!state.rules.ledger.features.shortWindows || chain === null || awaitsDraw(chain))
+    return least;
   if (bringsOn(state, chain)) return least;
   mark('R77');
   const look =
@@ -136,9 +137,9 @@ function latestMs(state: ReplicaState, { view, parent }: Leadership): number {
   const leastMs = Math.max(2 * stepMinMs, neededMs(state, parent) - parent.time);
   const viewsMs = (view - parent.view) * viewTimeoutMs;
   const waitedMs = state.now - arrivedMs(state, parent);
-  // The windows of version 2 are too short to lose more than that to an outage.
+  // Short windows cannot lose more than that to an outage.
   const lostMs = Math.min(viewTimeoutMs, Math.floor(commitWindowMs / 2));
-  if (state.rules.ledger.genesis.version > 1 && waitedMs > viewsMs + leastMs + stepMaxMs)
+  if (state.rules.ledger.features.shortWindows && waitedMs > viewsMs + leastMs + stepMaxMs)
     return parent.time + Math.min(Math.max(lostMs, stepMinMs), stepMaxMs);
   const passedMs = Math.min(waitedMs, viewsMs);
   return parent.time + Math.min(Math.max(passedMs, leastMs), stepMaxMs);

@@ -194,7 +194,7 @@ function hearStatement(state: ReplicaState, signed: SignedStatement): void {
     mark('R37');
     checkCommitter(state, signed);
     // What others have said can be all that our own next statement waited for.
-    if (state.rules.ledger.genesis.version > 1) followDuties(state, signed.statement);
+    if (state.rules.ledger.features.hiddenLanes) followDuties(state, signed.statement);
   }
 }
 

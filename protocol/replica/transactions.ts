@@ -35,7 +35,7 @@ export function transactionFault(
   signed: SignedTransaction,
   rules: LedgerRules,
 ): string | null {
-  if (rules.genesis.version === 1) {
+  if (!rules.features.transactions) {
     mark('Q19');
     return 'TRANSACTION_UNSUPPORTED';
   }

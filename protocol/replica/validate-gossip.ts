@@ -26,7 +26,7 @@ import { hasEpochs } from '../ledger/epochs/epoch-change.ts';
 import type { Seat } from '../ledger/genesis.ts';
 import { type Header, type Proposal, proposalCodec, proposalMessage } from '../ledger/header.ts';
 import { itemFault, unlessFault } from '../ledger/item-fault.ts';
-import { inlineValueBytesMax, machineRules } from '../params.ts';
+import { inlineValueBytesMax } from '../params.ts';
 import type { Topic } from './input.ts';
 import type { ReplicaState } from './state.ts';
 import { type Ballot, ballotCodec, pushedBlockCodec } from './wire.ts';
@@ -117,10 +117,10 @@ function judgeMessage(topic: Topic, bytes: Uint8Array, rules: GossipRules): Verd
         return admitJob(item.signed, { network, seats: seats.length, suite, version });
       const { transaction } = item.signed;
       const isEarly =
-        version < machineRules &&
+        !rules.features.machines &&
         (transaction.actions.some(({ kind }) => kind === 'update') ||
           transactionCodec.encode(transaction).length > plainBytesMax);
-      if (version === 1 || isEarly) return refuse('Q14', 'GOSSIP_MALFORMED');
+      if (!rules.features.transactions || isEarly) return refuse('Q14', 'GOSSIP_MALFORMED');
       return admitTransaction(item.signed, rules);
     }
     case 'proposals':
@@ -181,10 +181,10 @@ function judgeBallot(ballot: Ballot, rules: LedgerRules): Verdict {
 function judgeStatement(signed: SignedStatement, rules: GossipRules): Verdict {
   const { suite, seats, otherSeats = [] } = rules;
   const { statement } = signed;
-  const { version } = rules.genesis;
+  const { features } = rules;
   const isLong =
     statement.kind === 'publish' && (statement.value?.length ?? 0) > inlineValueBytesMax;
-  if (!knowsStatement(version, statement.kind) || (isLong && version < machineRules))
+  if (!knowsStatement(features, statement.kind) || (isLong && !features.machines))
     return refuse('R1', 'GOSSIP_MALFORMED');
   const message = statementMessage(signed.statement, rules.network);
   const { seat } = signed.statement;

@@ -10,9 +10,10 @@ import {
 } from '../../protocol/account/transaction.ts';
 import { hex } from '../../protocol/brand.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
-import { leastPrice, orderTransaction } from '../../protocol/ledger/accounts/transactions.ts';
+import { orderTransaction } from '../../protocol/ledger/accounts/transactions.ts';
 import { blockItemCodec, itemsRoot } from '../../protocol/ledger/block.ts';
 import type { LedgerRules } from '../../protocol/ledger/chain.ts';
+import { leastPrice } from '../../protocol/ledger/pricing.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { applyBlock } from '../../protocol/ledger/transition.ts';
 import { mapRoot, type StateMap } from '../../protocol/merkle/map.ts';

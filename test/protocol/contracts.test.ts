@@ -1,18 +1,21 @@
 // Goal: whatever contracts a network names, no token is made, lost or owed, and nothing else decides.
 // Method: one suite of laws for all contracts; `none` and `fees` keep every law, and for each law
 // there is a contract that breaks it and is told.
+
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { fees } from '../../contracts-sim/fees.ts';
-import { none } from '../../contracts-sim/none.ts';
 import {
   type Contracts,
   fuelUnit,
   type JobEnd,
   type JobTerms,
-} from '../../protocol/ledger/contracts.ts';
+} from '../../contracts-sim/contracts.ts';
+import { fees } from '../../contracts-sim/fees.ts';
+import { none } from '../../contracts-sim/none.ts';
 import { contractNames } from '../../protocol/ledger/genesis.ts';
+import { leastFee, pricingOf } from '../../protocol/ledger/pricing.ts';
 import { fuelCallMax, fuelMax } from '../../protocol/params.ts';
+import { devGenesis } from '../../protocol/receipt/dev.ts';
 
 const tokens = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
 const anyFuelItem = fc.oneof(
@@ -67,10 +70,12 @@ const anyEnd: fc.Arbitrary<JobEnd> = fc.record({
   }),
 });
 
-type Law = (contracts: Contracts) => fc.IPropertyWithHooks<never>;
+type Law = (contracts: Required<Contracts>) => fc.IPropertyWithHooks<never>;
 
-const law = <T>(values: fc.Arbitrary<T>, holds: (contracts: Contracts, value: T) => void) =>
-  ((contracts) => fc.property(values, (value) => holds(contracts, value))) as Law;
+const law = <T>(
+  values: fc.Arbitrary<T>,
+  holds: (contracts: Required<Contracts>, value: T) => void,
+) => ((contracts) => fc.property(values, (value) => void holds(contracts, value))) as Law;
 
 const laws: Readonly<Record<string, Law>> = {
   'payments and refund make up the escrow': law(anyEnd, ({ settle }, end) => {
@@ -128,10 +133,40 @@ const laws: Readonly<Record<string, Law>> = {
       expect(settle(one)).toEqual(first);
     },
   ),
+  'an idle network asks the fee of its genesis, and more load never asks less': law(
+    fc.tuple(tokens, fc.nat(4_095), fc.nat(4_095)),
+    ({ leastFee }, [base, a, b]) => {
+      expect(leastFee(base, 0, 4_096)).toBe(base);
+      const [low, high] = [Math.min(a, b), Math.max(a, b)];
+      expect(leastFee(base, high, 4_096)).toBeGreaterThanOrEqual(leastFee(base, low, 4_096));
+    },
+  ),
+  'where there is a fee, no job is ordered for nothing': law(
+    fc.tuple(anyFuelItem, fc.bigInt({ min: 1n, max: 1_000n })),
+    ({ entryFee }, [fuel, fee]) => expect(entryFee(fuel, fee)).toBeGreaterThan(0n),
+  ),
+  'an account without tokens has no say': law(anyTerms, (contracts, terms) => {
+    expect(contracts.leastPrice(terms.fee)).toBeGreaterThan(0n);
+    expect(contracts.maySubmit(0n) && contracts.escrow(terms) === 0n).toBe(false);
+  }),
+  'the shares of a turn make up its pay': law(
+    fc.tuple(tokens, fc.integer({ min: 1, max: 40 })),
+    ({ share }, [pay, seats]) => {
+      const shares = share(pay, seats);
+      expect(shares.filter((one) => one >= 0n)).toHaveLength(seats);
+      expect(shares.reduce((sum, one) => sum + one)).toBe(pay);
+    },
+  ),
+  'the least bond buys a seat, and less does not': law(tokens, ({ mayJoin }, least) =>
+    expect([mayJoin(least + 1n, least + 1n), mayJoin(least, least + 1n)]).toEqual([true, false]),
+  ),
+  'a seat that accuses itself loses': law(tokens, ({ reward }, bond) =>
+    expect(reward(bond + 1n) >= 0n && reward(bond + 1n) <= bond).toBe(true),
+  ),
 };
 
 /** The laws that contracts break. */
-function broken(contracts: Contracts): string[] {
+function broken(contracts: Required<Contracts>): string[] {
   return Object.entries(laws)
     .filter(([, property]) => fc.check(property(contracts), { numRuns: 60, seed: 7 }).failed)
     .map(([name]) => name);
@@ -177,8 +212,33 @@ test('fees pays each execution by its fuel, rounded down, and gives the rest bac
   });
 });
 
+test('a contract of three members has the prices and bonds that its genesis names', () => {
+  const genesis = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 0, version: 2 });
+  const three = { name: 'own', escrow: fees.escrow, settle: fees.settle };
+  expect(leastFee({ genesis, contracts: three }, 1_024)).toBe(4n);
+  expect(leastFee({ genesis, contracts: { ...three, leastFee: () => 9n } }, 1_024)).toBe(9n);
+  const free = { ...genesis, contracts: 'none' } as const;
+  expect(pricingOf({ genesis: free, contracts: three }).maySubmit(0n)).toBe(false);
+});
+
 let recentFees: readonly bigint[] = [];
 const twins: readonly (readonly [string, Partial<Contracts>])[] = [
+  [
+    'an idle network asks the fee of its genesis, and more load never asks less',
+    { leastFee: (base, open) => base / BigInt(open + 1) },
+  ],
+  [
+    'where there is a fee, no job is ordered for nothing',
+    { entryFee: (fuel, fee) => (fuel * fee) / fuelUnit },
+  ],
+  ['an account without tokens has no say', { leastPrice: (fee) => fee }],
+  ['an account without tokens has no say', { escrow: none.escrow }],
+  [
+    'the shares of a turn make up its pay',
+    { share: (pay, seats) => new Array(seats).fill(pay / BigInt(seats)) },
+  ],
+  ['the least bond buys a seat, and less does not', { mayJoin: () => true }],
+  ['a seat that accuses itself loses', { reward: (bond) => bond }],
   [
     'payments and refund make up the escrow',
     { settle: (end) => ({ ...fees.settle(end), refund: fees.settle(end).refund + 1n }) },

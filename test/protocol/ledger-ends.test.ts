@@ -2,6 +2,7 @@
 // Method: real chains with honest and faulty seats; tokens counted after every block of random ones.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import type { Contracts } from '../../contracts-sim/contracts.ts';
 import { fees } from '../../contracts-sim/fees.ts';
 import { none } from '../../contracts-sim/none.ts';
 import { nativeSha256 } from '../../node/crypto.ts';
@@ -18,7 +19,6 @@ import { logEntryCodec } from '../../protocol/lane/lane.ts';
 import type { LaneState, Slot } from '../../protocol/lane/revealed/lane.ts';
 import { blockItemCodec } from '../../protocol/ledger/block.ts';
 import { type ChainState, genesisChain, ledgerRules } from '../../protocol/ledger/chain.ts';
-import type { Contracts } from '../../protocol/ledger/contracts.ts';
 import { endLanes } from '../../protocol/ledger/jobs/end.ts';
 import { type JobRecord, type JobState, recordCodec } from '../../protocol/ledger/jobs/record.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';

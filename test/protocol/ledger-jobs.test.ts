@@ -1,6 +1,7 @@
 // Goal: each item of a block moves money, draws and records as the ledger lines say, or is refused.
 // Method: cases at every limit on small worlds; all lines of the page but the chain's are reached.
 import { describe, expect, test } from 'vitest';
+import type { Contracts } from '../../contracts-sim/contracts.ts';
 import { fees } from '../../contracts-sim/fees.ts';
 import { none } from '../../contracts-sim/none.ts';
 import { nativeSha256 } from '../../node/crypto.ts';
@@ -8,7 +9,6 @@ import { hash, installSha256 } from '../../protocol/crypto/hash.ts';
 import { type Job, jobId, type SignedJob } from '../../protocol/job/job.ts';
 import type { LaneState } from '../../protocol/lane/revealed/lane.ts';
 import { type BlockContext, leadersSince } from '../../protocol/ledger/context.ts';
-import type { Contracts } from '../../protocol/ledger/contracts.ts';
 import { orderJob, orderSeatStatement } from '../../protocol/ledger/jobs/order.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { cutLane, drawId, drawSeats, laneCut } from '../../protocol/sampling/draw.ts';

@@ -1,4 +1,5 @@
 /** The commands `dev`, which runs a development network, and `demo`. */
+
 import { randomBytes } from 'node:crypto';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -7,6 +8,7 @@ import { hex, utf8 } from '../../../protocol/brand.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { hasEpochs } from '../../../protocol/ledger/epochs/epoch-change.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
+import { featuresOf, usualRules } from '../../../protocol/versions.ts';
 import { fired } from '../../async.ts';
 import { bundledProgram, loadProgram } from '../../authoring/load-program.ts';
 import type { JobOptions } from '../../client/job.ts';
@@ -95,7 +97,7 @@ export const dev = defineCommand({
       ]);
     const root = values.dataDir ?? scratchFolder(context);
     const nonce = values.seed === undefined ? randomBytes(32) : sha256(utf8(values.seed));
-    if (values.epoch !== undefined && values.rules === 1)
+    if (values.epoch !== undefined && !featuresOf(values.rules ?? usualRules).epochs)
       throw usageError('--epoch needs --rules 2', 'Leave out --rules 1, or --epoch.');
     const layout = await layDevNetwork({
       root,

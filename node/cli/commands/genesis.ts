@@ -1,9 +1,10 @@
 /** The command `genesis new`: makes the genesis of a network from its validators' public keys. */
+
 import { randomBytes } from 'node:crypto';
 import { basename } from 'node:path';
 import { hex } from '../../../protocol/brand.ts';
 import { contractNames, genesisCodec, networkId } from '../../../protocol/ledger/genesis.ts';
-import { usualRules } from '../../../protocol/params.ts';
+import { featuresOf, usualRules } from '../../../protocol/versions.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { checkAbsent, checkTarget, parseEpoch, writeNew, writeTarget } from '../frame/options.ts';
@@ -128,7 +129,7 @@ export const genesisNew = defineCommand({
       timeMs: readTime(values.begin),
     });
     const isFunded = genesis.accounts.some(({ tokens }) => tokens > 0n);
-    if (rules > 1 && values.contracts === 'none' && !isFunded)
+    if (featuresOf(rules).entryFees && values.contracts === 'none' && !isFunded)
       throw usageError(
         'nobody could submit jobs: with --rules 2 and --contracts none, only accounts with tokens can',
         'List each submitter with --account KEY=1.',
@@ -187,7 +188,7 @@ type EpochValues = {
 
 /** How the seats of a network change; nothing if they do not. @throws CliError USAGE */
 function readEpochs({ epoch, leastBond, rules, contracts }: EpochValues) {
-  const canChange = rules > 1 && contracts !== 'none';
+  const canChange = featuresOf(rules).epochs && contracts !== 'none';
   if (epoch === 'none' || (epoch === undefined && !canChange)) {
     if (leastBond === undefined) return {};
     throw usageError(
@@ -195,7 +196,7 @@ function readEpochs({ epoch, leastBond, rules, contracts }: EpochValues) {
       'Leave it out, or leave out --epoch none, --rules 1 and --contracts none.',
     );
   }
-  if (rules === 1)
+  if (!featuresOf(rules).epochs)
     throw usageError('--epoch needs --rules 2', 'Use --rules 2, or leave --epoch out.');
   if (contracts === 'none')
     throw usageError(
@@ -211,7 +212,7 @@ function readEpochs({ epoch, leastBond, rules, contracts }: EpochValues) {
 /** Undefined unless it was given. @throws CliError for no number, or rules that know none */
 function readLeastFee(text: string | undefined, rules: number): bigint | undefined {
   if (text === undefined) return undefined;
-  if (rules === 1)
+  if (!featuresOf(rules).entryFees)
     throw usageError('--least-fee needs --rules 2', 'Use --rules 2, or leave --least-fee out.');
   return readTokens('--least-fee', text);
 }

@@ -1,5 +1,7 @@
 /** The command `program bench`: measures the fuel, time and memory of a program. */
-import { fuelUnit, guardPicosecondsPerFuel, itemCountMax } from '../../../protocol/params.ts';
+
+import { fuelUnit } from '../../../contracts-sim/contracts.ts';
+import { guardPicosecondsPerFuel, itemCountMax } from '../../../protocol/params.ts';
 import type { Bench, Spread } from '../../authoring/bench.ts';
 import { itemText, linesText } from '../../program/forecast.ts';
 import { formatFuel } from '../../program/fuel.ts';

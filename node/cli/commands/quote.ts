@@ -1,5 +1,7 @@
 /** The command `quote`: what a job costs in executions and fuel, and the error bound it gets. */
-import { fuelUnit, seatCountMax, seatCountMin } from '../../../protocol/params.ts';
+
+import { fuelUnit } from '../../../contracts-sim/contracts.ts';
+import { seatCountMax, seatCountMin } from '../../../protocol/params.ts';
 import { formatRatio, type Ratio } from '../../../protocol/ratio.ts';
 import { SamplingError } from '../../../protocol/sampling/error.ts';
 import {

@@ -1,4 +1,5 @@
 /** The command `run`: runs a program as a job on a network and keeps its receipt. */
+
 import { rm } from 'node:fs/promises';
 import { hex } from '../../../protocol/brand.ts';
 import {
@@ -8,6 +9,7 @@ import {
 } from '../../../protocol/job/job.ts';
 import { spareCountMax } from '../../../protocol/params.ts';
 import { defaultAdversary } from '../../../protocol/sampling/plan.ts';
+import { featuresOf, usualRules } from '../../../protocol/versions.ts';
 import { loadProgram } from '../../authoring/load-program.ts';
 import type { Client } from '../../client/http.ts';
 import type { JobOptions } from '../../client/job.ts';
@@ -364,7 +366,7 @@ async function runEmbedded(
   const { embeddedGround } = await import('../shared/run-job.ts');
   const { nodes: seats, faulty, fault, seed = null, rules } = values;
   const wish = await wishOf(values, seats, context);
-  if (rules === 1 && wish.tier === 'none')
+  if (!featuresOf(rules ?? usualRules).tiers && wish.tier === 'none')
     throw usageError('--loss none needs --rules 2', 'Leave out --rules 1, or choose a loss.');
   const started = Date.now();
   const looking = values.unchecked;

@@ -1,11 +1,12 @@
 /** Prints the fuel of a job: what it used, what it cost, and which limit was exceeded. */
 
 import { fees } from '../../../contracts-sim/fees.ts';
+import { prices } from '../../../contracts-sim/prices.ts';
 import { instanceFuel } from '../../../protocol/execution/fuel.ts';
 import { itemCount, type Job } from '../../../protocol/job/job.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import type { JobRecord } from '../../../protocol/ledger/jobs/record.ts';
-import { fuelUnit } from '../../../protocol/params.ts';
+import { contractsOf } from '../../../protocol/ledger/pricing.ts';
 import {
   type Audit,
   type FoldOutcome,
@@ -28,7 +29,6 @@ import {
 } from '../../program/fuel.ts';
 import type { Measured } from '../../program/measure.ts';
 import type { Program } from '../../program/program.ts';
-import { contractsOf } from '../../runtime/parts.ts';
 import { CliError, type ExitCode, exitCodes } from '../frame/error.ts';
 import {
   closerLine,
@@ -222,7 +222,7 @@ export type Bill = {
 export function entryFeeOf(items: number, fee: bigint, leastFee: bigint): bigint {
   let price = leastFee;
   while (price > 0n && 2n * price <= fee) price *= 2n;
-  return (BigInt(items) * instanceFuel * price + fuelUnit - 1n) / fuelUnit;
+  return prices.entryFee(BigInt(items) * instanceFuel, price);
 }
 
 /** Null if an audit did not reach the lanes. */

@@ -4,9 +4,9 @@ import { type Hex, hex, utf8 } from '../../../protocol/brand.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import type { JobRecord } from '../../../protocol/ledger/jobs/record.ts';
-import { usualRules } from '../../../protocol/params.ts';
 import { devAccountSeed } from '../../../protocol/receipt/dev.ts';
 import { devTrust } from '../../../protocol/receipt/trust.ts';
+import { usualRules } from '../../../protocol/versions.ts';
 import type { Renewal } from '../../client/follow.ts';
 import { type Gateway, remoteGateway } from '../../client/gateway.ts';
 import {

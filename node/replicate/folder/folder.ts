@@ -8,7 +8,7 @@
  * - A file's *path* is its name in the collection, its *place* that on the disk.
  * - `identity.ts` says which collection a folder belongs to.
  * - `history.ts` lists the earlier versions of a file, and restores one.
- * - Edits of both sides are merged by `../merge.ts`.
+ * - Edits of both sides are merged by `../merge-values.ts`.
  */
 import { appendFile, lstat, readFile } from 'node:fs/promises';
 import { hostname } from 'node:os';

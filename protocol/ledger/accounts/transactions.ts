@@ -1,8 +1,8 @@
 /**
  * Orders a transaction, or returns why it is refused.
  *
- * An *account* is a public key with a balance and a count of its transactions. A *transaction*
- * (`../../account/transaction.ts`) has one *action*, and pays a price to be ordered:
+ * An *account* is a public key with a balance and the nonces that it has used. A *transaction*
+ * (`../../account/transaction.ts`) pays a price to be ordered, and has *actions* of these kinds:
  *
  * - a transfer of tokens, which is applied here;
  * - an action on seats, which `../epochs/seat-actions.ts` applies;
@@ -24,7 +24,6 @@ import {
   blockTransactionCountMax,
   jobLifeMsMax,
   ledgerValueBytesMax,
-  machineRules,
   secondNonceCountMax,
 } from '../../params.ts';
 import type { LedgerRules } from '../chain.ts';
@@ -35,9 +34,9 @@ import {
   leaveSeats,
   rekeySeat,
 } from '../epochs/seat-actions.ts';
-import { leastFee } from '../jobs/entry-fee.ts';
 import { applyUpdate } from '../machines/delivery.ts';
 import { machineLedger } from '../machines/store.ts';
+import { leastPrice } from '../pricing.ts';
 import type { StateCursor } from '../state.ts';
 
 /** Applies an action of an account. Returns null, or the code of a refusal. */
@@ -63,25 +62,13 @@ const applied: { readonly [K in Action['kind']]: ApplyAction<K> } = {
   entrust: entrustSeat,
   accuse: accuseSeat,
   update: (cursor, account, update, rules, block) =>
-    rules.genesis.version < machineRules
-      ? code('U31', 'MACHINES_UNSUPPORTED')
-      : applyUpdate(machineLedger(cursor, block, rules), account, update),
+    rules.features.machines
+      ? applyUpdate(machineLedger(cursor, block, rules), account, update)
+      : code('U31', 'MACHINES_UNSUPPORTED'),
 };
 
 /** Bytes of a transaction in networks without machines. */
 export const plainBytesMax = 4_096;
-
-/**
- * The least price of a transaction: what a million units of fuel cost at least, and at least one
- * token, so that an account without any has no say.
- * @param open - Jobs that are open already.
- * @see spec/protocol/account.md Q9
- */
-export function leastPrice(rules: Pick<LedgerRules, 'genesis'>, open: number): bigint {
-  mark('Q9');
-  const fee = leastFee(rules, open);
-  return fee > 0n ? fee : 1n;
-}
 
 /**
  * Applies a transaction, without a look at its signature. Returns null, or the code of a refusal:
@@ -96,7 +83,7 @@ export function applyTransaction(
 ): string | null {
   const { account, nonce, latestMs, price, actions } = transaction;
   const { timeMs } = block;
-  const bytesMax = rules.genesis.version < machineRules ? plainBytesMax : ledgerValueBytesMax;
+  const bytesMax = rules.features.machines ? ledgerValueBytesMax : plainBytesMax;
   if (transactionCodec.encode(transaction).length > bytesMax)
     return code('U30', 'TRANSACTION_TOO_LONG');
   if (latestMs < timeMs) return code('Q6', 'TRANSACTION_NOT_INCLUDED_IN_TIME');

@@ -1,9 +1,11 @@
 /** What an account can do about seats: join, leave, have other keys, hand one over, accuse one. */
+
 import type { ActionOf } from '../../account/transaction.ts';
 import { mark } from '../../assert.ts';
 import { sameBytes } from '../../brand.ts';
 import type { LedgerRules } from '../chain.ts';
 import type { Seat } from '../genesis.ts';
+import { pricingOf } from '../pricing.ts';
 import type { StateCursor } from '../state.ts';
 import { heldEpochCount, joinCountMax, type Member, type SeatChange } from './epoch.ts';
 import { offenderOf } from './evidence.ts';
@@ -20,7 +22,8 @@ export function joinSeats(
   rules: LedgerRules,
 ): string | null {
   if (cursor.epoch() === null) return code('G20', 'SEATS_FIXED');
-  if (bond < (rules.genesis.leastBond ?? 0n)) return code('G21', 'SEAT_BOND_TOO_LOW');
+  if (!pricingOf(rules).mayJoin(bond, rules.genesis.leastBond ?? 0n))
+    return code('G21', 'SEAT_BOND_TOO_LOW');
   const fault = keyFault(cursor, seat);
   if (fault !== null) return fault;
   const tokens = cursor.tokens(owner);
@@ -71,7 +74,7 @@ function owned(cursor: StateCursor, owner: Uint8Array, key: Uint8Array): Member 
 }
 
 /** The changes without those that the owner of a seat wanted. */
-function withoutWishes(cursor: StateCursor, key: Uint8Array): readonly SeatChange[] {
+function withoutRequests(cursor: StateCursor, key: Uint8Array): readonly SeatChange[] {
   return cursor
     .changes()
     .filter((one) => one.kind === 'join' || one.kind === 'convict' || !sameBytes(one.key, key));
@@ -99,7 +102,7 @@ export function leaveSeats(
   const member = owned(cursor, owner, key);
   if (typeof member === 'string') return member;
   mark('G28');
-  cursor.setChanges([...withoutWishes(cursor, key), { kind: 'leave', key }]);
+  cursor.setChanges([...withoutRequests(cursor, key), { kind: 'leave', key }]);
   return null;
 }
 
@@ -114,7 +117,7 @@ export function rekeySeat(
   const fault = keyFault(cursor, seat);
   if (fault !== null) return fault;
   mark('G29');
-  cursor.setChanges([...withoutWishes(cursor, key), { kind: 'rekey', key, seat }]);
+  cursor.setChanges([...withoutRequests(cursor, key), { kind: 'rekey', key, seat }]);
   return null;
 }
 
@@ -128,7 +131,7 @@ export function entrustSeat(
   if (typeof member === 'string') return member;
   mark('G30');
   // What its former owner wanted is over.
-  cursor.setChanges(withoutWishes(cursor, key));
+  cursor.setChanges(withoutRequests(cursor, key));
   cursor.setMembers(cursor.members().map((one) => (one === member ? { ...one, owner: to } : one)));
   return null;
 }
@@ -145,9 +148,6 @@ function heirOf(cursor: StateCursor, key: Uint8Array): Uint8Array {
   }
   return last;
 }
-
-/** Whoever brings evidence gets so many parts of the bond; nobody gets the rest. */
-const rewardParts = 10n;
 
 /**
  * Takes the bond of a seat that signed what excludes each other, and has it leave.
@@ -183,7 +183,7 @@ export function accuseSeat(
     cursor.setChanges([...changes, { kind: 'convict', key }]);
   }
   mark('G36');
-  cursor.setTokens(account, cursor.tokens(account) + lost / rewardParts);
+  cursor.setTokens(account, cursor.tokens(account) + pricingOf(rules).reward(lost));
   return null;
 }
 

@@ -1,5 +1,6 @@
 /** Closes lanes at the end of a block, and ends and pays the jobs that are done. */
 
+import type { JobEnd, Settlement } from '../../../contracts-sim/contracts.ts';
 import { assert, mark } from '../../assert.ts';
 import type { AbstainClass } from '../../job/statement.ts';
 import type { HiddenLane } from '../../lane/hidden/lane.ts';
@@ -9,7 +10,6 @@ import { mapGet, type StateMap } from '../../merkle/map.ts';
 import { type MapProof, proveKey } from '../../merkle/proof.ts';
 import type { LedgerRules } from '../chain.ts';
 import { type BlockContext, leadersSince } from '../context.ts';
-import type { JobEnd, Settlement } from '../contracts.ts';
 import { seatsOf } from '../epochs/epoch-change.ts';
 import { type StateCursor, stateKeys } from '../state.ts';
 import { rulesOfLane } from './order.ts';

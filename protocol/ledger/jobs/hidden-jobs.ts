@@ -5,6 +5,7 @@
  * an agenda of them by *ticks* of chain time. So open jobs that wait cost a block nothing.
  */
 
+import type { JobEnd } from '../../../contracts-sim/contracts.ts';
 import { assert, mark } from '../../assert.ts';
 import { hex } from '../../brand.ts';
 import {
@@ -22,7 +23,6 @@ import { cutLane, laneCut } from '../../sampling/draw.ts';
 import { skippedWaveViews } from '../../sampling/plan.ts';
 import type { LedgerRules } from '../chain.ts';
 import { type BlockContext, leadersSince } from '../context.ts';
-import type { JobEnd } from '../contracts.ts';
 import type { LaneRef, StateCursor } from '../state.ts';
 import { keepLane, lookAt, tickMs } from './agenda.ts';
 import { permutation, planJob, waveDrawId } from './draw.ts';
@@ -217,7 +217,8 @@ export function paidHiddenSlots(lane: HiddenLane, rules: HiddenRules): readonly 
   });
 }
 
-function paidWork(lane: HiddenLane, rules: HiddenRules): JobEnd['work'] {
+/** The executions that a lane pays for. */
+export function paidWork(lane: HiddenLane, rules: HiddenRules): JobEnd['work'] {
   const fuel = claimFuel(acceptedClaim(lane), rules);
   return paidHiddenSlots(lane, rules).map(({ seat }) => ({ seat, fuel }));
 }

@@ -24,9 +24,9 @@ import type { LedgerRules } from '../chain.ts';
 import type { BlockContext } from '../context.ts';
 import { seatsOf } from '../epochs/epoch-change.ts';
 import { machineStore } from '../machines/store.ts';
+import { entryOf } from '../pricing.ts';
 import type { StateCursor } from '../state.ts';
 import { keepLane } from './agenda.ts';
-import { entryOf } from './entry-fee.ts';
 import { hiddenRules, type JobRecord, laneRules } from './record.ts';
 
 /**
@@ -67,7 +67,7 @@ export function orderJob(
   mark('L28');
   cursor.setTokens(job.submitter, tokens - needed);
   cursor.useNonce(job.submitter, job.nonce, job.includeByMs);
-  const later = version === 1 ? {} : { tier: job.tier, spare: job.spare };
+  const later = rules.features.tiers ? { tier: job.tier, spare: job.spare } : {};
   openJob(cursor, job, block, anchor, { escrow, ...later });
   return null;
 }
@@ -126,7 +126,7 @@ export function orderSeatStatement(
   const message = statementMessage(statement, rules.network);
   if (seat === undefined || !rules.suite.verify(seat.publicKey, message, signed.signature))
     return code('L31', 'STATEMENT_SIGNATURE');
-  const orderIt = rules.genesis.version === 1 ? orderShown : orderUnshown;
+  const orderIt = rules.features.hiddenLanes ? orderInHiddenLane : orderInRevealedLane;
   const refusal = orderIt(cursor, record, signed, block, rules);
   if (refusal === null) mark('L32');
   return refusal;
@@ -140,7 +140,7 @@ type OrderStatement = (
   rules: LedgerRules,
 ) => string | null;
 
-const orderShown: OrderStatement = (cursor, record, signed, { height }, rules) => {
+const orderInRevealedLane: OrderStatement = (cursor, record, signed, { height }, rules) => {
   const { statement } = signed;
   const { job, lane } = statement;
   const laneRules = rulesOfLane(record, rules, lane);
@@ -151,7 +151,7 @@ const orderShown: OrderStatement = (cursor, record, signed, { height }, rules) =
   return null;
 };
 
-const orderUnshown: OrderStatement = (cursor, record, signed, block, rules) => {
+const orderInHiddenLane: OrderStatement = (cursor, record, signed, block, rules) => {
   const { statement } = signed;
   const { job, lane } = statement;
   const laneRules = hiddenRules(job, record, rules.genesis.parameters, lane);

@@ -15,6 +15,7 @@
  * `store.ts` has the state, `built-in.ts` the machines that need no turns.
  * The rules are in spec/protocol/machine.md.
  */
+
 import { mark } from '../../assert.ts';
 import { hex, utf8 } from '../../brand.ts';
 import { tryDecode } from '../../codec/codec.ts';
@@ -33,6 +34,7 @@ import type { EndedJob } from '../jobs/end.ts';
 import { paidHiddenSlots } from '../jobs/hidden-jobs.ts';
 import { jobEscrow, openJob } from '../jobs/order.ts';
 import { hiddenRules } from '../jobs/record.ts';
+import { pricingOf } from '../pricing.ts';
 import type { StateCursor } from '../state.ts';
 import { deliver, failureOf } from './delivery.ts';
 import {
@@ -133,8 +135,8 @@ function endTurn(
   const worked = paidHiddenSlots(lane, hiddenRules(id, record, rules.genesis.parameters, 0));
   const seats = seatsOf(cursor, record.plan!, rules);
   const keys = (worked.length > 0 ? worked : lane.slots).map(({ seat }) => seats[seat]!.publicKey);
-  for (const key of keys) credit(key, tokens / BigInt(keys.length));
-  credit(keys[0]!, tokens % BigInt(keys.length));
+  const shares = pricingOf(rules).share(tokens, keys.length);
+  for (const [place, key] of keys.entries()) credit(key, shares[place]!);
 }
 
 function orderComputation(ledger: MachineLedger, block: BlockContext, task: ComputeTask): void {

@@ -1,4 +1,5 @@
 /** What the state keeps of machines, and under which keys. */
+
 import { concatBytes, utf8 } from '../../brand.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
 import {
@@ -36,7 +37,7 @@ import {
   timeMsMax,
 } from '../../params.ts';
 import type { LedgerRules } from '../chain.ts';
-import type { Genesis } from '../genesis.ts';
+import { machinePrice } from '../pricing.ts';
 import type { StateCursor } from '../state.ts';
 
 /** Batches that wait for one machine, for one second of the clock, or for random numbers. */
@@ -134,11 +135,6 @@ const randomCodec = codec(
 );
 const countersCodec = codec('counters', 64, countersShape);
 
-/** The unit of deposits and fees of machines: at least a token, so that every budget runs out. */
-export function machinePrice({ leastFee = 0n }: Pick<Genesis, 'leastFee'>): bigint {
-  return leastFee > 0n ? leastFee : 1n;
-}
-
 /** The part of a state that machines use. Each name gives a place to `get` and to `set`. */
 export function machineStore(cursor: StateCursor) {
   const placed =
@@ -189,7 +185,7 @@ export function machineLedger(
   { height, timeMs }: { readonly height: number; readonly timeMs: number },
   rules: LedgerRules,
 ): MachineLedger {
-  return { ...machineStore(cursor), rules, price: machinePrice(rules.genesis), height, timeMs };
+  return { ...machineStore(cursor), rules, price: machinePrice(rules), height, timeMs };
 }
 
 export function changeMachine(

@@ -16,10 +16,10 @@ import {
 } from '../../../node/operator/log.ts';
 import { nothingOpened } from '../../../node/operator/start.ts';
 import type { AnwansiNode, NodeEvent, UnknownVote } from '../../../node/runtime/node-interface.ts';
-import { contractsOf } from '../../../node/runtime/parts.ts';
 import { StorageError } from '../../../node/storage/error.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { genesisChain, ledgerRules } from '../../../protocol/ledger/chain.ts';
+import { contractsOf } from '../../../protocol/ledger/pricing.ts';
 import { devGenesis } from '../../../protocol/receipt/dev.ts';
 import { runWords } from '../../support/command-line.ts';
 
