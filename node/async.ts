@@ -33,8 +33,6 @@ export function immediate(): Promise<void> {
   });
 }
 
-// Wait, unless somebody gives up.
-
 /** Resolves after a time. @throws the signal's reason when it fires before */
 export function wait(ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
@@ -92,8 +90,6 @@ export function withTimeout<T, L>(
   return Promise.race([promise, over.then(late)]).finally(() => clearTimeout(timer));
 }
 
-// Tell time that passed from time that this machine slept.
-
 /** Milliseconds between two looks at an {@link awakeClock} above which it was asleep, or stood still. */
 const gapMsMax = 1_000;
 
@@ -111,8 +107,6 @@ export function awakeClock(now: () => number = () => performance.now()): () => n
     return awakeMs;
   };
 }
-
-// Limit how much is done at once.
 
 /** Places for so many at once; the others wait in the order in which they came. */
 export type Semaphore = {
@@ -156,8 +150,6 @@ export function semaphore(countMax: number): Semaphore {
   return { take, count: () => held + waiting.size };
 }
 
-// Let what changes one file happen one after the other.
-
 /** Turns by name; names do not wait for one another. */
 export type Turns = {
   /** Runs `work` when all earlier work under this name has ended, well or badly. */
@@ -184,8 +176,6 @@ export function turns(): Turns {
   };
   return { exclusive, settled };
 }
-
-// Keep one deadline that moves, and leave no timer behind.
 
 /** A signal that fires when the time set last is over. */
 export type Deadline = {

@@ -39,8 +39,6 @@ export function awaitedQuorum(heard: number, needed: number, missing: readonly n
   );
 }
 
-// Finds the intended word for a misspelled one.
-
 /** The edit distance of `a` and `b`. */
 export function editDistance(a: string, b: string): number {
   let row = Array.from({ length: b.length + 1 }, (_, j) => j);
@@ -66,8 +64,6 @@ export function nearestWord(written: string, words: readonly string[]): string |
   return best?.word ?? null;
 }
 
-// Quotes a word for a shell.
-
 /** The text itself if it is plain, otherwise in single quotes. */
 export function shellWord(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
@@ -79,4 +75,13 @@ export function withoutControls(line: string): string {
     /[\p{Cc}\p{Bidi_Control}]/gu,
     (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`,
   );
+}
+
+/** The text of UTF-8 bytes; null if they are invalid. */
+export function utf8Text(bytes: Uint8Array): string | null {
+  try {
+    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes);
+  } catch {
+    return null;
+  }
 }

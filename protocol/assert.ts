@@ -25,3 +25,9 @@ export function mark(line: string): void {
 export function observeMarks(next: ((line: string) => void) | null): void {
   observer = next;
 }
+
+/** Marks a line of spec/ that refuses something, and returns the code of that refusal. */
+export function code<Code extends string>(line: string, name: Code): Code {
+  mark(line);
+  return name;
+}

@@ -50,11 +50,6 @@ export function larger(a: Ratio, b: Ratio): Ratio {
   return compare(a, b) >= 0 ? a : b;
 }
 
-/** The smallest integer that is at least `a`. */
-export function ceiling(a: Ratio): bigint {
-  return (a.numerator + a.denominator - 1n) / a.denominator;
-}
-
 /**
  * Reads a decimal text such as `0.001`, `1e-9` or `2.5e-3` exactly.
  * Returns null for anything else, a sign included.

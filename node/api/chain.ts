@@ -6,9 +6,7 @@ import { jobId } from '../../protocol/job/job.ts';
 import { type BlockItem, blockItemCodec, type ItemOf } from '../../protocol/ledger/block.ts';
 import { genesisCodec } from '../../protocol/ledger/genesis.ts';
 import { type Header, headerHash } from '../../protocol/ledger/header.ts';
-import { stateKeys } from '../../protocol/ledger/state.ts';
 import { mapGet } from '../../protocol/merkle/map.ts';
-import { heightMax, publicKeyBytes, seatCountMax, timeMsMax } from '../../protocol/params.ts';
 import { genesisHeader } from '../../protocol/receipt/network.ts';
 import { checkpointOf, devPolicy, formatTrust } from '../../protocol/receipt/trust.ts';
 import {
@@ -247,89 +245,4 @@ export function stateEntry(node: AnwansiNode, key: Uint8Array): StateEntry {
     height: header.height,
     stateRoot: hex(header.stateRoot),
   };
-}
-
-/** Maximum length of a raw key: longer than any key of the state. */
-const rawKeyBytesMax = 128;
-
-type Reader = (...parts: readonly string[]) => Uint8Array | null;
-
-/**
- * Parsers for the parts after each tag; they return null if a part is malformed or out of range.
- */
-const readers: Readonly<Record<string, readonly [parts: number, read: Reader]>> = {
-  open: [0, () => stateKeys.open()],
-  ordered: [0, () => stateKeys.ordered()],
-  job: [1, (id) => named(bytes32(id), stateKeys.job)],
-  account: [1, (key) => named(bytes32(key), stateKeys.account)],
-  seat: [1, (index) => named(whole(index, seatCountMax - 1), stateKeys.seat)],
-  recent: [1, (height) => named(whole(height, heightMax), stateKeys.recent)],
-  due: [1, (tick) => named(whole(tick, timeMsMax), stateKeys.due)],
-  leaving: [1, (height) => named(whole(height, heightMax), stateKeys.leaving)],
-  undrawn: [0, stateKeys.undrawn],
-  drawn: [0, stateKeys.drawn],
-  epoch: [0, stateKeys.epoch],
-  seats: [1, (digest) => named(bytes32(digest), stateKeys.seats)],
-  members: [0, stateKeys.members],
-  heard: [0, stateKeys.heard],
-  changes: [0, stateKeys.changes],
-  bonds: [0, stateKeys.bonds],
-  sets: [0, stateKeys.sets],
-  expiries: [1, (second) => named(whole(second, timeMsMax), stateKeys.expiries)],
-  lane: [
-    2,
-    (id, lane) =>
-      named(bytes32(id), (job) =>
-        named(whole(lane, seatCountMax), (place) => stateKeys.lane(job, place)),
-      ),
-  ],
-  expiry: [
-    2,
-    (second, place) =>
-      named(whole(second, timeMsMax), (at) =>
-        named(whole(place, 2 ** 32), (one) => stateKeys.expiry(at, one)),
-      ),
-  ],
-  nonce: [
-    2,
-    (key, nonce) =>
-      named(bytes32(key), (submitter) =>
-        named(big64(nonce), (value) => stateKeys.nonce(submitter, value)),
-      ),
-  ],
-};
-
-/**
- * Parses the key of a state entry: `open`, `ordered`, `job/<hex>`, `account/<hex>`, `seat/<n>`,
- * `lane/<hex>/<n>`, `nonce/<hex>/<n>`, `recent/<height>`, `expiries/<second>`,
- * `expiry/<second>/<n>`, in networks of version 2 also `due/<tick>`, `leaving/<height>`, `undrawn`,
- * `drawn`, `epoch`, `seats/<hex>`, `members`, `heard`, `changes`, `bonds` and `sets`; or the raw key in
- * hexadecimal. Null if it is malformed.
- */
-export function stateKeyOf(text: string): Uint8Array | null {
-  if (text.length > 4 * rawKeyBytesMax) return null;
-  const [tag = '', ...parts] = text.split('/');
-  const reader = Object.hasOwn(readers, tag) ? readers[tag] : undefined;
-  if (reader !== undefined) return parts.length === reader[0] ? reader[1](...parts) : null;
-  const raw = unhex(text);
-  return raw !== null && raw.length > 0 && raw.length <= rawKeyBytesMax ? raw : null;
-}
-
-function named<T>(name: T | null, key: (name: T) => Uint8Array | null): Uint8Array | null {
-  return name === null ? null : key(name);
-}
-
-function bytes32(text = ''): Uint8Array | null {
-  const bytes = unhex(text);
-  return bytes?.length === publicKeyBytes ? bytes : null;
-}
-
-function whole(text = '', max: number): number | null {
-  const value = /^(0|[1-9]\d{0,15})$/.test(text) ? Number(text) : Number.POSITIVE_INFINITY;
-  return value <= max ? value : null;
-}
-
-function big64(text = ''): bigint | null {
-  const value = /^(0|[1-9]\d{0,19})$/.test(text) ? BigInt(text) : 2n ** 64n;
-  return value < 2n ** 64n ? value : null;
 }

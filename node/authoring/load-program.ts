@@ -10,7 +10,7 @@ import { ClientError, rejected } from '../program/error.ts';
 import type { Program } from '../program/program.ts';
 import { systemReason } from '../system-error.ts';
 import { nearestWord } from '../text.ts';
-import { projectAbove, projectFile } from './project-folder.ts';
+import { isFile, projectAbove, projectFile } from './project-folder.ts';
 
 /**
  * Loads and checks a program.
@@ -67,7 +67,7 @@ export function bundledProgram(name: string): string {
 export async function exampleNames(): Promise<string[]> {
   const names: string[] = [];
   for (const name of await readdir(programsFolder).catch(() => []))
-    if (await exists(bundledProgram(name))) names.push(name);
+    if (await isFile(bundledProgram(name))) names.push(name);
   return names;
 }
 
@@ -81,9 +81,9 @@ export async function programFile(
   resolvePath: (path: string) => string,
 ): Promise<string> {
   const path = resolvePath(program);
-  const isProject = await exists(join(path, projectFile));
+  const isProject = await isFile(join(path, projectFile));
   const bundled = namePattern.test(program) ? bundledProgram(program) : null;
-  if (bundled !== null && (await exists(bundled))) {
+  if (bundled !== null && (await isFile(bundled))) {
     if (isProject) throw new ClientError({ code: 'PROGRAM_AMBIGUOUS', program, bundled });
     return bundled;
   }
@@ -113,10 +113,6 @@ export async function refuseSource(program: string, path: string): Promise<void>
   if (part !== null) throw new ClientError({ code: 'PROGRAM_IS_SOURCE', program, ...part });
 }
 
-async function exists(file: string): Promise<boolean> {
-  return (await stat(file).catch(() => null))?.isFile() === true;
-}
-
 /** The most similar program, as the user could have written it; null if there is none. */
 async function meantBy(
   program: string,
@@ -133,7 +129,7 @@ async function meantBy(
   for (const entry of entries.slice(0, guessedMax)) {
     const { name } = entry;
     if (name.endsWith('.wasm')) add(name.slice(0, -'.wasm'.length), `${typed}${name}`);
-    else if (await exists(join(folder, name, projectFile))) add(name, `${typed}${name}`);
+    else if (await isFile(join(folder, name, projectFile))) add(name, `${typed}${name}`);
   }
   if (typed === '') for (const name of await exampleNames()) add(name, name);
   const nearest = nearestWord(basename(written).replace(/\.wasm$/, ''), [...words.keys()]);

@@ -22,11 +22,14 @@ export async function projectAbove(path: string): Promise<ProjectPart | null> {
   const what = part.isDirectory() ? 'folder' : isSource ? 'source file' : 'file';
   let folder = dirname(path);
   for (let depth = 0; depth < depthMax; depth++) {
-    const found = await stat(join(folder, projectFile)).catch(() => null);
-    if (found?.isFile() === true) return { project: folder, what };
+    if (await isFile(join(folder, projectFile))) return { project: folder, what };
     const above = dirname(folder);
     if (above === folder) return null;
     folder = above;
   }
   return null;
+}
+
+export async function isFile(path: string): Promise<boolean> {
+  return (await stat(path).catch(() => null))?.isFile() === true;
 }

@@ -24,7 +24,7 @@ import { KitError } from '../program/error.ts';
 import { nearestWord } from '../text.ts';
 import type { BuildSettings } from './build.ts';
 import { type Language, languageNames, languages } from './languages/languages.ts';
-import { projectAbove, projectFile } from './project-folder.ts';
+import { isFile, projectAbove, projectFile } from './project-folder.ts';
 
 const namePattern = /^[a-z][a-z0-9-]*$/;
 
@@ -112,10 +112,6 @@ export async function openProject(folder: string): Promise<Project> {
     target: join(folder, `${project.name}.wasm`),
     tests: join(folder, 'tests'),
   };
-}
-
-async function isFile(path: string): Promise<boolean> {
-  return (await stat(path).catch(() => null))?.isFile() === true;
 }
 
 async function whyUnread(folder: string): Promise<string> {

@@ -94,8 +94,6 @@ export type Gateway = {
   readonly receipt: (job: Uint8Array, signal: AbortSignal) => Promise<Uint8Array>;
 };
 
-// Submit through a node that is asked over HTTP.
-
 /** Blobs under way at the same time: enough to hide the way there and back, few to hold. */
 const putsAtOnce = 6;
 

@@ -132,8 +132,6 @@ export function blockPath(name: BlockName): string {
   return String(name);
 }
 
-// Follow a stream of events that breaks off now and then, without losing the thread.
-
 /** Times in a row that a stream may end, break or stay silent before it is given up. */
 export const eventTriesMax = 8;
 /** Milliseconds without a byte, comments included, after which a stream is opened again. */

@@ -314,8 +314,6 @@ function openPool(command: ChildCommand, options: ExecutorOptions): Pool {
   return { crew, submit, close };
 }
 
-// Keep the children of an executor: start them, let go of the worn and the surplus.
-
 /** A child and what it is at. */
 export type Member = {
   readonly process: SandboxProcess;

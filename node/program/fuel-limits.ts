@@ -1,4 +1,5 @@
 /** Chooses the fuel limits of a job, based on a measurement. */
+import { lesser } from '../../protocol/machine/value.ts';
 import { fuelCallMax, fuelFoldMax } from '../../protocol/params.ts';
 import { checkLimits, type FuelLimits, fuelMaxima, itemFuelMin, valueFuelMin } from './fuel.ts';
 import type { Measured } from './measure.ts';
@@ -31,7 +32,7 @@ export function chooseLimits(wished: Partial<FuelLimits>, measured: Measured): F
     failure === 'out-of-fuel' ? limit : 0n;
   const rendered = render?.class === null ? render.fuel : 0n;
   const bounded = (used: bigint, room: bigint, least: bigint): bigint =>
-    smallest(fuelCallMax, powerOfTwo(largest(used * room, least)));
+    lesser(fuelCallMax, powerOfTwo(largest(used * room, least)));
   const combined =
     wished.combine ??
     largest(
@@ -44,7 +45,7 @@ export function chooseLimits(wished: Partial<FuelLimits>, measured: Measured): F
       largest(bounded(most(returned), itemRoom, itemFuelMin), largest(most(failed), unseen)),
     combine: combined,
     // Less than the maximum, because a combine that never ends uses all of it on every seat.
-    fold: wished.fold ?? smallest(fuelFoldMax, largest(combined * foldRoom, foldFuelMin)),
+    fold: wished.fold ?? lesser(fuelFoldMax, largest(combined * foldRoom, foldFuelMin)),
     render:
       wished.render ??
       largest(bounded(rendered, valueRoom, valueFuelMin), had(render?.class, limits.render)),
@@ -56,7 +57,7 @@ export function chooseLimits(wished: Partial<FuelLimits>, measured: Measured): F
  * @param needed - Fuel that is known to be used, or charged before anything runs.
  */
 export function raisedLimit(name: keyof FuelLimits, limit: bigint, needed: bigint): bigint {
-  return smallest(fuelMaxima[name], largest(limit, needed) * itemRoom);
+  return lesser(fuelMaxima[name], largest(limit, needed) * itemRoom);
 }
 
 function powerOfTwo(least: bigint): bigint {
@@ -67,8 +68,4 @@ function powerOfTwo(least: bigint): bigint {
 
 function largest(a: bigint, b: bigint): bigint {
   return a > b ? a : b;
-}
-
-function smallest(a: bigint, b: bigint): bigint {
-  return a < b ? a : b;
 }

@@ -1,4 +1,5 @@
 /** Shows a verified result: a number, JSON as a tree, a text, or bytes; and saves it to a file. */
+import { utf8Text } from '../../node/text.ts';
 import { hex } from '../../protocol/brand.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { count, element, visible } from '../elements.ts';
@@ -41,7 +42,7 @@ export function valueView(result: Uint8Array): readonly HTMLElement[] {
 }
 
 function viewOf(result: Uint8Array): readonly [view: readonly HTMLElement[], ending: string] {
-  const text = textOf(result);
+  const text = utf8Text(result);
   if (text === null) return [[element('p', {}, 'Bytes that are no text.')], 'bin'];
   if (text === '') return [[element('p', {}, 'An empty text.')], 'txt'];
   const number = /^(-?)(\d+)(\.\d+)?\n?$/.exec(text);
@@ -50,14 +51,6 @@ function viewOf(result: Uint8Array): readonly [view: readonly HTMLElement[], end
   if (value === null) return [[textView(text)], 'txt'];
   const asText = element('details', {}, element('summary', {}, 'As text'), textView(text));
   return [[element('div', { className: 'tree' }, tree(null, value)), asText], 'json'];
-}
-
-function textOf(bytes: Uint8Array): string | null {
-  try {
-    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes);
-  } catch {
-    return null;
-  }
 }
 
 export function textView(text: string, rest = 'The saved file has the rest.'): HTMLElement {

@@ -69,17 +69,6 @@ export function* foldPlanStretches(seed: Uint8Array, count: number): Resumable<I
   return plan;
 }
 
-/** Combines between a plan's value and the item that lies deepest; 0 for a single item. */
-export function foldDepth(plan: Iterable<number>): number {
-  const depths: number[] = [];
-  for (const entry of plan) {
-    if (entry !== combineEntry) depths.push(0);
-    else depths.push(Math.max(depths.pop()!, depths.pop()!) + 1);
-  }
-  assert(depths.length === 1, 'a plan folds to one value');
-  return depths[0]!;
-}
-
 // Salts for commitments, so that values cannot be guessed from their hashes.
 
 /**

@@ -5,7 +5,7 @@ import type { Digest } from '../crypto/hash.ts';
 import { leafHash, listProofShape, verifyInclusion } from '../merkle/list.ts';
 import { type LeafHasher, type ListTree, listTreeStretches, treeProof } from '../merkle/tree.ts';
 import { digestBytes, itemCountMax, subtaskCountMax } from '../params.ts';
-import { atOnce, type Resumable } from '../steps.ts';
+import type { Resumable } from '../steps.ts';
 import {
   itemLeaf,
   itemLeafHasher,
@@ -24,16 +24,7 @@ export type LaneTranscript = {
   readonly workRoot: Digest;
 };
 
-/**
- * Commits to a lane.
- * @param works - One for each subtask of the lane, in ascending order.
- * @see spec/protocol/algebra.md N18
- */
-export function laneTranscript(works: readonly SubtaskWork[]): LaneTranscript {
-  return atOnce(laneTranscriptStretches(works));
-}
-
-/** The same commitment, computed incrementally. */
+/** Commits to the subtasks of a lane, in ascending order. @see spec/protocol/algebra.md N18 */
 export function* laneTranscriptStretches(works: readonly SubtaskWork[]): Resumable<LaneTranscript> {
   assert(
     works.every((work, at) => at === 0 || works[at - 1]!.subtask < work.subtask),

@@ -16,29 +16,16 @@
  * are in spec/protocol/algebra.md.
  */
 import { assert, mark } from '../assert.ts';
-import { concatBytes } from '../brand.ts';
 import { type Frame, hashFrame } from '../crypto/frame.ts';
 import { type Digest, hash } from '../crypto/hash.ts';
 import { leafHash } from '../merkle/list.ts';
 import { type LeafHasher, type ListTree, listTreeStretches } from '../merkle/tree.ts';
 import { digestBytes } from '../params.ts';
-import { atOnce, type Resumable, stretchHashCount } from '../steps.ts';
+import { type Resumable, stretchHashCount } from '../steps.ts';
 import { combineEntry, itemSalt } from './noise.ts';
 import type { ItemFailureClass, ItemResult, SubtaskResult } from './result.ts';
 
-/** What an executor reports about one subtask, with the plan that it followed. */
-export type SubtaskTrace = {
-  readonly subtask: number;
-  /** Index in the job of the item at place 0. */
-  readonly first: number;
-  readonly plan: readonly number[] | Int32Array;
-  /** Per place; null where an item above the lowest failing one was not run. */
-  readonly items: readonly (ItemResult | null)[];
-  /** Hash of the value after each combine of the plan, in order; null when anything failed. */
-  readonly folds: readonly Uint8Array[] | null;
-};
-
-/** A {@link SubtaskTrace} as it comes from an executor: a subtask may have 2^20 items. */
+/** How a subtask was executed, packed: it may have 2^20 items. */
 export type PackedTrace = {
   readonly subtask: number;
   readonly first: number;
@@ -115,17 +102,10 @@ export function workLeaf(work: {
 }
 
 /**
- * Commits to a subtask as it was executed.
- *
- * {@link SubtaskWork.result}, on which seats must agree, does not depend on the plan. The trees do:
- * they record how this seat computed it.
+ * Commits to a subtask as it was executed. Its result, on which seats must agree, does not depend on
+ * the plan. The trees do: they record how this seat computed it.
  * @see spec/protocol/algebra.md N13, N14
  */
-export function subtaskWork(trace: SubtaskTrace, saltKey: Uint8Array): SubtaskWork {
-  return atOnce(subtaskWorkStretches(packedTrace(trace), saltKey));
-}
-
-/** The same commitment, computed incrementally from packed bytes, which are kept. */
 export function* subtaskWorkStretches(
   trace: PackedTrace,
   saltKey: Uint8Array,
@@ -176,17 +156,6 @@ export function itemLeafHasher(
     leaf.put(3, hashes, place * digestBytes);
     target.set(leafHash(leaf.hash()), at);
   };
-}
-
-function packedTrace({ items, folds, ...trace }: SubtaskTrace): PackedTrace {
-  const states = new Uint8Array(items.length);
-  const hashes = new Uint8Array(items.length * digestBytes);
-  items.forEach((item, place) => {
-    if (item === null) return;
-    states[place] = 1 + itemOutcomes.indexOf(item.ok ? 'ok' : item.class);
-    if (item.ok) hashes.set(item.valueHash, place * digestBytes);
-  });
-  return { ...trace, states, hashes, folds: folds === null ? null : concatBytes(...folds) };
 }
 
 /** Items up to the lowest failing one: those that every seat maps, whatever its order. */

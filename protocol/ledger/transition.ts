@@ -19,7 +19,7 @@
  *
  * The rules are in spec/protocol/ledger.md.
  */
-import { mark } from '../assert.ts';
+import { code, mark } from '../assert.ts';
 import { sameBytes } from '../brand.ts';
 import { leaderOf } from '../consensus/seats.ts';
 import { frontierRoot } from '../merkle/list.ts';
@@ -294,9 +294,4 @@ function draftItems(
 function refused(line: string, name: string): Applied {
   mark(line);
   return { ok: false, code: name };
-}
-
-function code(line: string, name: string): string {
-  mark(line);
-  return name;
 }

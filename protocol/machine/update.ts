@@ -1,7 +1,7 @@
 /** The conservation rules: what an update may do with the capabilities and tokens of its owner. */
 
 import { fuelUnit } from '../../contracts-sim/contracts.ts';
-import { mark } from '../assert.ts';
+import { code } from '../assert.ts';
 import { hex, sameBytes } from '../brand.ts';
 import { capabilityName, isCopyOf, isMadeBy, publicCapability } from './capability.ts';
 import {
@@ -89,10 +89,10 @@ export function accountFor(
   const { writes, uses, sends, revokes } = update;
   const entries = new Map<string, OwnedEntry | null>();
   for (const { key, value } of writes) {
-    if (entries.has(key) || (value !== null && isReserved(key))) return broken('U3', 'UPDATE_KEY');
+    if (entries.has(key) || (value !== null && isReserved(key))) return code('U3', 'UPDATE_KEY');
     entries.set(key, value && { value, deposit: depositOf(value, price), envelope: null });
   }
-  if (uses.some((key) => entry(key) === null)) return broken('U4', 'UPDATE_ENTRY_MISSING');
+  if (uses.some((key) => entry(key) === null)) return code('U4', 'UPDATE_ENTRY_MISSING');
   const fault = capabilityFault(owner, received.messages, update);
   if (fault !== null) return fault;
   const tokens =
@@ -101,9 +101,9 @@ export function accountFor(
     total([...entries].map(([key, next]) => (entry(key)?.deposit ?? 0n) - (next?.deposit ?? 0n))) -
     total(sends.map((message) => message.tokens + message.budget)) -
     price * BigInt(revokes.length);
-  if (tokens < 0n) return broken('U8', 'UPDATE_TOKENS');
+  if (tokens < 0n) return code('U8', 'UPDATE_TOKENS');
   const funded = fund(owner, received, sends);
-  return funded === null ? broken('U9', 'MESSAGE_BUDGET') : { tokens, entries, ...funded };
+  return funded === null ? code('U9', 'MESSAGE_BUDGET') : { tokens, entries, ...funded };
 }
 
 function capabilityFault(
@@ -121,7 +121,7 @@ function capabilityFault(
     ...sends.flatMap((message) => [message.to, ...carriedBy(message)]),
   ];
   if (Math.max(known.length, placed.length) > comparedCountMax)
-    return broken('U5', 'UPDATE_TOO_LARGE');
+    return code('U5', 'UPDATE_TOO_LARGE');
   const single = freed
     .filter(({ use }) => use !== 'many')
     .map((one) => ({ ...one, name: capabilityName(one) }));
@@ -136,9 +136,9 @@ function capabilityFault(
     known.some((from) => isCopyOf(one, from, address));
   for (const one of placed)
     if (!isMadeBy(one, address) && !(one.use === 'many' ? isCopied(one) : isMoved(one)))
-      return broken('U6', 'CAPABILITY_NOT_HELD');
+      return code('U6', 'CAPABILITY_NOT_HELD');
   const isLost = single.some(({ use, to }) => use === 'linear' && !sameBytes(to, address));
-  return isLost ? broken('U7', 'CAPABILITY_DROPPED') : null;
+  return isLost ? code('U7', 'CAPABILITY_DROPPED') : null;
 }
 
 /** One batch for each target. Those without a budget of their own share the received one. */
@@ -167,9 +167,4 @@ function fund(
     return { from, ...paid, messages, upgrade: null };
   });
   return { batches, refund: free - share * BigInt(sharing.length) };
-}
-
-function broken(line: string, code: string): string {
-  mark(line);
-  return code;
 }

@@ -1,5 +1,5 @@
 /**
- * Merkle lists after RFC 9162: one root for a list, proofs of a leaf and of an older list.
+ * Merkle lists after RFC 9162: one root for a list, and proofs of its leaves.
  *
  * This folder has three things that are named by a hash:
  *
@@ -21,13 +21,10 @@ import { fixedBytes, list } from '../codec/schema.ts';
 import { type Digest, sha256 } from '../crypto/hash.ts';
 import { digestBytes } from '../params.ts';
 
-/**
- * Maximum number of digests in a proof: a list has fewer than 2^53 leaves, and a consistency proof
- * needs one more.
- */
+/** Maximum number of digests in a proof: a list has fewer than 2^53 leaves. */
 export const listProofDigestCountMax = 54;
 
-/** The encoding of an inclusion or consistency proof. */
+/** The encoding of an inclusion proof. */
 export const listProofShape = list(fixedBytes(digestBytes), listProofDigestCountMax);
 
 /** The claim that `leaf` (data, not its hash) stands at `index` of the list under `root`. */
@@ -39,15 +36,6 @@ export type InclusionClaim = {
   readonly size: number;
   readonly index: number;
   readonly leaf: Uint8Array;
-  readonly proof: readonly Uint8Array[];
-};
-
-/** The claim that the first `oldSize` leaves under `newRoot` are the list under `oldRoot`. */
-export type ConsistencyClaim = {
-  readonly oldRoot: Uint8Array;
-  readonly oldSize: number;
-  readonly newRoot: Uint8Array;
-  readonly newSize: number;
   readonly proof: readonly Uint8Array[];
 };
 
@@ -132,74 +120,6 @@ export function verifyInclusion({ root, size, index, leaf, proof }: InclusionCla
 }
 
 /**
- * Digests that show the first `oldSize` leaves to be a prefix: what {@link verifyConsistency}
- * needs. Nothing for the empty prefix and for the whole.
- * @see RFC 9162, 2.1.4.1
- */
-export function consistencyProof(leaves: readonly Uint8Array[], oldSize: number): Digest[] {
-  assert(count(oldSize) && oldSize <= leaves.length, 'a prefix is not longer than its list');
-  if (oldSize === 0) return [];
-  let hashes: readonly Digest[] = leaves.map(leafHash);
-  let prefix = oldSize;
-  let prefixIsKnown = true;
-  const fromTop: Digest[] = [];
-  while (prefix !== hashes.length) {
-    const split = largestPowerBelow(hashes.length);
-    const left = hashes.slice(0, split);
-    const right = hashes.slice(split);
-    if (prefix <= split) {
-      fromTop.push(listRootOfHashes(right));
-      hashes = left;
-    } else {
-      fromTop.push(listRootOfHashes(left));
-      hashes = right;
-      prefix -= split;
-      prefixIsKnown = false;
-    }
-  }
-  if (!prefixIsKnown) fromTop.push(listRootOfHashes(hashes));
-  return fromTop.reverse();
-}
-
-/**
- * Whether one list extends another. Never throws.
- * @see spec/protocol/merkle.md M5, M6, M7; RFC 9162, 2.1.4.2
- */
-export function verifyConsistency(claim: ConsistencyClaim): boolean {
-  const { oldRoot, oldSize, newRoot, newSize, proof } = claim;
-  const sized = count(oldSize) && count(newSize) && oldSize <= newSize;
-  if (!sized || oldRoot.length !== digestBytes || !wellFormed(proof)) {
-    mark('M5');
-    return false;
-  }
-  if (oldSize === 0 || oldSize === newSize) {
-    mark('M6');
-    const sameRoot = sameBytes(oldRoot, newRoot);
-    const oldIsEmpty = sameBytes(oldRoot, emptyRoot);
-    return proof.length === 0 && (oldSize > 0 || oldIsEmpty) && (oldSize < newSize || sameRoot);
-  }
-  mark('M7');
-  let at = oldSize - 1;
-  let last = newSize - 1;
-  while (odd(at)) [at, last] = [half(at), half(last)];
-  // A prefix of 2^k leaves is a node of the new tree, which the proof therefore leaves out.
-  const [seed, ...rest] = at === 0 ? [oldRoot, ...proof] : proof;
-  if (seed === undefined) return false;
-  let older = seed;
-  let newer = seed;
-  for (const sibling of rest) {
-    if (last === 0) return false;
-    if (odd(at) || at === last) {
-      older = listNodeHash(sibling, older);
-      newer = listNodeHash(sibling, newer);
-      while (!odd(at) && at !== 0) [at, last] = [half(at), half(last)];
-    } else newer = listNodeHash(newer, sibling);
-    [at, last] = [half(at), half(last)];
-  }
-  return last === 0 && sameBytes(older, oldRoot) && sameBytes(newer, newRoot);
-}
-
-/**
  * A list of `size` leaves, of which only the roots of its full subtrees are kept: one for each
  * one-bit of `size`, widest first. Immutable.
  */
@@ -251,12 +171,6 @@ function parents(level: readonly Digest[]): Digest[] {
     above.push(right === undefined ? left : listNodeHash(left, right));
   }
   return above;
-}
-
-function largestPowerBelow(size: number): number {
-  let power = 1;
-  while (power * 2 < size) power *= 2;
-  return power;
 }
 
 // No bit operators: they would cut sizes at 2^32.

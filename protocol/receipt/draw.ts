@@ -7,7 +7,7 @@ import { itemCount, type Job } from '../job/job.ts';
 import { blockItemCodec } from '../ledger/block.ts';
 import { headerHash } from '../ledger/header.ts';
 import { planOf } from '../ledger/jobs/draw.ts';
-import { type JobPlan, type JobRecord, recordCodec } from '../ledger/jobs/record.ts';
+import { type JobPlan, type JobRecord, recordCodec, recordedTerms } from '../ledger/jobs/record.ts';
 import { blockJobCountMax } from '../params.ts';
 import { skippedViews } from '../sampling/plan.ts';
 import { featuresOf } from '../versions.ts';
@@ -52,15 +52,7 @@ export function checkJob(
     return wrong('AUDIT_JOB_TIME', `the job could not be ordered at the time of height ${h}`);
   const told: JobRecord = {
     ...record,
-    submitter: job.submitter,
-    items: itemCount(job),
-    subtasks: job.subtasks,
-    lossExponent: job.lossExponent,
-    adversary: job.adversary,
-    slowItemMs: job.slowItemMs,
-    waves: job.waves,
-    fuelItem: job.fuelItem,
-    fee: job.fee,
+    ...recordedTerms(job),
     escrow: 0n,
     parentView: headerAt(h - 1).view,
     anchorView: anchor.view,

@@ -4,9 +4,10 @@
 import { hash as nodeHash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { combineEntry, foldDepth, foldPlan, noiseSeed } from '../../protocol/algebra/noise.ts';
+import { combineEntry, foldPlan, noiseSeed } from '../../protocol/algebra/noise.ts';
 import { hash, installSha256, sha256, uint64 } from '../../protocol/crypto/hash.ts';
 import { laneSubtasks, subtaskItems } from '../../protocol/job/split.ts';
+import { foldDepth } from '../support/work.ts';
 
 installSha256((bytes) => new Uint8Array(nodeHash('sha256', bytes, 'buffer')));
 

@@ -21,25 +21,18 @@ import {
   subtaskLeaf,
 } from '../../protocol/algebra/result.ts';
 import {
-  laneTranscript,
   type Opening,
   openItem,
   openingShape,
   type SubtaskSize,
   verifyOpening,
 } from '../../protocol/algebra/transcript.ts';
-import {
-  itemLeaf,
-  itemOutcomes,
-  leafOfWork,
-  type SubtaskTrace,
-  subtaskWork,
-  workLeaf,
-} from '../../protocol/algebra/work.ts';
+import { itemLeaf, itemOutcomes, leafOfWork, workLeaf } from '../../protocol/algebra/work.ts';
 import { codec, tryDecode } from '../../protocol/codec/codec.ts';
 import { hash, installSha256, sha256, uint64 } from '../../protocol/crypto/hash.ts';
 import { inclusionProof, listRoot, verifyInclusion } from '../../protocol/merkle/list.ts';
 import { reachEveryLine } from '../support/lines.ts';
+import { laneTranscript, type SubtaskTrace, subtaskWork } from '../support/work.ts';
 
 reachEveryLine('algebra');
 

@@ -119,36 +119,6 @@ describe('every size', () => {
             expect.fail(`size ${size}, leaf ${index}, change ${at}`);
       }
   });
-
-  test('a list is shown to continue each of its prefixes, and no other', () => {
-    for (const newSize of sizes)
-      for (let oldSize = 0; oldSize <= newSize; oldSize++) {
-        const proof = list.consistencyProof(prefixes[newSize]!, oldSize);
-        const claim = { oldRoot: roots[oldSize]!, newRoot: roots[newSize]!, newSize, proof };
-        for (let other = 0; other <= newSize; other++)
-          if (list.verifyConsistency({ ...claim, oldSize: other }) !== (other === oldSize))
-            expect.fail(`from ${oldSize} to ${newSize}, claimed ${other}`);
-        const forked = { ...claim, oldSize, oldRoot: list.leafHash(roots[oldSize]!) };
-        const strange = { ...claim, oldSize, newRoot: list.leafHash(roots[newSize]!) };
-        expect(list.verifyConsistency(forked)).toBe(false);
-        // Every list continues the empty one: only there the new root is not looked at.
-        expect(list.verifyConsistency(strange)).toBe(oldSize === 0);
-      }
-  });
-
-  test('a flipped bit in a proof of consistency does not pass', () => {
-    let bit = 7;
-    for (const newSize of sizes)
-      for (let oldSize = 1; oldSize < newSize; oldSize++) {
-        const proof = list.consistencyProof(prefixes[newSize]!, oldSize);
-        const claim = { oldRoot: roots[oldSize]!, oldSize, newRoot: roots[newSize]!, newSize };
-        for (const [at, node] of proof.entries()) {
-          const changed = (proof as Uint8Array[]).with(at, flip(node, (bit += 97)));
-          if (list.verifyConsistency({ ...claim, proof: changed }))
-            expect.fail(`from ${oldSize} to ${newSize}, entry ${at}`);
-        }
-      }
-  });
 });
 
 test('any garbage gets an answer, and it is no', () => {
@@ -162,11 +132,7 @@ test('any garbage gets an answer, and it is no', () => {
   });
   fc.assert(
     fc.property(garbage, (claim) => {
-      const { root, size, index, proof } = claim;
       expect(list.verifyInclusion(claim)).toBe(false);
-      const growth = { oldRoot: root, oldSize: index, newRoot: root, newSize: size, proof };
-      const trivial = root.length === 32 && index === size && index > 0 && proof.length === 0;
-      expect(list.verifyConsistency(growth)).toBe(trivial && Number.isSafeInteger(size));
     }),
   );
 });
@@ -182,9 +148,6 @@ test('sizes above 2^32 are counted exactly', () => {
   expect(list.verifyInclusion({ ...claim, index: 2 ** 40 - 1 })).toBe(false);
   const next = list.appendLeaf(frontier, leaves[2]!);
   expect([next.size, next.peaks.length]).toEqual([2 ** 40 + 2, 2]);
-  const growth = { oldRoot: wide, oldSize: 2 ** 40, newRoot: root, newSize: size };
-  expect(list.verifyConsistency({ ...growth, proof: [frontier.peaks[1]!] })).toBe(true);
-  expect(list.verifyConsistency({ ...growth, proof: [wide] })).toBe(false);
 });
 
 test('a proof travels as written and comes back', () => {

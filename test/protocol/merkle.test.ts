@@ -39,9 +39,8 @@ const [leaf1, leaf4] = [
   '96a296d224f285c67bee93c30f8a309157f0daa35dc5b87e410b78630a09cfc7',
   'bc1a0643b12e4d2d7c77918f44e0f4f79a838b6cf9ec5b5c283e1f4d88599e6b',
 ];
-const [node23, node45, node67, node4567] = [
+const [node23, node67, node4567] = [
   '5f083f0a1a33ca076a95279832580db3e0ef4584bdff1f54c8a360f50de3031e',
-  '0ebc5d3437fbe2db158b9f126a1d118e308181031d0a949f8dededebc558ef6a',
   'ca854ea128ed050b41b35ffc1b87b8eb2bde461e9e3b5596ece6b9d5975a0ae0',
   '6b47aaf29ee3c2af9af889bc1fb9254dabd31177f16232dd6aab035ca39bf6e4',
 ];
@@ -51,13 +50,6 @@ const paths: readonly (readonly [index: number, size: number, path: readonly unk
   [5, 8, [leaf4, node67, roots[4]]],
   [2, 3, [roots[2]]],
   [1, 5, [roots[1], node23, leaf4]],
-];
-const growths: readonly (readonly [older: number, newer: number, path: readonly unknown[]])[] = [
-  [0, 8, []],
-  [1, 1, []],
-  [1, 8, [leaf1, node23, node4567]],
-  [6, 8, [node45, node67, roots[4]]],
-  [2, 5, [node23, leaf4]],
 ];
 
 describe('lists, by published vectors', () => {
@@ -76,16 +68,6 @@ describe('lists, by published vectors', () => {
     expect(list.verifyInclusion({ ...claim, leaf: utf8('no') })).toBe(false);
   });
 
-  test.each(growths)('from %i leaves to %i', (oldSize, newSize, path) => {
-    const proof = list.consistencyProof(leaves.slice(0, newSize), oldSize);
-    expect(proof.map(hex)).toEqual(path);
-    const [oldRoot, newRoot] = [unhex(roots[oldSize]!)!, unhex(roots[newSize]!)!];
-    const claim = { oldRoot, oldSize, newRoot, newSize, proof };
-    expect(list.verifyConsistency(claim)).toBe(true);
-    expect(list.verifyConsistency({ ...claim, oldRoot: unhex(roots[3]!)! })).toBe(false);
-    expect(list.verifyConsistency({ ...claim, proof: [...proof, sha256(utf8('x'))] })).toBe(false);
-  });
-
   test('malformed claims are refused, whatever is in them', () => {
     const root = unhex(roots[8]!)!;
     const proof = list.inclusionProof(leaves, 5);
@@ -100,18 +82,6 @@ describe('lists, by published vectors', () => {
       { root: root.subarray(1) },
     ])
       expect(list.verifyInclusion({ ...claim, ...bad }), JSON.stringify(bad)).toBe(false);
-
-    const growth = { oldRoot: unhex(roots[6]!)!, oldSize: 6, newRoot: root, newSize: 8 };
-    const full = { ...growth, proof: list.consistencyProof(leaves, 6) };
-    expect(list.verifyConsistency(full)).toBe(true);
-    for (const bad of [
-      ...[-1, 0, 5.5, 9, Number.NaN, 2 ** 53].map((oldSize) => ({ oldSize })),
-      ...[-8, 5, 6, 7.5, Number.NaN, 2 ** 53].map((newSize) => ({ newSize })),
-      ...[[], long, full.proof.slice(1)].map((proof) => ({ proof })),
-      { oldRoot: root.subarray(1) },
-      { newRoot: root.subarray(1) },
-    ])
-      expect(list.verifyConsistency({ ...full, ...bad }), JSON.stringify(bad)).toBe(false);
   });
 
   test('an inner node does not pass as a leaf, nor a doubled last leaf as another list', () => {

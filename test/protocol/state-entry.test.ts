@@ -2,7 +2,6 @@
 // Method: random bytes to text and back; every entry of a real ledger, and values that are none.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { stateKeyOf } from '../../node/api/chain.ts';
 import { concatBytes, hex, unhex, utf8 } from '../../protocol/brand.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
 import { machineKeys } from '../../protocol/ledger/machines/store.ts';
@@ -51,7 +50,6 @@ describe('keys as text', () => {
     [stateKeys.open(), 'open'],
   ])('%#: as `state get` takes them', (key, text) => {
     expect(formatStateKey(key)).toBe(text);
-    expect(stateKeyOf(text)).toEqual(key);
   });
 
   test.each(['', 'job', 'job/short', 'job/', 'opens', `Job/${shown.slice(0, 32)}`])(

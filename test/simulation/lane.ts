@@ -1,8 +1,6 @@
 /** Execute lanes without programs: item values are numbers, and combining is addition. */
 import { foldPlan, noiseSeed } from '../../protocol/algebra/noise.ts';
 import { type LaneLeaf, laneRoot } from '../../protocol/algebra/result.ts';
-import { laneTranscript } from '../../protocol/algebra/transcript.ts';
-import { subtaskWork } from '../../protocol/algebra/work.ts';
 import { sha256, uint64 } from '../../protocol/crypto/hash.ts';
 import { itemCount, type Job } from '../../protocol/job/job.ts';
 import { laneSubtasks, subtaskItems } from '../../protocol/job/split.ts';
@@ -10,6 +8,7 @@ import type { AbstainClass, LaneClaim } from '../../protocol/job/statement.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import type { Duty } from '../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../protocol/replica/input.ts';
+import { laneTranscript, subtaskWork } from '../support/work.ts';
 
 /** The value of an item of a simulated job. */
 export function simulatedValue(item: number): number {

@@ -10,12 +10,7 @@ import {
   laneFoldFailure,
   laneRoot,
 } from '../../protocol/algebra/result.ts';
-import {
-  type LaneTranscript,
-  laneTranscript,
-  openItem,
-} from '../../protocol/algebra/transcript.ts';
-import { subtaskWork } from '../../protocol/algebra/work.ts';
+import { type LaneTranscript, openItem } from '../../protocol/algebra/transcript.ts';
 import { concatBytes, hex, utf8 } from '../../protocol/brand.ts';
 import { type Certificate, voteMessage } from '../../protocol/consensus/message.ts';
 import { leaderOf, quorum } from '../../protocol/consensus/seats.ts';
@@ -61,6 +56,7 @@ import type { LanePiece, ReceiptPieces } from '../../protocol/receipt/issue.ts';
 import { beaconInput, nextBeacon } from '../../protocol/sampling/beacon.ts';
 import { simulatedCrypto } from '../simulation/crypto.ts';
 import { type Lie, simulatedLimits, simulatedSum } from '../simulation/lane.ts';
+import { laneTranscript, subtaskWork } from './work.ts';
 
 /** Who holds the keys of a world. Accounts have keys of their own. */
 export type WorldKeys = {

@@ -1,6 +1,6 @@
 /** Make the vectors of spec/vectors: what the functions of the specification give for some inputs. */
 import { foldPlan, itemSalt, noiseSeed, saltInput } from '../../protocol/algebra/noise.ts';
-import { leafOfWork, subtaskWork } from '../../protocol/algebra/work.ts';
+import { leafOfWork } from '../../protocol/algebra/work.ts';
 import { hex, utf8 } from '../../protocol/brand.ts';
 import { voteMessage } from '../../protocol/consensus/message.ts';
 import { leaderOf } from '../../protocol/consensus/seats.ts';
@@ -38,6 +38,7 @@ import { drawPlan } from '../../protocol/sampling/plan.ts';
 import { devWorld } from './ledger-world.ts';
 import { scene } from './receipt-scene.ts';
 import { wireTypes } from './wire-cases.ts';
+import { subtaskWork } from './work.ts';
 
 type Json = string | number | boolean | null | readonly Json[] | { readonly [name: string]: Json };
 /** What one function gives, and the lines of the pages that say so. */

@@ -75,8 +75,6 @@ async function* counted(
   }
 }
 
-// Get a blob from a node, checked against its content id.
-
 export const dataGet = defineCommand({
   name: 'data get',
   summary: 'Download a blob from a node into a file, verified by its content id.',

@@ -85,8 +85,6 @@ const jobArgument = {
   describe: 'Id of the job, its first digits, or its name if no other job has it.',
 } as const;
 
-// Show where a job stands, why, and what it waits for.
-
 export const jobShow = defineCommand({
   name: 'job show',
   summary: 'Show the state of a job, and what it waits for.',
@@ -117,8 +115,6 @@ async function failureOf(client: Client, id: string, { signal, output }: Context
 function failureLines({ message, hint }: FailureWords): readonly string[] {
   return [`failed    ${message}`, `remedy    ${hint.replaceAll('\n', ' ')}`];
 }
-
-// Follow a job until it has ended.
 
 export const jobWatch = defineCommand({
   name: 'job watch',
@@ -216,8 +212,6 @@ async function watch(
   return state === 'settled' ? exitCodes.done : exitCodes.jobFailed;
 }
 
-// Get the result of a job, audited on this machine.
-
 export const jobResult = defineCommand({
   name: 'job result',
   summary: 'Get the result of a job; its receipt is verified on this machine.',
@@ -263,8 +257,6 @@ export const jobResult = defineCommand({
       return undefined;
     }),
 });
-
-// Keep the receipt of a job, audited on this machine.
 
 export const jobReceipt = defineCommand({
   name: 'job receipt',
@@ -314,8 +306,6 @@ export const jobReceipt = defineCommand({
       return undefined;
     }),
 });
-
-// Have a node announce a job no more, as long as no block has ordered it.
 
 export const jobCancel = defineCommand({
   name: 'job cancel',

@@ -67,8 +67,6 @@ export const nodeInit = defineCommand({
   },
 });
 
-// Show how a node is: what is final, whether it keeps up, and why not.
-
 export const nodeStatus = defineCommand({
   name: 'node status',
   summary: 'Show the status of a node: last final block, sync, and problems.',
@@ -169,8 +167,6 @@ function peerTable(peers: readonly Peer[]): string {
   ]);
 }
 
-// List what became of each draw of a node's seat: executed, counted, late, paid.
-
 export const nodeDuties = defineCommand({
   name: 'node duties',
   summary: 'List the draws of a node’s seat and their outcomes, newest first.',
@@ -222,8 +218,6 @@ function dutyTable(duties: readonly DutyView[]): string {
     ]),
   ]);
 }
-
-// Find out what ails a node: causes, what follows from them, what to do.
 
 export const nodeDoctor = defineCommand({
   name: 'node doctor',

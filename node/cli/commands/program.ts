@@ -76,8 +76,6 @@ export const programNew = defineCommand({
   },
 });
 
-// Build the program of a folder.
-
 export const programBuild = defineCommand({
   name: 'program build',
   summary: 'Build a program and check that a network would admit it.',
@@ -117,8 +115,6 @@ export const programBuild = defineCommand({
     output.result({ file: target, bytes: bytes.length, cid }, target);
   },
 });
-
-// Runs the tests of a program, each as a whole job in the local sandbox.
 
 export const programTest = defineCommand({
   name: 'program test',

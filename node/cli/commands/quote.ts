@@ -13,7 +13,7 @@ import {
 } from '../../../protocol/sampling/plan.ts';
 import type { Estimate } from '../../authoring/workspace.ts';
 import { formatFuel, usualFee } from '../../program/fuel.ts';
-import { type Context, defineCommand } from '../frame/command.ts';
+import { type Context, defineCommand, flagOf } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import {
   type FuelValues,
@@ -156,10 +156,6 @@ const jobOnly = [
   'fuelFold',
   'fuelRender',
 ] as const satisfies readonly (keyof QuoteValues)[];
-
-function flagOf(name: string): string {
-  return `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
-}
 
 function priceOf({ seats, plan }: Quote, estimate: Estimate | null): JobPrice | null {
   return plan === null || estimate === null ? null : jobPrice(estimate, seats, plan.perLane);

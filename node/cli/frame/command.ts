@@ -211,7 +211,7 @@ function argumentOf(name: string, { describe, optional, many }: ArgumentSpec): A
   return new Argument(optional ? `[${shown}]` : `<${shown}>`, describe);
 }
 
-function flagOf(name: string): string {
+export function flagOf(name: string): string {
   return `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 }
 

@@ -163,8 +163,6 @@ function receiptDocument(
   };
 }
 
-// Formats a result.
-
 /** Maximum length, and number of lines, of a printed text. */
 const shownBytesMax = 2_048;
 const shownLinesMax = 24;

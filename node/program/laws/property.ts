@@ -1,7 +1,9 @@
 /** The laws that `combine` must obey, as pairs of trees that must give the same bytes. */
+
 import { hex } from '../../../protocol/brand.ts';
 import type { Stream } from '../../../protocol/crypto/stream.ts';
 import type { CutRule } from '../../../protocol/wasm/manifest.ts';
+import { utf8Text } from '../../text.ts';
 
 export const lawNames = [
   'commutative',
@@ -387,15 +389,6 @@ function shownText(bytes: Uint8Array): string | null {
     /[\p{Cf}\u2028\u2029]/gu,
     (mark) => `\\u{${mark.codePointAt(0)!.toString(16)}}`,
   );
-}
-
-/** The text of UTF-8 bytes; null if they are invalid. */
-function utf8Text(bytes: Uint8Array): string | null {
-  try {
-    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes);
-  } catch {
-    return null;
-  }
 }
 
 /** Removes an incomplete UTF-8 character from the end. */

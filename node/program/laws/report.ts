@@ -39,7 +39,6 @@ const nodeCountMax = 4_096;
 const fuelMax = 2n ** 63n - 1n;
 
 export const verdicts = ['refuted', 'none-found', 'untested'] as const;
-export type LawVerdict = (typeof verdicts)[number];
 
 /** The kinds of values that a check combines. */
 export const poolGroups = ['items', 'made', 'samples', 'folds', 'doubled'] as const;

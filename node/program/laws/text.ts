@@ -301,8 +301,3 @@ export function exampleDocument(example: Example, shown: ValueRenderer = nothing
     right: { formula: formula(treeOf(example.right)), value: side(example.rightValue) },
   };
 }
-
-/** The verdict in one line, for logs. */
-export function verdictText({ verdict, example }: LawReport): string {
-  return example === null ? verdict : `${verdict}: ${example.law} (${lawCode(example.law)})`;
-}

@@ -1,6 +1,6 @@
 /** Applies one ordered statement to a hidden lane, or returns why it is refused. */
 
-import { AssertionError, mark } from '../../assert.ts';
+import { AssertionError, code, mark } from '../../assert.ts';
 import { sameBytes } from '../../brand.ts';
 import {
   type Commit,
@@ -141,9 +141,4 @@ function withSlot(lane: HiddenLane, place: number, slot: HiddenSlot): HiddenLane
 function refused(line: string, name: string): HiddenOrdered {
   mark(line);
   return { ok: false, code: name };
-}
-
-function code(line: string, name: string): string {
-  mark(line);
-  return name;
 }

@@ -1,6 +1,7 @@
 /** Applies one ordered statement to a lane, or returns why it is refused. */
+
 import { verifyOpening } from '../../algebra/transcript.ts';
-import { AssertionError, mark } from '../../assert.ts';
+import { AssertionError, code, mark } from '../../assert.ts';
 import { sameBytes } from '../../brand.ts';
 import { hash } from '../../crypto/hash.ts';
 import { stream } from '../../crypto/stream.ts';
@@ -166,11 +167,6 @@ function openSlot(
 function refused(line: string, code: string): Ordered {
   mark(line);
   return { ok: false, code };
-}
-
-function code(line: string, name: string): string {
-  mark(line);
-  return name;
 }
 
 // Pick the items that a seat of a later wave must open.

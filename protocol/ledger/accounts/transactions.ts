@@ -10,6 +10,7 @@
  *
  * A refused transaction changes nothing and pays nothing. The rules are in spec/protocol/account.md.
  */
+
 import {
   type Action,
   type ActionOf,
@@ -18,7 +19,7 @@ import {
   type Transaction,
   transactionCodec,
 } from '../../account/transaction.ts';
-import { mark } from '../../assert.ts';
+import { code, mark } from '../../assert.ts';
 import type { OrderedAt } from '../../lane/hidden/order.ts';
 import {
   blockTransactionCountMax,
@@ -129,9 +130,4 @@ export function orderTransaction(
   mark('Q13');
   cursor.transactions++;
   return null;
-}
-
-function code(line: string, name: string): string {
-  mark(line);
-  return name;
 }

@@ -1,7 +1,7 @@
 /** What an account can do about seats: join, leave, have other keys, hand one over, accuse one. */
 
 import type { ActionOf } from '../../account/transaction.ts';
-import { mark } from '../../assert.ts';
+import { code, mark } from '../../assert.ts';
 import { sameBytes } from '../../brand.ts';
 import type { LedgerRules } from '../chain.ts';
 import type { Seat } from '../genesis.ts';
@@ -185,9 +185,4 @@ export function accuseSeat(
   mark('G36');
   cursor.setTokens(account, cursor.tokens(account) + pricingOf(rules).reward(lost));
   return null;
-}
-
-function code(line: string, name: string): string {
-  mark(line);
-  return name;
 }

@@ -12,7 +12,7 @@
  * agenda (`agenda.ts`) names. The rules are in spec/protocol/ledger.md.
  */
 
-import { mark } from '../../assert.ts';
+import { code, mark } from '../../assert.ts';
 import { sameBytes } from '../../brand.ts';
 import { admitJob, lifeFits } from '../../job/admit.ts';
 import { itemCount, type Job, jobId, type SignedJob } from '../../job/job.ts';
@@ -27,7 +27,7 @@ import { machineStore } from '../machines/store.ts';
 import { entryOf } from '../pricing.ts';
 import type { StateCursor } from '../state.ts';
 import { keepLane } from './agenda.ts';
-import { hiddenRules, type JobRecord, laneRules } from './record.ts';
+import { hiddenRules, type JobRecord, laneRules, recordedTerms } from './record.ts';
 
 /**
  * Orders a job, which ends without further help from here on. Returns null, or the code of the
@@ -86,15 +86,7 @@ export function openJob(
   cursor.setJob(id, {
     state: 'ordered',
     reason: 'JOB_AWAITS_DRAW',
-    submitter: job.submitter,
-    items: itemCount(job),
-    subtasks: job.subtasks,
-    lossExponent: job.lossExponent,
-    adversary: job.adversary,
-    slowItemMs: job.slowItemMs,
-    waves: job.waves,
-    fuelItem: job.fuelItem,
-    fee: job.fee,
+    ...recordedTerms(job),
     escrow: 0n,
     includedHeight: block.height,
     parentView: block.parent.view,
@@ -177,9 +169,4 @@ export function rulesOfLane(
   lane: number,
 ): ReturnType<typeof laneRules> {
   return laneRules(record, record.plan!, rules.genesis.parameters, lane);
-}
-
-function code(line: string, name: string): string {
-  mark(line);
-  return name;
 }

@@ -16,7 +16,7 @@ import {
   uint,
 } from '../../codec/schema.ts';
 import { faultyMax } from '../../consensus/seats.ts';
-import { adversaryWords, tiers } from '../../job/job.ts';
+import { adversaryWords, itemCount, type Job, tiers } from '../../job/job.ts';
 import { laneClaimShape } from '../../job/statement.ts';
 import { acceptedClaim, type HiddenLane, type HiddenRules } from '../../lane/hidden/lane.ts';
 import { commitWindowMs, type LaneRules, laneOutcomes, logEntryCodec } from '../../lane/lane.ts';
@@ -227,4 +227,11 @@ export function closeHidden(lane: HiddenLane): ClosedLane {
     claim: acceptedClaim(lane),
     ...closedParts(lane),
   };
+}
+
+/** What a record takes over from its job. */
+export function recordedTerms(job: Job) {
+  const { submitter, subtasks, lossExponent, adversary, slowItemMs, waves, fuelItem, fee } = job;
+  const items = itemCount(job);
+  return { submitter, items, subtasks, lossExponent, adversary, slowItemMs, waves, fuelItem, fee };
 }

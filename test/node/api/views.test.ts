@@ -1,8 +1,5 @@
-// Goal: a node says what is final, whether it keeps up, and what its state holds, never otherwise.
-// Method: real replicas' states, bent one fact at a time; every key of a real state is read back.
-import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { blockView, headerView, stateEntry, stateKeyOf } from '../../../node/api/chain.ts';
+import { blockView, headerView, stateEntry } from '../../../node/api/chain.ts';
 import {
   healthOf,
   healthStatus,
@@ -298,14 +295,12 @@ function readable(key: Uint8Array): string {
 describe('keys of the state', () => {
   const node = viewNode({ rules, chain: tip });
 
-  test('law: every key of a state is read by its name and by its bytes', () => {
+  test('law: every key of a state is shown with its value', () => {
     const tags = new Set<string>();
     for (const chain of [...run.chains, draft.chain])
       for (const { key, value } of mapEntries(chain.map)) {
         const name = readable(key);
         tags.add(name.split('/')[0]!);
-        expect(hex(stateKeyOf(name)!), name).toBe(hex(key));
-        expect(hex(stateKeyOf(hex(key))!)).toBe(hex(key));
         const entry = stateEntry(viewNode({ rules, chain }), key);
         expect(stateEntrySchema.parse(entry)).toEqual(entry);
         expect(entry).toEqual({
@@ -328,7 +323,6 @@ describe('keys of the state', () => {
       for (const { key } of mapEntries(world.tip.map)) {
         const name = readable(key);
         tags.add(name.split('/')[0]!);
-        expect(hex(stateKeyOf(name)!), name).toBe(hex(key));
         const entry = stateEntry(viewNode({ rules: world.rules, chain: world.tip }), key);
         expect(stateEntrySchema.parse(entry)).toEqual(entry);
       }
@@ -348,61 +342,8 @@ describe('keys of the state', () => {
   });
 
   test('what is not there is told as absent', () => {
-    expect(stateEntry(node, stateKeyOf('seat/4')!).value).toBeNull();
-    expect(stateEntry(node, stateKeyOf('seat/3')!).value).not.toBeNull();
-  });
-
-  test('law: any text gives a key or null, and a key has at most 128 bytes', () => {
-    const texts = fc.oneof(
-      fc.string(),
-      fc.stringMatching(/^[0-9a-f]{0,300}$/),
-      fc.stringMatching(/^(job|seat|lane|nonce|expiry|recent|open)(\/[0-9a-f]{0,70}){0,3}$/),
-    );
-    fc.assert(
-      fc.property(texts, (text) => {
-        const key = stateKeyOf(text);
-        if (key !== null) expect(key.length).toBeLessThanOrEqual(128);
-      }),
-    );
-  });
-
-  const id = 'ab'.repeat(32);
-  test.each([
-    ...['', 'a', 'zz', 'AB', 'ab'.repeat(129), 'constructor', 'toString/1', 'open/', 'open/1'],
-    ...[
-      'job',
-      'job/',
-      `job/${id}/`,
-      `job/${id.slice(2)}`,
-      `job/${id}ab`,
-      `job/${id.toUpperCase()}`,
-    ],
-    ...[
-      'seat/-1',
-      'seat/01',
-      'seat/4096',
-      'seat/1.0',
-      'seat/1e3',
-      'seat/ 1',
-      'seat/0x1',
-      'seat//1',
-    ],
-    ...[`lane/${id}`, `lane/${id}/x`, `lane/${id}/4097`, `nonce/${id}/${2n ** 64n}`, 'recent/1/2'],
-    ...['expiry/1', `recent/${2 ** 49}`, 'state/1', ' open'],
-  ])('%j is none', (text) => {
-    expect(stateKeyOf(text)).toBeNull();
-  });
-
-  test.each([
-    ['open', stateKeys.open()],
-    [
-      `nonce/${id}/${2n ** 64n - 1n}`,
-      stateKeys.nonce(new Uint8Array(32).fill(0xab), 2n ** 64n - 1n),
-    ],
-    ['seat/4095', stateKeys.seat(4095)],
-    ['6f70656e', stateKeys.open()],
-  ])('%s is one', (text, key) => {
-    expect(hex(stateKeyOf(text)!)).toBe(hex(key));
+    expect(stateEntry(node, stateKeys.seat(4)).value).toBeNull();
+    expect(stateEntry(node, stateKeys.seat(3)).value).not.toBeNull();
   });
 });
 

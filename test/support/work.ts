@@ -1,0 +1,56 @@
+/** Commitments to work and depths of plans, from plain values and in one step. */
+import { combineEntry } from '../../protocol/algebra/noise.ts';
+import type { ItemResult } from '../../protocol/algebra/result.ts';
+import { type LaneTranscript, laneTranscriptStretches } from '../../protocol/algebra/transcript.ts';
+import {
+  itemOutcomes,
+  type PackedTrace,
+  type SubtaskWork,
+  subtaskWorkStretches,
+} from '../../protocol/algebra/work.ts';
+import { assert } from '../../protocol/assert.ts';
+import { concatBytes } from '../../protocol/brand.ts';
+import { digestBytes } from '../../protocol/params.ts';
+import { atOnce } from '../../protocol/steps.ts';
+
+/** What an executor reports about one subtask, with the plan that it followed. */
+export type SubtaskTrace = {
+  readonly subtask: number;
+  /** Index in the job of the item at place 0. */
+  readonly first: number;
+  readonly plan: readonly number[] | Int32Array;
+  /** Per place; null where an item above the lowest failing one was not run. */
+  readonly items: readonly (ItemResult | null)[];
+  /** Hash of the value after each combine of the plan, in order; null when anything failed. */
+  readonly folds: readonly Uint8Array[] | null;
+};
+
+export function subtaskWork(trace: SubtaskTrace, saltKey: Uint8Array): SubtaskWork {
+  return atOnce(subtaskWorkStretches(packedTrace(trace), saltKey));
+}
+
+function packedTrace({ items, folds, ...trace }: SubtaskTrace): PackedTrace {
+  const states = new Uint8Array(items.length);
+  const hashes = new Uint8Array(items.length * digestBytes);
+  items.forEach((item, place) => {
+    if (item === null) return;
+    states[place] = 1 + itemOutcomes.indexOf(item.ok ? 'ok' : item.class);
+    if (item.ok) hashes.set(item.valueHash, place * digestBytes);
+  });
+  return { ...trace, states, hashes, folds: folds === null ? null : concatBytes(...folds) };
+}
+
+export function laneTranscript(works: readonly SubtaskWork[]): LaneTranscript {
+  return atOnce(laneTranscriptStretches(works));
+}
+
+/** Combines between a plan's value and the item that lies deepest; 0 for a single item. */
+export function foldDepth(plan: Iterable<number>): number {
+  const depths: number[] = [];
+  for (const entry of plan) {
+    if (entry !== combineEntry) depths.push(0);
+    else depths.push(Math.max(depths.pop()!, depths.pop()!) + 1);
+  }
+  assert(depths.length === 1, 'a plan folds to one value');
+  return depths[0]!;
+}
