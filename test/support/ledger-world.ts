@@ -1,6 +1,5 @@
 /** Build finished jobs on a bare ledger: real blocks, real statements, no consensus, no network. */
 
-import { fees } from '../../contracts-sim/fees.ts';
 import { nativeKeys, nativeSuite, rememberingSuite } from '../../node/crypto.ts';
 import { foldPlan, noiseSeed, saltInput } from '../../protocol/algebra/noise.ts';
 import {
@@ -46,6 +45,7 @@ import { devParameters, type Genesis, type Seat } from '../../protocol/ledger/ge
 import { type EndedJob, proveEnd } from '../../protocol/ledger/jobs/end.ts';
 import { rulesOfLane } from '../../protocol/ledger/jobs/order.ts';
 import { hidesClaims, type JobRecord } from '../../protocol/ledger/jobs/record.ts';
+import { contractsOf } from '../../protocol/ledger/pricing.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { applyBlock, type BlockSeal, draftBlock } from '../../protocol/ledger/transition.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
@@ -128,7 +128,7 @@ export class LedgerWorld {
   constructor(keys: WorldKeys, genesis: Genesis) {
     this.keys = keys;
     this.genesis = genesis;
-    this.rules = ledgerRules(genesis, keys.suite, fees);
+    this.rules = ledgerRules(genesis, keys.suite, contractsOf(genesis));
     this.chains = [genesisChain(this.rules)];
   }
 

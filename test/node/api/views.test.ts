@@ -1,3 +1,5 @@
+// Goal: a node says what is final, whether it keeps up, and what its state holds, never otherwise.
+// Method: real replicas' states, bent one fact at a time; every key of a real state is read back.
 import { describe, expect, test } from 'vitest';
 import { blockView, headerView, stateEntry } from '../../../node/api/chain.ts';
 import {
