@@ -1,4 +1,4 @@
-/** Say what a benchmark is and what it finds: figures with their spread, never a single number. */
+/** The types of a benchmark and of its rows. */
 
 /** Repetitions of one figure. */
 export type Spread = {

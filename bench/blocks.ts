@@ -5,6 +5,7 @@ import type { CryptoSuite } from '../protocol/crypto/suite.ts';
 import { ledgerRules } from '../protocol/ledger/chain.ts';
 import { applyBlock } from '../protocol/ledger/transition.ts';
 import { devAccountSeed, devGenesis, devSeatSeed } from '../protocol/receipt/dev.ts';
+import { usualRules } from '../protocol/versions.ts';
 import { LedgerWorld, smallProgram } from '../test/support/ledger-world.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { growthRow, interleave, paired, processor, spread, wall } from './measure.ts';
@@ -36,7 +37,12 @@ async function run(effort: Effort): Promise<readonly Row[]> {
 
 /** A chain of real keys and signatures on which as many jobs have ended, all from one block. */
 function worldWith(jobs: number): LedgerWorld {
-  const genesis = devGenesis({ seats, nonce: new Uint8Array(32), timeMs: 1_700_000_000_000 });
+  const genesis = devGenesis({
+    seats,
+    nonce: new Uint8Array(32),
+    timeMs: 1_700_000_000_000,
+    version: usualRules,
+  });
   const keys = Array.from({ length: seats }, (_, seat) => nativeKeys(devSeatSeed(seat)));
   const account = nativeKeys(devAccountSeed(0));
   const world = new LedgerWorld(

@@ -1,3 +1,3 @@
-/** Send back what the parent sends: the least that a round trip to a child can cost. */
+/** Echo the parent's messages: the baseline for a round trip to a child process. */
 process.on('message', (message) => process.send?.(message));
 process.on('disconnect', () => process.exit(0));

@@ -1,22 +1,22 @@
 /** Measure how long a job of one item takes from submit to settled, in milliseconds and hops. */
+import { usualParameters } from '../protocol/ledger/genesis.ts';
+import { usualRules } from '../protocol/versions.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
-import { type MeasuredJob, orLate, primesWish, putJob, putJobs, wavesText } from './job.ts';
+import { type MeasuredJob, orTimeoutRow, primesJob, runJob, runJobs, wavesText } from './job.ts';
 import { exactly, growthRow, paired, slope, spread } from './measure.ts';
 import { startMeasured } from './network.ts';
-import { simulateJob } from './simulation.ts';
+import { simulatedSettleMs } from './simulated-job.ts';
 
 const sizes = [4, 7, 13];
 /** Delays of which a block's hops outlast the least step of chain time: hops set the pace. */
-const delaysMs = [140, 180, 220];
-/** What one job is expected to take: p + 13 h. */
-const expectedHops = 13;
+const delaysMs = [50, 75, 100];
 
 async function run(effort: Effort): Promise<readonly Row[]> {
   const rows: Row[] = [];
   const costs: [number, number][] = [];
   for (const seats of sizes)
     rows.push(
-      ...(await orLate(`n = ${seats}: submit to settled`, async () => {
+      ...(await orTimeoutRow(`n = ${seats}: submit to settled`, async () => {
         const jobs = await jobsOf(seats, 0, effort.runs(seats > 7 ? 5 : 9));
         costs.push([seats, spread(jobs.map(({ settledMs }) => settledMs)).median]);
         return jobRows(seats, jobs);
@@ -24,7 +24,7 @@ async function run(effort: Effort): Promise<readonly Row[]> {
     );
   if (costs.length > 1) rows.push(growthRow('submit to settled, as seats grow', costs));
   for (const seats of sizes) rows.push(hopRow(seats, simulatedHops(seats, effort.runs(5))));
-  rows.push(...(await orLate('n = 4: hops of real nodes', () => delayedHops(effort))));
+  rows.push(...(await orTimeoutRow('n = 4: hops of real nodes', () => delayedHops(effort))));
   return rows;
 }
 
@@ -47,7 +47,10 @@ function jobRows(seats: number, jobs: readonly MeasuredJob[]): readonly Row[] {
 }
 
 /** Blocks cannot follow one another faster; n blocks have n - 1 steps between them. */
-const chainStep = { name: 'least steps of chain time between its blocks', stepMs: 250 };
+const chainStep = {
+  name: 'least steps of chain time between its blocks',
+  stepMs: usualParameters(usualRules).stepMinMs,
+};
 
 async function jobsOf(
   seats: number,
@@ -56,7 +59,7 @@ async function jobsOf(
 ): Promise<readonly MeasuredJob[]> {
   const network = await startMeasured({ seats, oneWayMs });
   try {
-    return await putJobs(runs, () => putJob(network, primesWish(1)));
+    return await runJobs(runs, () => runJob(network, primesJob(1)));
   } finally {
     await network.stop();
   }
@@ -65,16 +68,15 @@ async function jobsOf(
 /** Hops on the critical path: by how much the time grows with the delay of one hop. */
 function simulatedHops(seats: number, runs: number): number[] {
   return Array.from({ length: runs }, (_, run) =>
-    slope(delaysMs.map((ms) => [ms, simulateJob(seats, ms, run + 1).settledMs])),
+    slope(delaysMs.map((ms) => [ms, simulatedSettleMs(seats, ms, run + 1)])),
   );
 }
 
 function hopRow(seats: number, hops: readonly number[]): Row {
   return {
-    ...paired(`n = ${seats}: hops in virtual time`, 'hops', hops, {
-      name: 'expected, p + 13h',
-      values: hops.map(() => expectedHops),
-    }),
+    what: `n = ${seats}: hops in virtual time`,
+    unit: 'hops',
+    figure: spread(hops),
     note: `slope over ${delaysMs.join(', ')} ms a hop`,
   };
 }
@@ -85,14 +87,11 @@ async function delayedHops(effort: Effort): Promise<readonly Row[]> {
   for (const delayMs of [delaysMs[0]!, delaysMs.at(-1)!])
     for (const { settledMs } of await jobsOf(4, delayMs, effort.runs(3)))
       points.push([delayMs, settledMs]);
-  const hops = slope(points);
-  const name = 'expected, p + 13h';
   return [
     {
       what: 'n = 4: hops of real nodes with slow ports',
       unit: 'hops',
-      figure: exactly(hops),
-      against: { name, figure: exactly(expectedHops), ratio: exactly(hops / expectedHops) },
+      figure: exactly(slope(points)),
       note: `slope through ${points.length} jobs`,
     },
   ];

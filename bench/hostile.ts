@@ -1,4 +1,4 @@
-/** Measure what a hostile program leaves to whoever comes next: time, and memory of the child. */
+/** Measure the next task and the memory of a sandboxed child after each hostile program. */
 import { readFileSync } from 'node:fs';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

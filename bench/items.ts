@@ -5,11 +5,10 @@ import { join } from 'node:path';
 import { engine, type Memory } from '../node/executor/engine.ts';
 import { sameBytes, utf8 } from '../protocol/brand.ts';
 import { itemCountMax } from '../protocol/params.ts';
-import { usualRules } from '../protocol/versions.ts';
 import { packProgram } from '../protocol/wasm/manifest.ts';
 import { type FunctionSource, i32, i64, op, program } from '../test/fixtures/programs/assemble.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
-import { finishJob, type JobWish, type MeasuredJob, putJob } from './job.ts';
+import { finishJob, type JobOptions, type MeasuredJob, runJob } from './job.ts';
 import { growthRow, paired, processor, spread, type Taken, take, wall } from './measure.ts';
 import { type MeasuredNetwork, startMeasured } from './network.ts';
 
@@ -69,7 +68,7 @@ function plainSum(code: Uint8Array, count: number, input: Uint8Array | null): Ui
 
 async function run(effort: Effort): Promise<readonly Row[]> {
   const folder = await mkdtemp(join(tmpdir(), 'anwansi-bench-'));
-  const network = await startMeasured({ seats, rules: usualRules });
+  const network = await startMeasured({ seats });
   try {
     const rows: Row[] = [];
     const kinds = [
@@ -112,7 +111,7 @@ type Compared = {
 
 async function compare(
   network: MeasuredNetwork,
-  wish: JobWish,
+  wish: JobOptions,
   plainly: () => Uint8Array,
   runs: number,
 ): Promise<Compared> {
@@ -122,7 +121,7 @@ async function compare(
     const alone = await take(plainly);
     let result = new Uint8Array(0);
     const job = await take(async () => {
-      const done = await putJob(network, wish);
+      const done = await runJob(network, wish);
       result = new Uint8Array((await finishJob(network, done)).result);
       return done;
     });

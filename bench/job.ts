@@ -1,4 +1,4 @@
-/** Put a job through a measured network, from the wish to the audited receipt. */
+/** Run a job on a measured network, from its options to the audited receipt. */
 import { fileURLToPath } from 'node:url';
 import { wait } from '../node/async.ts';
 import { loadProgram } from '../node/authoring/load-program.ts';
@@ -22,7 +22,7 @@ import type { MeasuredNetwork } from './network.ts';
 /** The example programs that are measured. */
 export type ExampleName = 'primes' | 'wordcount';
 
-export type JobWish = {
+export type JobOptions = {
   /** Name of an example program, or path of another one. */
   readonly program: string;
   readonly parameters?: string;
@@ -35,8 +35,8 @@ export type JobWish = {
 /** Numbers that one item of `primes` covers below 2^34. */
 export const primesItemWidth = 2 ** 19;
 
-/** A wish for exactly `items` items of a millisecond or two each. */
-export function primesWish(items: number, subtasks = items): JobWish {
+/** Options for exactly `items` items of a millisecond or two each. */
+export function primesJob(items: number, subtasks = items): JobOptions {
   const parameters = JSON.stringify({ from: 0, to: items * primesItemWidth });
   return { program: 'primes', parameters, subtasks };
 }
@@ -48,7 +48,7 @@ export type MeasuredJob = {
   readonly prepared: PreparedJob;
   readonly record: JobRecord;
   readonly executedItems: number;
-  /** From the wish to the signed job: the input is cut, hashed and stored. */
+  /** From the options to the signed job: the input is cut, hashed and stored. */
   readonly prepareMs: number;
   /** From submit until a final block has it; until its end is final. */
   readonly orderedMs: number;
@@ -62,26 +62,26 @@ const jobMsMax = 20_000;
 const networkMsMax = 12_000;
 
 /**
- * Puts jobs one after another, at different moments between two heartbeats, after one that warms
+ * Runs jobs one after another, at different moments between two heartbeats, after one that warms
  * up and is not counted. Ends early on a network that is slow; fails if no job has settled.
  */
-export async function putJobs<T>(
+export async function runJobs<T>(
   runs: number,
-  put: (run: number) => Promise<T>,
+  runOne: (run: number) => Promise<T>,
 ): Promise<readonly T[]> {
   const at = performance.now();
   const jobs: T[] = [];
-  await put(-1);
+  await runOne(-1);
   for (let run = 0; run < runs; run++) {
     if (jobs.length > 0 && performance.now() - at > networkMsMax) break;
     await wait((run * 379) % 1_000);
-    jobs.push(await put(run));
+    jobs.push(await runOne(run));
   }
   return jobs;
 }
 
-/** What a slow machine makes of a benchmark: a row that says so, and the others go on. */
-export async function orLate(
+/** The rows, or one that says that a job timed out, so that the other rows are still measured. */
+export async function orTimeoutRow(
   what: string,
   rows: () => Promise<readonly Row[]>,
 ): Promise<readonly Row[]> {
@@ -94,11 +94,11 @@ export async function orLate(
   }
 }
 
-export async function putJob(network: MeasuredNetwork, wish: JobWish): Promise<MeasuredJob> {
+export async function runJob(network: MeasuredNetwork, options: JobOptions): Promise<MeasuredJob> {
   const node = network.nodes[0]!;
   const seats = node.rules.genesis.seats.length;
-  const signal = AbortSignal.timeout(wish.msMax ?? jobMsMax);
-  const program = await loadProgram(wish.program, (path) => path);
+  const signal = AbortSignal.timeout(options.msMax ?? jobMsMax);
+  const program = await loadProgram(options.program, (path) => path);
   const startedAt = performance.now();
   const denominator = defaultAdversary(seats);
   const files = folderFiles(network.scratch);
@@ -108,9 +108,9 @@ export async function putJob(network: MeasuredNetwork, wish: JobWish): Promise<M
   const prepared = await prepareJob(
     {
       program,
-      parameters: wish.parameters ?? '',
-      inputPath: wish.inputPath ?? null,
-      subtasks: wish.subtasks ?? null,
+      parameters: options.parameters ?? '',
+      inputPath: options.inputPath ?? null,
+      subtasks: options.subtasks ?? null,
       lossExponent: 9,
       adversary: denominator === 0 ? 'max' : '1/5',
       fee: 1n,

@@ -1,4 +1,4 @@
-/** Run kernels as they are and rewritten, in turn, in a process of its own; print the times. */
+/** Time original and instrumented kernels in turns, in a process of its own. */
 import { readFileSync } from 'node:fs';
 import { engine, type Module } from '../node/executor/engine.ts';
 import { instrument } from '../protocol/wasm/instrument.ts';

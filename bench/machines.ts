@@ -1,4 +1,4 @@
-/** Measure messages to machines: beside jobs of the same network, etcd, and a textbook replica. */
+/** Measure messages to machines against jobs of the same network, etcd and PBFT. */
 
 import { type MachineAccount, openAccount } from '../node/client/machines.ts';
 import { nativeKeys } from '../node/crypto.ts';
@@ -8,10 +8,10 @@ import { machineRules } from '../protocol/versions.ts';
 import { buildMachine } from '../test/support/machine-programs.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { hasEtcd, startEtcd } from './etcd.ts';
-import { primesWish, putJob } from './job.ts';
+import { primesJob, runJob } from './job.ts';
 import { paired, take } from './measure.ts';
 import { type MeasuredNetwork, startMeasured } from './network.ts';
-import { startTextbook } from './textbook.ts';
+import { startTextbook } from './pbft.ts';
 
 /** Messages in flight: fewer than the transactions that a pool keeps of one account. */
 const together = 50;
@@ -51,7 +51,7 @@ async function latencyRow(
   const [sends, jobs]: [number[], number[]] = [[], []];
   for (let run = 0; run <= runs; run++) {
     sends.push((await take(() => account.send('counter', 'add', 1))).ms);
-    jobs.push((await putJob(network, primesWish(1))).settledMs);
+    jobs.push((await runJob(network, primesJob(1))).settledMs);
   }
   const what = `n = ${network.nodes.length}: send to final answer`;
   return paired(what, 'ms', sends.slice(1), { name: 'a job', values: jobs.slice(1) });

@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { tuneHeap } from '../node/heap.ts';
 import { type Benchmark, fullEffort, quickEffort, type Row } from './benchmark.ts';
-import { describeMachine, load, type Machine, watchOthers } from './machine.ts';
+import { describeHost, type Host, load, watchOthers } from './host.ts';
 import { formatTable } from './table.ts';
 
 /** Loaded one by one: what one benchmark needs is not in memory while another one runs. */
@@ -24,7 +24,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   hostile: async () => (await import('./hostile.ts')).hostile,
   processes: async () => (await import('./processes.ts')).processes,
   errors: async () => (await import('./errors.ts')).errorRates,
-  rules: async () => (await import('./rules.ts')).rulesVersions,
+  rules: async () => (await import('./rules.ts')).rulesUnderStress,
   machines: async () => (await import('./machines.ts')).machines,
   scale: async () => (await import('./scale.ts')).scale,
   collections: async () => (await import('./collections.ts')).collections,
@@ -37,7 +37,7 @@ type Report = {
   readonly schema: 'anwansi/bench/1';
   readonly startedAt: string;
   readonly quick: boolean;
-  readonly machine: Machine;
+  readonly machine: Host;
   readonly loadBefore: number;
   readonly loadAfter: number;
   readonly seconds: number;
@@ -76,8 +76,8 @@ async function runAll(names: readonly string[], quick: boolean): Promise<Report>
   const startedAt = new Date().toISOString();
   const at = performance.now();
   const loadBefore = load();
-  const machine = describeMachine();
-  console.log(machineLine(machine));
+  const machine = describeHost();
+  console.log(hostLine(machine));
   if (loadBefore > 1)
     console.log(`The load is ${loadBefore.toFixed(2)}: somebody else is busy here.`);
   const results: Result[] = [];
@@ -115,7 +115,7 @@ function seconds(at: number): number {
   return Number(((performance.now() - at) / 1_000).toFixed(1));
 }
 
-function machineLine({ processors, model, memoryGiB, system, node, commit }: Machine): string {
+function hostLine({ processors, model, memoryGiB, system, node, commit }: Host): string {
   return `${processors} processors (${model}), ${memoryGiB} GiB, ${system}, Node ${node}, commit ${commit}`;
 }
 
@@ -127,7 +127,7 @@ function resultText({ name, question, seconds: took, others, rows }: Result): st
 
 /** The sections of the page: those of this run, and the others as they were. */
 function figuresText(before: string, { machine, startedAt, quick, results }: Report): string {
-  const taken = `Taken ${startedAt.slice(0, 10)}${quick ? ' in a quick run' : ''}: ${machineLine(machine)}.`;
+  const taken = `Taken ${startedAt.slice(0, 10)}${quick ? ' in a quick run' : ''}: ${hostLine(machine)}.`;
   const sections = new Map(
     before
       .split(/^(?=### )/m)

@@ -1,4 +1,4 @@
-/** Measure wall and processor time, pair by pair, and tell medians, ranges and growth. */
+/** Measure wall and processor time in pairs; compute medians, ranges and growth. */
 import { readdirSync, readFileSync } from 'node:fs';
 import type { Row, Spread } from './benchmark.ts';
 

@@ -1,4 +1,4 @@
-/** Measure what counting costs: kernels rewritten against the same as they are. */
+/** Measure the cost of fuel metering: instrumented kernels against the originals. */
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -8,6 +8,7 @@ import type { ChildPool } from '../node/executor/pool.ts';
 import type { Network } from '../node/ports.ts';
 import { startEmbedded } from '../node/runtime/embedded.ts';
 import type { AnwansiNode } from '../node/runtime/node.ts';
+import { usualRules } from '../protocol/versions.ts';
 
 /** What went through the network ports of all nodes together. */
 export type Traffic = {
@@ -35,7 +36,7 @@ export type MeasuredOptions = {
   readonly seats: number;
   /** Milliseconds that anything takes from one node to another, on top of what it takes anyway. */
   readonly oneWayMs?: number;
-  /** Version of the network's rules; 1 if it is left out, for which the limits of `finality` are made. */
+  /** Version of the network's rules; the default rules if it is left out. */
   readonly rules?: number;
   /** Seats that say nothing. */
   readonly silent?: number;
@@ -47,7 +48,7 @@ type Counters = { -readonly [K in Exclude<keyof Traffic, 'wireBytes'>]: number }
 export async function startMeasured({
   seats,
   oneWayMs = 0,
-  rules = 1,
+  rules = usualRules,
   silent = 0,
 }: MeasuredOptions): Promise<MeasuredNetwork> {
   const counters: Counters = {

@@ -1,4 +1,4 @@
-/** Run a program as somebody would who believes his machine: one process, no sandbox, no votes. */
+/** Run a program directly, as a baseline: one process, no sandbox, no votes. */
 import { readFileSync } from 'node:fs';
 import { type Exports, engine, type Memory, type Module } from '../node/executor/engine.ts';
 import { Cutter } from '../protocol/input/cut.ts';

@@ -1,5 +1,6 @@
 /** Measure networks of real processes: settling under load, ordering, memory. */
 import { wait } from '../node/async.ts';
+import { usualRules } from '../protocol/versions.ts';
 import { type Fleet, startFleet } from '../test/support/fleet.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { type Etcd, hasEtcd, startEtcd } from './etcd.ts';
@@ -18,7 +19,7 @@ const jobMsMax = 120_000;
 async function run(effort: Effort): Promise<readonly Row[]> {
   const rows: Row[] = [];
   for (const seats of sizes) {
-    const fleet = await startFleet(seats, { rules: 1 });
+    const fleet = await startFleet(seats, { rules: usualRules });
     try {
       await settle(fleet, 0);
       rows.push(await memoryRow(fleet, `n = ${seats}: memory of a process, idle`));

@@ -8,10 +8,11 @@ import { auditReceipt } from '../protocol/receipt/audit.ts';
 import { issueReceipt } from '../protocol/receipt/issue.ts';
 import { receiptCodec } from '../protocol/receipt/receipt.ts';
 import { devTrust } from '../protocol/receipt/trust.ts';
+import { usualRules } from '../protocol/versions.ts';
 import { acts, changingGenesis, nextEpoch, order, rekey } from '../test/support/changing-world.ts';
 import { devWorld, smallProgram } from '../test/support/ledger-world.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
-import { finishJob, primesWish, putJob } from './job.ts';
+import { finishJob, primesJob, runJob } from './job.ts';
 import {
   exactly,
   exponent,
@@ -75,7 +76,7 @@ async function run(effort: Effort): Promise<readonly Row[]> {
 
 /** A receipt 100 epochs after the genesis; in each tenth, two of the seats got other keys. */
 async function epochRows(runs: number): Promise<readonly Row[]> {
-  const world = devWorld(seats, 2, changingGenesis(devWorld(seats, 2)));
+  const world = devWorld(seats, usualRules, changingGenesis(devWorld(seats, usualRules)));
   const keys = [0, 1];
   for (let epoch = 0; epoch < 100; epoch++) {
     if (epoch % 10 === 0)
@@ -97,7 +98,7 @@ async function epochRows(runs: number): Promise<readonly Row[]> {
 async function issueAll(network: MeasuredNetwork): Promise<readonly Issued[]> {
   const issued: Issued[] = [];
   for (const subtasks of subtaskCounts) {
-    const job = await putJob(network, primesWish(items, subtasks));
+    const job = await runJob(network, primesJob(items, subtasks));
     const { receipt: bytes } = await finishJob(network, job);
     issued.push({ subtasks, bytes, signatures: countChecks(bytes) });
   }

@@ -1,7 +1,9 @@
+/** Measure a start from disk, and how fast a node catches up. */
 import { wait } from '../node/async.ts';
 import { nativeSha256 } from '../node/crypto.ts';
 import { utf8 } from '../protocol/brand.ts';
 import { installSha256, sha256, uint64 } from '../protocol/crypto/hash.ts';
+import { usualRules } from '../protocol/versions.ts';
 import { type Fleet, startFleet } from '../test/support/fleet.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { exactly, growthRow, spread, take, wall } from './measure.ts';
@@ -38,6 +40,7 @@ function startOf(keys: number, runs: number): Promise<number[]> {
     value: new Uint8Array([...sha256(uint64(index)), ...sha256(uint64(index + 1))]),
   }));
   return withStoredState(
+    usualRules,
     () => entries,
     async (read) => {
       const taken = [];
@@ -47,11 +50,11 @@ function startOf(keys: number, runs: number): Promise<number[]> {
   );
 }
 
-/** One of four machines starts when the others are far ahead, and jobs go on meanwhile. */
+/** One of four nodes starts when the others are far ahead, and jobs go on meanwhile. */
 async function catchUpRows(): Promise<readonly Row[]> {
   // A seat is away: its views must not take long.
   const parameters = { stepMinMs: 1, heartbeatMs: 10, viewTimeoutMs: 100 };
-  const fleet = await startFleet(4, { rules: 1, parameters, started: [0, 1, 2] });
+  const fleet = await startFleet(4, { rules: usualRules, parameters, started: [0, 1, 2] });
   try {
     const deadline = Date.now() + awayMsMax;
     while ((await heightOf(fleet, 0)) < missedBlocks) {

@@ -10,6 +10,7 @@ import { applyBlock } from '../protocol/ledger/transition.ts';
 import { publicCapability } from '../protocol/machine/capability.ts';
 import { jsonValue, ownedEntryCodec } from '../protocol/machine/value.ts';
 import { type MapChange, mapEntries, mapGet, type StateMap } from '../protocol/merkle/map.ts';
+import { machineRules } from '../protocol/versions.ts';
 import { logging, MachineWorld } from '../test/support/machine-world.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { exactly, growthRow, spread, take } from './measure.ts';
@@ -51,7 +52,7 @@ function rowsOf(entries: number, runs: number): Promise<readonly Row[]> {
       value: ownedEntryCodec.encode({ value: jsonValue(at), deposit: 2n, envelope: null }),
     })),
   ];
-  return withStoredState(state, async (read) => {
+  return withStoredState(machineRules, state, async (read) => {
     const before = await liveMegabytes();
     const index = createMachineIndex(() => undefined);
     const start = await take(async () => {

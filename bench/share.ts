@@ -1,4 +1,4 @@
-/** Count what share of all executed items is the user's: sampled lanes, and all seats. */
+/** Measure the useful share of all executed items: sampled lanes against full replication. */
 
 import type { ItemSource } from '../node/ports.ts';
 import { runLane } from '../node/runtime/execute.ts';
@@ -9,10 +9,10 @@ import {
   finishJob,
   listedItems,
   type MeasuredJob,
-  orLate,
-  primesWish,
-  putJob,
-  putJobs,
+  orTimeoutRow,
+  primesJob,
+  runJob,
+  runJobs,
   wavesText,
 } from './job.ts';
 import { paired, processor, type Taken, take } from './measure.ts';
@@ -27,7 +27,7 @@ async function run(effort: Effort): Promise<readonly Row[]> {
   const rows: Row[] = [];
   for (const seats of sizes)
     rows.push(
-      ...(await orLate(`n = ${seats}: user's share`, () => sharesOf(seats, effort.runs(3)))),
+      ...(await orTimeoutRow(`n = ${seats}: user's share`, () => sharesOf(seats, effort.runs(3)))),
     );
   return rows;
 }
@@ -35,8 +35,8 @@ async function run(effort: Effort): Promise<readonly Row[]> {
 async function sharesOf(seats: number, runs: number): Promise<readonly Row[]> {
   const network = await startMeasured({ seats });
   try {
-    const taken = await putJobs(runs, async () => {
-      const sampled = await take(() => putJob(network, primesWish(items, subtasks)));
+    const taken = await runJobs(runs, async () => {
+      const sampled = await take(() => runJob(network, primesJob(items, subtasks)));
       const plain = await take(() => executePlainly(network, sampled.value));
       const replicated = await take(() => executeEverywhere(network, sampled.value));
       return { plain, sampled, replicated };
@@ -91,7 +91,7 @@ function rowsOf(
   ];
 }
 
-/** All items once: what somebody would do who believes his machine. */
+/** All items once, without verification. */
 async function executePlainly(network: MeasuredNetwork, job: MeasuredJob): Promise<number> {
   const { executor, nodes } = network;
   const programPath = (await nodes[0]!.blobs.path(job.prepared.programCid))!;

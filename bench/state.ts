@@ -1,4 +1,4 @@
-/** Measure updates of the state map against the hashes that they cannot do without. */
+/** Measure updates of the state map against their hashes alone. */
 import { nativeSha256 } from '../node/crypto.ts';
 import { installHashes } from '../node/runtime/hashes.ts';
 import { hash, installSha256, uint64 } from '../protocol/crypto/hash.ts';

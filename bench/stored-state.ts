@@ -21,11 +21,12 @@ import { devGenesis } from '../protocol/receipt/dev.ts';
 
 /** @param entries - A function, so that nothing keeps them in memory while `use` runs. */
 export async function withStoredState<T>(
+  version: number,
   entries: () => readonly MapChange[],
   use: (read: () => ReturnType<typeof readKept>) => Promise<T>,
 ): Promise<T> {
   const directory = await mkdtemp(join(tmpdir(), 'anwansi-restart-'));
-  const genesis = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 0 });
+  const genesis = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 0, version });
   const rules = ledgerRules(genesis, nativeSuite, contractsOf(genesis));
   const store = await openLevelStore({ directory, network: rules.network });
   try {

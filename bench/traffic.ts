@@ -1,7 +1,7 @@
 /** Count messages and bytes of a job beyond those of an idle network. */
 import { wait } from '../node/async.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
-import { type MeasuredJob, orLate, primesWish, putJob, putJobs, wavesText } from './job.ts';
+import { type MeasuredJob, orTimeoutRow, primesJob, runJob, runJobs, wavesText } from './job.ts';
 import { exactly, growthRow, paired, spread } from './measure.ts';
 import { type MeasuredNetwork, startMeasured, type Traffic } from './network.ts';
 
@@ -19,7 +19,7 @@ async function run(effort: Effort): Promise<readonly Row[]> {
   const bytes: [number, number][] = [];
   for (const seats of sizes)
     rows.push(
-      ...(await orLate(`n = ${seats}: messages a job`, async () => {
+      ...(await orTimeoutRow(`n = ${seats}: messages a job`, async () => {
         const { idle, samples } = await watch(seats, effort.runs(seats > 7 ? 3 : 5));
         const perBlockMedian = (pick: (extra: Traffic) => number): number =>
           spread(perBlock(samples, pick)).median;
@@ -93,10 +93,10 @@ async function watch(
 ): Promise<{ readonly idle: Traffic; readonly samples: readonly Sample[] }> {
   const network = await startMeasured({ seats });
   try {
-    await putJob(network, primesWish(1)); // Brings the program to some seats.
+    await runJob(network, primesJob(1)); // Brings the program to some seats.
     await wait(1_000);
     const idle = await perSecond(network, () => wait(idleMs));
-    const samples = await putJobs(runs, () => sample(network, idle));
+    const samples = await runJobs(runs, () => sample(network, idle));
     return { idle, samples };
   } finally {
     await network.stop();
@@ -106,7 +106,7 @@ async function watch(
 async function sample(network: MeasuredNetwork, idle: Traffic): Promise<Sample> {
   const before = network.traffic();
   const at = performance.now();
-  const job = await putJob(network, primesWish(8, 4));
+  const job = await runJob(network, primesJob(8, 4));
   const seconds = (performance.now() - at) / 1_000;
   const extra = map2(network.traffic(), before, (now, then) => now - then);
   return {

@@ -6,7 +6,7 @@ import { sameBytes, utf8 } from '../protocol/brand.ts';
 import { hash } from '../protocol/crypto/hash.ts';
 import { stream } from '../protocol/crypto/stream.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
-import { finishJob, putJob } from './job.ts';
+import { finishJob, runJob } from './job.ts';
 import { growthRow, paired, processor, spread, type Taken, take, wall } from './measure.ts';
 import { type MeasuredNetwork, startMeasured } from './network.ts';
 import { plainProgram } from './plain.ts';
@@ -110,8 +110,8 @@ async function countPlainly(inputPath: string): Promise<Uint8Array> {
 }
 
 /** Counts the words of a file as a job, up to its verified result. */
-export async function countAsJob(network: MeasuredNetwork, inputPath: string): Promise<Whole> {
-  const job = await putJob(network, { program: 'wordcount', inputPath });
+async function countAsJob(network: MeasuredNetwork, inputPath: string): Promise<Whole> {
+  const job = await runJob(network, { program: 'wordcount', inputPath });
   const at = performance.now();
   const { result } = await finishJob(network, job);
   const { prepareMs, settledMs, record } = job;
@@ -120,7 +120,7 @@ export async function countAsJob(network: MeasuredNetwork, inputPath: string): P
 }
 
 /** A text of made-up words, few of them often and many of them rarely, the same each time. */
-export function words(bytes: number): Uint8Array {
+function words(bytes: number): Uint8Array {
   const chance = stream(hash('dev', 'words'));
   const letters = (): string =>
     String.fromCharCode(

@@ -1,9 +1,9 @@
-/** Describe the machine, and how much of it others used meanwhile. */
+/** Describe the host computer, and measure the load of other processes on it. */
 import { execFileSync } from 'node:child_process';
 import { availableParallelism, cpus, loadavg, totalmem, type } from 'node:os';
 import { ownCpuMs } from './measure.ts';
 
-export type Machine = {
+export type Host = {
   readonly processors: number;
   readonly model: string;
   readonly memoryGiB: number;
@@ -12,7 +12,7 @@ export type Machine = {
   readonly commit: string;
 };
 
-export function describeMachine(): Machine {
+export function describeHost(): Host {
   return {
     processors: availableParallelism(),
     model: cpus()[0]?.model.trim() ?? 'unknown',
