@@ -14,7 +14,9 @@ const crowds: readonly (readonly [flight: number, jobs: number])[] = [
   [64, 96],
 ];
 const lookMs = 10;
-const jobMsMax = 120_000;
+const jobMsMax = 60_000;
+
+class JobTimeout extends Error {}
 
 async function run(effort: Effort): Promise<readonly Row[]> {
   const rows: Row[] = [];
@@ -50,7 +52,7 @@ export async function settle(
     if (state !== 'pending') orderedMs ??= ms;
     if (state === 'settled') return { orderedMs: orderedMs ?? ms, settledMs: ms };
     if (['failed', 'expired', 'voided'].includes(state)) throw new Error(`a job is ${state}`);
-    if (ms > jobMsMax) throw new Error(`a job is still ${state}`);
+    if (ms > jobMsMax) throw new JobTimeout(`a job is still ${state}`);
     await wait(lookMs);
   }
 }
@@ -66,9 +68,23 @@ async function crowdRows(fleet: Fleet, flight: number, jobs: number): Promise<re
       settled.push((await settle(fleet, turn)).settledMs);
     }
   };
-  await Promise.all(Array.from({ length: Math.min(flight, jobs) }, worker));
-  const seconds = (performance.now() - at) / 1_000;
   const what = `n = ${seats}, ${flight} in flight`;
+  try {
+    await Promise.all(Array.from({ length: Math.min(flight, jobs) }, worker));
+  } catch (error) {
+    if (!(error instanceof JobTimeout)) throw error;
+    next = jobs;
+    const note = `overloaded: one of ${jobs} jobs did not settle within ${jobMsMax / 1_000} s`;
+    return [
+      {
+        what: `${what}: settled before a timeout`,
+        unit: 'jobs',
+        figure: exactly(settled.length),
+        note,
+      },
+    ];
+  }
+  const seconds = (performance.now() - at) / 1_000;
   return [
     { what: `${what}: submit to settled`, unit: 'ms', figure: spread(settled) },
     { what: `${what}: jobs settled`, unit: '/s', figure: exactly(jobs / seconds) },
