@@ -7,7 +7,7 @@ import { type Job, jobId } from '../../protocol/job/job.ts';
 import type { SignedStatement } from '../../protocol/job/statement.ts';
 import { endHidden } from '../../protocol/lane/hidden/phases.ts';
 import { recordStayBlocks } from '../../protocol/ledger/jobs/hidden-jobs.ts';
-import { hiddenRules } from '../../protocol/ledger/jobs/record.ts';
+import { hiddenRules, type JobState } from '../../protocol/ledger/jobs/record.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { openJobCountMax, spareCountMax } from '../../protocol/params.ts';
 import { startDuties } from '../../protocol/replica/duty.ts';
@@ -18,6 +18,7 @@ import {
   type LedgerWorld,
   type SeatRole,
   smallProgram,
+  type WorldProgram,
 } from '../support/ledger-world.ts';
 import { linesElsewhere } from '../support/line-shares.ts';
 import { reachEveryLine } from '../support/lines.ts';
@@ -28,6 +29,13 @@ const jobItem = (world: LedgerWorld, changes = {}) => {
   const signed = world.job(smallProgram, changes);
   return { kind: 'job', signed } as const;
 };
+
+/** What the submitter and the seats hold together. */
+function tokensOf(world: LedgerWorld, height = world.tip.header.height): bigint {
+  const cursor = new StateCursor(world.chains[height]!.map);
+  const accounts = [world.keys.account(0), ...world.genesis.seats];
+  return accounts.reduce((sum, { publicKey }) => sum + cursor.tokens(publicKey), 0n);
+}
 
 /** Open lanes that would change if the last block had looked at them. */
 function forgotten({ tip, rules }: LedgerWorld): readonly string[] {
@@ -85,16 +93,11 @@ describe('an entry', () => {
   test('asks for the least fee, and destroys what items cost before they run', () => {
     const world = priced();
     expect(codeOf(world, { fee: 9n })).toBe('JOB_FEE_TOO_LOW');
-    const tokens = (): bigint => {
-      const cursor = new StateCursor(world.tip.map);
-      const accounts = [world.keys.account(0), ...world.genesis.seats];
-      return accounts.reduce((sum, { publicKey }) => sum + cursor.tokens(publicKey), 0n);
-    };
-    const before = tokens();
+    const before = tokensOf(world);
     const [id] = world.run([world.job(smallProgram, { fee: 10n })]);
     expect(world.record(id!)!.state).toBe('settled');
     // 16 items of 16,384 units at ten tokens a million, rounded up.
-    expect(before - tokens()).toBe(3n);
+    expect(before - tokensOf(world)).toBe(3n);
   });
 
   test('doubles with each eighth of the jobs that are open: the last one in still gets in', () => {
@@ -116,6 +119,32 @@ describe('an entry', () => {
     expect(codeOf(world)).toBe('JOB_SUBMITTER_UNKNOWN');
     expect(codeOf(hiddenWorld(4, 6, { contracts: 'none' }))).toBe(undefined);
   });
+});
+
+test.each<[JobState, string, readonly SeatRole[], Partial<WorldProgram>]>([
+  ['settled', 'JOB_SETTLED', ['lie'], {}],
+  ['failed', 'JOB_ITEM_FAILED', [], { failing: 5 }],
+  ['expired', 'JOB_OUT_OF_WAVES', ['silent', 'silent', 'silent'], {}],
+  ['voided', 'PROGRAM_TOO_SLOW', ['abstain', 'abstain', 'abstain', 'abstain'], {}],
+])('a job ends as %s in one block, which pays out its escrow', (state, reason, roles, program) => {
+  const world = hiddenWorld(4, 8);
+  for (const [seat, role] of roles.entries()) world.roles.set(seat, role);
+  const signed = world.job({ ...smallProgram, ...program }, { fee: 10n });
+  const [id] = world.run([signed]);
+  const record = world.record(id!)!;
+  expect(record).toMatchObject({ state, reason, escrow: 0n, ended: world.tip.header.height });
+  const values = record.lanes.map(({ claim }) => claim?.valueCid ?? null);
+  expect(values.includes(null), 'a lane has no value').toBe(state !== 'settled');
+  // Without a least fee nothing is destroyed: until the end, accounts lack just the escrow.
+  const total = tokensOf(world, 0);
+  for (let height = 1; height <= record.ended!; height++) {
+    const { escrow } = new StateCursor(world.chains[height]!.map).job(id!)!;
+    expect(escrow > 0n).toBe(height < record.ended!);
+    expect(tokensOf(world, height) + escrow).toBe(total);
+  }
+  world.block();
+  expect(world.record(id!)).toEqual(record);
+  expect(new StateCursor(world.tip.map).hidden(id!, 0)).toBeNull();
 });
 
 test('an ended record leaves the state after its time, not before', () => {

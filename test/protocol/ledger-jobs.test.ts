@@ -14,14 +14,19 @@ import { StateCursor } from '../../protocol/ledger/state.ts';
 import { cutLane, drawId, drawSeats, laneCut } from '../../protocol/sampling/draw.ts';
 import { drawPlan } from '../../protocol/sampling/plan.ts';
 import { nextBlock } from '../support/ledger-steps.ts';
-import { fakeWorld, type LedgerWorld, smallProgram } from '../support/ledger-world.ts';
+import { fakeWorld, hiddenWorld, type LedgerWorld, smallProgram } from '../support/ledger-world.ts';
 import { linesElsewhere } from '../support/line-shares.ts';
 import { reachEveryLine } from '../support/lines.ts';
 
 installSha256(nativeSha256);
 reachEveryLine('ledger', linesElsewhere('ledger', [[19, 33]]));
 
-describe('ordering a job', () => {
+const worlds = [
+  { rules: 1, newWorld: fakeWorld },
+  { rules: 2, newWorld: hiddenWorld },
+];
+
+describe.each(worlds)('ordering a job, under rules $rules', ({ newWorld }) => {
   const order = (
     world: LedgerWorld,
     signed: SignedJob,
@@ -33,7 +38,7 @@ describe('ordering a job', () => {
   };
   /** A world whose tip has a parent, so that an anchor may be older. */
   function grown(): LedgerWorld {
-    const world = fakeWorld(4, 21);
+    const world = newWorld(4, 21);
     world.block();
     world.block();
     return world;
@@ -151,8 +156,8 @@ describe('ordering a job', () => {
 });
 
 describe('the draw', () => {
-  test('follows from the beacon of the next block, job after job', () => {
-    const world = fakeWorld(7, 22);
+  test.each(worlds)('follows from the beacon of the next block, under rules $rules', (one) => {
+    const world = one.newWorld(7, 22);
     world.block([], { skip: 2 });
     const jobs = [
       world.job(smallProgram, { subtasks: 2 }),
@@ -165,6 +170,8 @@ describe('the draw', () => {
     world.block([], { skip: 3 });
     const next = world.tip;
     const cursor = new StateCursor(next.map);
+    const laneOf = (id: Uint8Array, lane: number) =>
+      one.rules === 1 ? cursor.lane(id, lane) : cursor.hidden(id, lane);
     const skippedViews = next.header.view - parent.view - 2;
     expect(skippedViews).toBe(3);
     const network = world.rules.network;
@@ -183,7 +190,7 @@ describe('the draw', () => {
         ...{ offset, skippedViews, drawnMs: next.header.timeMs },
       });
       for (let lane = 0; lane < lanes; lane++) {
-        const state = cursor.lane(id, lane)!;
+        const state = laneOf(id, lane)!;
         const cut = cutLane(order, perLane, laneCut({ offset, lane, lanesMax }));
         expect(state.slots.map(({ seat }) => seat)).toEqual(cut);
         expect(state.waves[0]).toMatchObject({
@@ -192,7 +199,7 @@ describe('the draw', () => {
           drawId: drawId({ ...draw, blockHash: block.hash }),
         });
       }
-      expect(cursor.lane(id, lanes)).toBeNull();
+      expect(laneOf(id, lanes)).toBeNull();
       offset += lanes;
     }
     expect(cursor.ordered()).toEqual([]);

@@ -13,13 +13,18 @@ import { headerCodec } from '../../protocol/ledger/header.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { applyBlock } from '../../protocol/ledger/transition.ts';
 import { emptyMap, mapEntries, mapRoot, mapSize } from '../../protocol/merkle/map.ts';
-import { fakeWorld, smallProgram } from '../support/ledger-world.ts';
+import { fakeWorld, hiddenWorld, smallProgram } from '../support/ledger-world.ts';
 
 installSha256(nativeSha256);
 
-describe('another replica', () => {
+const worlds = [
+  { rules: 1, newWorld: fakeWorld },
+  { rules: 2, newWorld: hiddenWorld },
+];
+
+describe.each(worlds)('another replica, under rules $rules', ({ newWorld }) => {
   test('that has the bytes alone comes to the same state at every height', () => {
-    const world = fakeWorld(7, 8);
+    const world = newWorld(7, 8);
     world.roles.set(2, 'lie').set(5, 'silent');
     world.run([world.job(smallProgram), world.job(smallProgram)]);
     const rules = ledgerRules(

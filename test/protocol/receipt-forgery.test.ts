@@ -19,7 +19,12 @@ import {
   receiptCodec,
 } from '../../protocol/receipt/receipt.ts';
 import { checkpointOf, devPolicy } from '../../protocol/receipt/trust.ts';
-import { fakeWorld, smallProgram, type WorldProgram } from '../support/ledger-world.ts';
+import {
+  fakeWorld,
+  hiddenWorld,
+  smallProgram,
+  type WorldProgram,
+} from '../support/ledger-world.ts';
 import { reachEveryLine } from '../support/lines.ts';
 import { type Forgery, forge, mutations } from '../support/receipt-forger.ts';
 import { lane0, lateLies, lies } from '../support/receipt-lies.ts';
@@ -168,8 +173,9 @@ describe('damage', () => {
     }
   });
 
-  test('no bit is free: 1 000 flips, none verified', () => {
-    for (const made of [failed, disturbed]) {
+  test('no bit is free: 500 flips in each receipt, none verified', () => {
+    const hidden = scene({ seats: 4, roles: { 1: 'lie' }, network: hiddenWorld });
+    for (const made of [failed, disturbed, hidden]) {
       const chance = stream(hash('dev', 'flips'));
       for (let flip = 0; flip < 500; flip++) {
         const bytes = made.bytes.slice();

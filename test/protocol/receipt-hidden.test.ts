@@ -3,6 +3,7 @@
 // Method: real ledgers with honest and faulty seats; one changed statement refutes what was verified.
 import { describe, expect, test } from 'vitest';
 import { auditReceipt, concludeAudit } from '../../protocol/receipt/audit.ts';
+import { issueReceipt } from '../../protocol/receipt/issue.ts';
 import { parseReceipt, receiptCodec } from '../../protocol/receipt/receipt.ts';
 import { hiddenWorld } from '../support/ledger-world.ts';
 import { reachEveryLine } from '../support/lines.ts';
@@ -42,6 +43,16 @@ test('without checks it says so, and no usual policy accepts it', () => {
   expect(conclusion).toMatchObject({ verdict: 'cannot-tell', code: 'AUDIT_POLICY' });
   expect(found.assurance!.condition).toContain('nothing was checked');
   expect(found.assurance!.validators).toEqual(found.assurance!.validators.map(() => 1));
+});
+
+test('is good under the header that ended its job, and under any later final one', () => {
+  const { world, id, trust } = hiddenScene({ seats: 4 });
+  world.block();
+  for (let height = world.record(id)!.ended!; height < world.chains.length; height++) {
+    const bytes = receiptCodec.encode(issueReceipt(world.pieces(id, height)));
+    const audit = auditReceipt(bytes, trust, { suite: world.keys.suite });
+    expect(concludeAudit(audit, rendered).verdict, `height ${height}`).toBe('verified');
+  }
 });
 
 describe('a receipt that was changed', () => {

@@ -18,7 +18,7 @@ import { reachEveryLine } from '../support/lines.ts';
 installSha256(nativeSha256);
 reachEveryLine('replica', linesElsewhere('replica', [[79, 79]]));
 
-const network = simulatedNetwork(4, 1);
+const network = simulatedNetwork(4, 1, 2);
 const chain = genesisChain(network.rules);
 let nonce = 0n;
 const job = (fee: bigint, submitter: number) =>

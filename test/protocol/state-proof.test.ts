@@ -21,7 +21,7 @@ import {
   stateProofCodec,
 } from '../../protocol/receipt/state-proof.ts';
 import { checkpointOf, devPolicy, devTrust, type Trust } from '../../protocol/receipt/trust.ts';
-import { fakeWorld, LedgerWorld } from '../support/ledger-world.ts';
+import { fakeWorld, hiddenWorld, LedgerWorld, smallProgram } from '../support/ledger-world.ts';
 import { reachEveryLine } from '../support/lines.ts';
 import { mutations } from '../support/receipt-forger.ts';
 import {
@@ -100,7 +100,9 @@ describe('a proof of a random map', () => {
   });
 
   test('can be had of every height but 0, and of any network', () => {
-    for (const made of [emptyWorld(4, 9, 3), emptyWorld(7, 2), emptyWorld(13, 1)])
+    const hidden = hiddenWorld(4);
+    hidden.run([hidden.job(smallProgram)]);
+    for (const made of [emptyWorld(4, 9, 3), emptyWorld(7, 2), emptyWorld(13, 1), hidden])
       for (let height = 1; height < made.chains.length; height++)
         for (const key of [account, stranger])
           expect(auditOf(made, proofOf(made, key, { height }))).toMatchObject({

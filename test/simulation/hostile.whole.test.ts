@@ -57,8 +57,9 @@ test.each(['withholding', 'forging', 'equivocating'] as const)(
   'leaders that are %s cost their views, and nothing else',
   (role) => {
     for (const seats of [4, 7])
-      for (let seed = 0; seed < 4; seed++) {
-        const { violations, ends } = runCase({ seed, seats, role, weather: 'shuffled' });
+      for (let seed = 0; seed < 6; seed++) {
+        const version = seed < 4 ? 1 : 2;
+        const { violations, ends } = runCase({ seed, seats, role, weather: 'shuffled', version });
         expect(violations, `seed ${seed}`).toEqual([]);
         expect(ends).not.toContain(null);
       }

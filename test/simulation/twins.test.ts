@@ -13,7 +13,7 @@ const twins: readonly Twin[] = [
     cuts: [
       { file: 'consensus/seats.ts', text: 'Math.floor((2 * n) / 3) + 1', by: '2 * faultyMax(n)' },
     ],
-    one: calm,
+    one: { ...calm, version: 2 },
     plan: halves,
     pattern: /I1 agreement/,
   },
