@@ -6,9 +6,12 @@ import { hex } from '../../protocol/brand.ts';
 import { type Job, jobId } from '../../protocol/job/job.ts';
 import type { SignedStatement } from '../../protocol/job/statement.ts';
 import { endHidden } from '../../protocol/lane/hidden/phases.ts';
+import { itemsRoot } from '../../protocol/ledger/block.ts';
+import type { Header } from '../../protocol/ledger/header.ts';
 import { recordStayBlocks } from '../../protocol/ledger/jobs/hidden-jobs.ts';
 import { hiddenRules, type JobState } from '../../protocol/ledger/jobs/record.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
+import { applyBlock } from '../../protocol/ledger/transition.ts';
 import { openJobCountMax, spareCountMax } from '../../protocol/params.ts';
 import { startDuties } from '../../protocol/replica/duty.ts';
 import type { Effect } from '../../protocol/replica/effect.ts';
@@ -82,6 +85,30 @@ describe('the agenda', () => {
     const cursor = new StateCursor(world.tip.map);
     expect([cursor.undrawn(), cursor.open()]).toEqual([[], []]);
   });
+});
+
+test('a block applies as it was drafted, and not with another root or a changed item', () => {
+  const world = hiddenWorld(4, 4);
+  world.run([world.job(smallProgram)]);
+  for (const [height, parent] of world.chains.slice(0, -1).entries()) {
+    const [chain, items] = [world.chains[height + 1]!, world.bodies[height + 1]!];
+    const apply = (change: Partial<Header>, body = items) =>
+      applyBlock(parent, { ...chain.header, ...change }, body, world.rules);
+    expect(apply({})).toMatchObject({ ok: true, chain: { hash: chain.hash } });
+    for (const field of ['parent', 'historyRoot', 'itemsRoot', 'stateRoot'])
+      expect(apply({ [field]: new Uint8Array(32).fill(1) }).ok, field).toBe(false);
+    for (const [place, item] of items.entries()) {
+      const bent = items.with(place, item.with(-1, item.at(-1)! ^ 1));
+      expect(apply({ itemsRoot: itemsRoot(bent) }, bent).ok, `item ${place}`).toBe(false);
+    }
+  }
+});
+
+test('a block orders 64 jobs, and leaves a further one to the next', () => {
+  const world = hiddenWorld(4, 4);
+  const left = world.block(Array.from({ length: 65 }, () => jobItem(world)));
+  expect(left.map(({ code }) => code)).toEqual(['BLOCK_TOO_MANY_JOBS']);
+  expect(world.block([left[0]!.item])).toEqual([]);
 });
 
 describe('an entry', () => {

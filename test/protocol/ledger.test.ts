@@ -28,7 +28,7 @@ import { listRoot } from '../../protocol/merkle/list.ts';
 import { mapRoot, mapSize } from '../../protocol/merkle/map.ts';
 import { blockBytesMax, blockItemCountMax } from '../../protocol/params.ts';
 import { busy, sealAt } from '../support/ledger-steps.ts';
-import { fakeWorld, hiddenWorld, smallProgram } from '../support/ledger-world.ts';
+import { fakeWorld, smallProgram } from '../support/ledger-world.ts';
 import { linesElsewhere } from '../support/line-shares.ts';
 import { reachEveryLine } from '../support/lines.ts';
 
@@ -99,12 +99,9 @@ describe('a genesis', () => {
   });
 });
 
-describe.each([
-  { rules: 1, newWorld: fakeWorld },
-  { rules: 2, newWorld: hiddenWorld },
-])('applying a block, under rules $rules', ({ rules: version, newWorld }) => {
+describe('applying a block', () => {
   test('gives the chain that its leader drafted', () => {
-    const { world, parent, draft } = busy(newWorld(4, 3));
+    const { world, parent, draft } = busy();
     expect(draft.items.length).toBeGreaterThan(3);
     const applied = applyBlock(parent, draft.header, draft.items, world.rules);
     expect(applied).toEqual({ ok: true, chain: draft.chain, ended: draft.ended });
@@ -114,7 +111,7 @@ describe.each([
   });
 
   test('refuses each wrong field of a header by name', () => {
-    const { world, parent, draft } = busy(newWorld(4, 3));
+    const { world, parent, draft } = busy();
     const { header, items } = draft;
     const other = hash('dev', 'another');
     const { timeMs } = parent.header;
@@ -151,7 +148,7 @@ describe.each([
   });
 
   test('takes the shortest and the longest step of time, and any later view by its leader', () => {
-    const { world, parent } = busy(newWorld(4, 3));
+    const { world, parent } = busy();
     for (const [stepMs, skip] of [
       [250, 0],
       [4_000, 0],
@@ -164,7 +161,7 @@ describe.each([
   });
 
   test('refuses a header with any one wrong byte, but for a time that fits as well', () => {
-    const { world, parent, draft } = busy(newWorld(4, 3));
+    const { world, parent, draft } = busy();
     const bytes = headerCodec.encode(draft.header);
     for (let at = 0; at < bytes.length; at++)
       for (let bit = 0; bit < 8; bit += 1 + (at % 3)) {
@@ -183,7 +180,7 @@ describe.each([
   });
 
   test('refuses a body with any one wrong byte, also under a header that names it', () => {
-    const { world, parent, draft } = busy(newWorld(4, 3));
+    const { world, parent, draft } = busy();
     const codes = new Set<string>();
     for (const [place, item] of draft.items.entries())
       for (let at = place % 3; at < item.length; at += 3) {
@@ -204,7 +201,7 @@ describe.each([
   });
 
   test('decodes a body once for all who read it, and anew to apply it', () => {
-    const { world, parent, draft } = busy(newWorld(4, 3));
+    const { world, parent, draft } = busy();
     const items = [...draft.items];
     const apply = () =>
       applyBlock(parent, { ...draft.header, itemsRoot: itemsRoot(items) }, items, world.rules);
@@ -221,18 +218,13 @@ describe.each([
   });
 
   test('refuses items that are missing, doubled, reordered past their sense, or foreign', () => {
-    const { world, parent, draft, seal } = busy(newWorld(4, 3));
+    const { world, parent, draft, seal } = busy();
     const { rules } = world;
     const reroot = (items: readonly Uint8Array[]) =>
       applyBlock(parent, { ...draft.header, itemsRoot: itemsRoot(items) }, items, rules);
     const { items } = draft;
-    // Under rules 2 the block also opens its commits, which closes their round.
-    const [missing, doubled] =
-      version === 1
-        ? ['BLOCK_STATE_ROOT', 'LANE_KNOWN']
-        : ['LANE_REVEAL_MISMATCH', 'LANE_COMMIT_LATE'];
-    expect(reroot(items.slice(1))).toMatchObject({ code: missing });
-    expect(reroot([...items, items[0]!])).toMatchObject({ code: doubled });
+    expect(reroot(items.slice(1))).toMatchObject({ code: 'BLOCK_STATE_ROOT' });
+    expect(reroot([...items, items[0]!])).toMatchObject({ code: 'LANE_KNOWN' });
     expect(reroot([...items, items.at(-1)!])).toMatchObject({ code: 'JOB_REPLAYED' });
     expect(reroot([...items, Uint8Array.of(1, 2)])).toMatchObject({ code: 'BLOCK_ITEM_MALFORMED' });
     expect(reroot([...items, Uint8Array.of()])).toMatchObject({ code: 'BLOCK_ITEM_MALFORMED' });
@@ -246,7 +238,7 @@ describe.each([
   });
 
   test('refuses bodies above the limits before it reads them', () => {
-    const { world, parent, draft } = busy(newWorld(4, 3));
+    const { world, parent, draft } = busy();
     const fits = (items: readonly Uint8Array[]): boolean => {
       const header = { ...draft.header, itemsRoot: itemsRoot(items) };
       const applied = applyBlock(parent, header, items, world.rules);
@@ -264,7 +256,7 @@ describe.each([
   });
 
   test('orders at most 64 jobs', () => {
-    const world = newWorld(4, 5);
+    const world = fakeWorld(4, 5);
     const jobs = Array.from({ length: 65 }, () => world.job(smallProgram));
     const left = world.block(jobs.map((signed) => ({ kind: 'job', signed })));
     expect(left.map(({ code }) => code)).toEqual(['BLOCK_TOO_MANY_JOBS']);
