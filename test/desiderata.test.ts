@@ -60,6 +60,7 @@ function faultsOf(page: string): string[] {
       faults.push(`a figure without its command: ${block}`);
   for (const [source] of page.matchAll(/\([A-Z][^()*]*, \d{4}\)/g))
     faults.push(`a source without its title: ${source}`);
+  if (/\b(?:version|rules) 1\b/i.test(page)) faults.push('older rules belong in docs/versions.md');
   if (/^# D16:/.test(page)) return faults;
   const found = [...page.matchAll(/^## (.*)$/gm)].map(([, heading]) => heading);
   if (found.join() !== headings.join()) faults.push(`headings: ${found.join(', ')}`);
@@ -110,6 +111,7 @@ describe('a page with a fault is told', () => {
     ['Words.', 'It takes 783 ms.', 'a figure without'],
     ['Words.', 'The share is 0.5.', 'a figure without'],
     ['Words.', 'As in Paxos (Lamport, 1998).', 'a source without'],
+    ['Words.', 'Not in version 1.', 'older rules'],
     ['Words.', 'See [that](poetry.md).', 'no page'],
   ])('%s: %s', (text, by, fault) => {
     expect(faultsOf(sound.replace(text, by)).join()).toContain(fault);
