@@ -1,4 +1,4 @@
-// Goal: whoever types the commands of README.md and docs/programs.md in the clone, where they are
+// Goal: whoever types the commands of the pages below in the clone, where they are
 // meant, changes nothing that git would show.
 // Method: every file or folder that a command of these pages writes, against .gitignore.
 import { readFileSync } from 'node:fs';
@@ -26,6 +26,7 @@ function written(page: string): string[] {
 
 test.each([
   ['README.md', ['words.json', 'net']],
+  ['docs/receipts.md', ['audit.html']],
   ['docs/programs.md', ['pets.txt', 'readings.csv', 'ab.csv', 'lines.wasm']],
 ])('%s', (file, expected) => {
   const names = written(read(file));

@@ -25,6 +25,7 @@ import { layCable } from '../support/namespaces.ts';
 
 const msMax = 180_000;
 const page = readFileSync(join(packageRoot, 'docs', 'operating.md'), 'utf8');
+const seatsPage = readFileSync(join(packageRoot, 'docs/reference/joining-and-leaving.md'), 'utf8');
 
 type Step = { readonly machine: string; readonly running: boolean; readonly line: string };
 const steps: readonly Step[] = [
@@ -88,7 +89,7 @@ async function runStep(step: Step): Promise<Shown | null> {
   const words = wordsOf(step);
   if (words[0] === 'genesis') {
     for (const name of ['b0', 'b1']) carry(`b/${name}/validator.json`, `a/${name}.json`);
-    words.push('--epoch', '8s', '--least-bond', '1000'); // As in the section on joining, but quicker.
+    words.push('--epoch', '8s', '--least-bond', '1000'); // As on the page on joining, but quicker.
   }
   if (!step.running) return runOn(step.machine, words);
   const started = startAnwansi(words, options(step.machine));
@@ -180,7 +181,7 @@ test(
     if (!cable.real)
       skip('network namespaces need root and iproute2; seats.whole.test.ts does without');
     const unused = new Set(
-      [...page.matchAll(/^```sh seats\n([\s\S]*?)\n```$/gm)].flatMap(([, block]) =>
+      [...seatsPage.matchAll(/^```sh seats\n([\s\S]*?)\n```$/gm)].flatMap(([, block]) =>
         block!.split('\n'),
       ),
     );

@@ -1,6 +1,6 @@
-// Goal: docs/programming.md does what it says: from an empty folder to a program of one's own whose
-// receipt verifies, in JavaScript, in AssemblyScript, in C and in Rust.
-// Method: every file block of the page is written and every shell block is run, in their order, by
+// Goal: docs/programming.md and its reference pages do what they say: from an empty folder to a
+// program of one's own whose receipt verifies, in JavaScript, in AssemblyScript, in C and in Rust.
+// Method: every file block of the pages is written and every shell block is run, in their order, by
 // the real command line in an empty directory.
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -14,7 +14,11 @@ import { anwansi, type Ended, newPlace, packageRoot } from '../support/anwansi-p
 import { wordsOf } from '../support/page-commands.ts';
 
 const msMax = 900_000;
-const page = readFileSync(join(packageRoot, 'docs', 'programming.md'), 'utf8');
+/** In this order, since later pages use the files of earlier ones. */
+const references = 'javascript program-folder program-check assemblyscript wasm-abi fuel c rust';
+const page = ['programming', ...references.split(' ').map((name) => `reference/${name}`)]
+  .map((name) => readFileSync(join(packageRoot, 'docs', `${name}.md`), 'utf8'))
+  .join('\n');
 
 type Block = { readonly language: string; readonly rest: string; readonly text: string };
 const blocks: readonly Block[] = [...page.matchAll(/^```(\S*)(?: (.*))?\n([\s\S]*?)^```$/gm)].map(

@@ -1,7 +1,8 @@
 // Goal: a network of real processes changes its validators while it works: a newcomer joins and votes,
 // one of the first leaves, a lost machine is replaced, and every acknowledged job settles.
 // Method: four processes with epochs of ten seconds; jobs are submitted all the time, and each command
-// of docs/operating.md about seats is run as it stands there. Then the stores are read side by side.
+// of docs/reference/joining-and-leaving.md is run as it stands there.
+// Then the stores are read side by side.
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { cp, mkdir, rm, writeFile } from 'node:fs/promises';
@@ -31,7 +32,7 @@ const commands = [
   ...[nodeEntrust, nodeJoin, nodeLeave, nodeOffer, nodeRekey],
 ];
 
-const page = readFileSync(join(packageRoot, 'docs', 'operating.md'), 'utf8');
+const page = readFileSync(join(packageRoot, 'docs/reference/joining-and-leaving.md'), 'utf8');
 const lines = [...page.matchAll(/^```sh seats\n([\s\S]*?)^```$/gm)].flatMap(([, block]) =>
   block!.trim().split('\n'),
 );
