@@ -31,7 +31,7 @@ const protocolRows = [
 /** Folders of node/, low to high, by the same rule. Files at its root are the lowest row. */
 const nodeRows = [
   [''],
-  ['executor', 'storage', 'contract'],
+  ['executor', 'storage', 'api-schema'],
   ['program', 'network', 'browser'],
   ['runtime', 'client', 'authoring'],
   ['api'],
@@ -57,7 +57,7 @@ const packagePlaces: readonly (readonly [packages: RegExp, place: string])[] = [
   [/^(idb|ignore|ws|node-diff3)$/, 'node/replicate/'],
   [/^commander$/, 'node/cli/'],
   [/^merkletreejs$/, 'node/runtime/receipts.ts'],
-  [/^@hono\/zod-openapi$/, 'node/(api|contract)/'],
+  [/^@hono\/zod-openapi$/, 'node/api(-schema)?/'],
   [/^(hono|@hono\/.*|@prometheus-io\/client)$|^hono\//, 'node/api/'],
   [/^eventsource-parser/, 'node/client/'],
   [/^(smol-toml|env-paths|pino)$/, 'node/operator/'],
@@ -291,7 +291,7 @@ test('no imports go in a circle', () => {
 
 /** Main file of each folder, as docs/architecture.md names them. */
 function mainFiles(map: string): string[] {
-  const rows = map.matchAll(/^\| `((?:protocol|node)\/[\w/]+\/)` \| `([\w.-]+)` \|/gm);
+  const rows = map.matchAll(/^\| `((?:protocol|node)\/[\w/-]+\/)` \| `([\w.-]+)` \|/gm);
   return [...rows].map(([, folder, file]) => `${folder}${file}`);
 }
 

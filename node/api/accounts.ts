@@ -9,12 +9,12 @@ import {
   cborType,
   type TransactionView,
   transactionSchema,
-} from '../contract/contract.ts';
+} from '../api-schema/schemas.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { type BodyLimits, bodyPaces, readBody } from './body.ts';
+import type { ApiParts } from './dependencies.ts';
 import { bondsOf, epochOf, seatsOwnedBy } from './epoch-view.ts';
 import { ApiServerError, refused } from './error.ts';
-import type { ApiParts } from './parts.ts';
 import { hex32, json, type Route, route } from './route.ts';
 import { reasonOf } from './status-view.ts';
 

@@ -8,7 +8,7 @@
  *    `jobs.ts`, `accounts.ts`, `blobs.ts`, `chain.ts` and `pages.ts`.
  * 3. Every refusal is a problem document with a stable code (`error.ts`, docs/reference/codes.md).
  *
- * The schemas of all answers are in `../contract/contract.ts`. Clients import them too, and `/openapi.json` is
+ * The schemas of all answers are in `../api-schema/schemas.ts`. Clients import them too, and `/openapi.json` is
  * made from them. `job-view.ts` and `status-view.ts` build the two largest answers, `events.ts`
  * streams the changes of a job, `results.ts` issues receipts.
  *
@@ -24,12 +24,12 @@ import { systemReason } from '../system-error.ts';
 import { accountRoutes } from './accounts.ts';
 import { blobRoutes } from './blobs.ts';
 import { chainRoutes } from './chain.ts';
+import type { ApiLog, ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { type StreamLimits, streamLimits } from './events.ts';
 import { jobRoutes } from './jobs.ts';
 import { machineRoutes } from './machines.ts';
 import { pageRoutes } from './pages.ts';
-import type { ApiLog, ApiParts } from './parts.ts';
 import { type ApiEnv, isUnexpected, problemOf, problemResponse, type Route } from './route.ts';
 import { statusRoutes } from './status.ts';
 

@@ -18,12 +18,12 @@ import {
   itemCountMax,
   smallBlobBytesMax,
 } from '../../protocol/params.ts';
-import { blobSetBytesMax, blobSetCountMax, splitBlobs } from '../contract/blob-set.ts';
-import { type BlobView, blobSchema, bytesType, cborType } from '../contract/contract.ts';
+import { blobSetBytesMax, blobSetCountMax, splitBlobs } from '../api-schema/blob-set.ts';
+import { type BlobView, blobSchema, bytesType, cborType } from '../api-schema/schemas.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import { bodyChunks, bodyPaces, places, readBody } from './body.ts';
+import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
-import type { ApiParts } from './parts.ts';
 import { revealedValues } from './results.ts';
 import { type ApiEnv, bytesContent, json, type Route, route } from './route.ts';
 

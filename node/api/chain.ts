@@ -18,11 +18,11 @@ import {
   pageOf,
   type StateEntry,
   stateEntrySchema,
-} from '../contract/contract.ts';
+} from '../api-schema/schemas.ts';
 import type { AnwansiNode, FinalBlock } from '../runtime/node-interface.ts';
 import { places } from './body.ts';
+import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
-import type { ApiParts } from './parts.ts';
 import { bytesResponse, cborContent, countText, json, type Route, route } from './route.ts';
 
 /** Lists of blocks that are read at the same time: each reads whole blocks. */

@@ -9,7 +9,7 @@ import {
 } from '../../protocol/ledger/epochs/epoch.ts';
 import { changeMembers } from '../../protocol/ledger/epochs/members.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
-import type { BondView, EpochSeat, EpochView } from '../contract/contract.ts';
+import type { BondView, EpochSeat, EpochView } from '../api-schema/schemas.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 
 /** Epochs that are foreseen at most; each lets at least one of the seats that wait join. */

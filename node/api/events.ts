@@ -1,12 +1,12 @@
 /** Streams the changes of a job as server-sent events: the current state first, the end last. */
 import { type Hex, hex, utf8 } from '../../protocol/brand.ts';
 import { recent } from '../../protocol/lru.ts';
+import type { JobView } from '../api-schema/schemas.ts';
 import { withTimeout } from '../async.ts';
-import type { JobView } from '../contract/contract.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
+import type { ApiLog } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { jobView } from './job-view.ts';
-import type { ApiLog } from './parts.ts';
 
 export const eventsType = 'text/event-stream';
 export const eventsPath = '/v1/jobs/{id}/events';

@@ -11,7 +11,7 @@ import {
   type LeadingClaim,
   type ProvisionalJob,
 } from '../../protocol/replica/job-progress.ts';
-import type { JobView } from '../contract/contract.ts';
+import type { JobView } from '../api-schema/schemas.ts';
 import type { JobLabel } from '../runtime/job-label.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { plainText, seatsText } from '../text.ts';

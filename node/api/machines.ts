@@ -6,7 +6,6 @@ import type { MachineRecord, MachineStore } from '../../protocol/ledger/machines
 import { type Capability, heldIn, ownedEntryCodec } from '../../protocol/machine/value.ts';
 import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
 import { heightMax } from '../../protocol/params.ts';
-import { wait } from '../async.ts';
 import {
   type EntryView,
   entrySchema,
@@ -19,10 +18,11 @@ import {
   type TurnView,
   type WaitingView,
   waitingSchema,
-} from '../contract/contract.ts';
+} from '../api-schema/schemas.ts';
+import { wait } from '../async.ts';
 import { machineOf } from '../program/machine.ts';
+import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
-import type { ApiParts } from './parts.ts';
 import { hex32, json, type Route, route } from './route.ts';
 
 /** Characters after which a page ends early: entries can be large. */

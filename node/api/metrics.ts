@@ -3,10 +3,10 @@ import { z } from '@hono/zod-openapi';
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from '@prometheus-io/client';
 import { hex } from '../../protocol/brand.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
-import type { Peer } from '../contract/contract.ts';
+import type { Peer } from '../api-schema/schemas.ts';
 import type { AnwansiNode, NodeEvent } from '../runtime/node-interface.ts';
 import { type App, type GuardOptions, guardedApp } from './app.ts';
-import type { ApiEvent, ApiLog } from './parts.ts';
+import type { ApiEvent, ApiLog } from './dependencies.ts';
 import { route } from './route.ts';
 import { statusOf } from './status-view.ts';
 

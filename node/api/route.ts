@@ -2,8 +2,8 @@
 import { type RouteConfig, z } from '@hono/zod-openapi';
 import type { Context } from 'hono';
 import { ProtocolError } from '../../protocol/errors.ts';
+import { bytesType, cborType, type Problem, problemSchema } from '../api-schema/schemas.ts';
 import { codeEntry } from '../codes.ts';
-import { bytesType, cborType, type Problem, problemSchema } from '../contract/contract.ts';
 import { checkBody, inTime } from './body.ts';
 import { ApiServerError, type ApiServerErrorDetail, apiStatuses, RulingError } from './error.ts';
 

@@ -4,14 +4,14 @@ import { hex } from '../../protocol/brand.ts';
 import { leaderOf, quorum } from '../../protocol/consensus/seats.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
-import { codeEntry } from '../codes.ts';
 import {
   type Finding,
   type Health,
   type JobView,
   type Status,
   stallMs,
-} from '../contract/contract.ts';
+} from '../api-schema/schemas.ts';
+import { codeEntry } from '../codes.ts';
 import { type ClockComparison, clockWord } from '../runtime/clocks.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { awaitedQuorum, spanText } from '../text.ts';

@@ -11,10 +11,10 @@ import {
   peerSchema,
   type Status,
   statusSchema,
-} from '../contract/contract.ts';
+} from '../api-schema/schemas.ts';
+import type { ApiParts } from './dependencies.ts';
 import { epochOf } from './epoch-view.ts';
 import { badCursor } from './jobs.ts';
-import type { ApiParts } from './parts.ts';
 import { countText, cursorText, json, type Route, route } from './route.ts';
 import { healthOf, healthStatus, statusOf } from './status-view.ts';
 

@@ -1,6 +1,6 @@
 /** Runs a whole job in the local sandbox, in several orders, as different seats would. */
 import { hash } from 'node:crypto';
-import { foldPlan } from '../../protocol/algebra/noise.ts';
+import { foldPlan } from '../../protocol/algebra/execution-order.ts';
 import type { CallOutcome } from '../ports.ts';
 import { seededStream } from '../program/laws/generate.ts';
 import { type ComputedValue, type Items, ofSubtask, sameMade } from '../program/laws/runner.ts';

@@ -1,7 +1,7 @@
 /** A capability in words, for the command line and the console. */
 import { hex } from '../../protocol/brand.ts';
 import { builtInAddress } from '../../protocol/machine/capability.ts';
-import type { EntryView } from '../contract/contract.ts';
+import type { EntryView } from '../api-schema/schemas.ts';
 import { plainText } from '../text.ts';
 
 export const short = (address: string): string => address.slice(0, 12);

@@ -1,8 +1,8 @@
 /** Follows a submitted job until it ends, and resubmits it if it was lost. */
 import type { SeatKeys } from '../../protocol/crypto/suite.ts';
 import type { JobRecord } from '../../protocol/ledger/jobs/record.ts';
+import { stallMs } from '../api-schema/schemas.ts';
 import { awakeClock, wait } from '../async.ts';
-import { stallMs } from '../contract/contract.ts';
 import { ApiError, ClientError } from '../program/error.ts';
 import type { Gateway, JobSnapshot, NetworkStatus } from './gateway.ts';
 import { type PreparedJob, renewJob } from './job.ts';

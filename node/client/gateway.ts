@@ -13,7 +13,7 @@ import { leastFee } from '../../protocol/ledger/pricing.ts';
 import { stateKeys } from '../../protocol/ledger/state.ts';
 import type { Cid } from '../../protocol/merkle/cid.ts';
 import type { LanePhase } from '../../protocol/replica/job-progress.ts';
-import type { JobView } from '../contract/contract.ts';
+import type { JobView } from '../api-schema/schemas.ts';
 import type { Files } from '../ports.ts';
 import { ApiError, ClientError } from '../program/error.ts';
 import type { Client } from './http.ts';

@@ -11,7 +11,8 @@ import { blobCid, type Cid, formatCid, listBlob } from '../../protocol/merkle/bl
 import { blobBytesMax } from '../../protocol/params.ts';
 import { receiptBytesMax } from '../../protocol/receipt/receipt.ts';
 import { trustTextLengthMax } from '../../protocol/receipt/trust.ts';
-import { joinBlobs } from '../contract/blob-set.ts';
+import { joinBlobs } from '../api-schema/blob-set.ts';
+import type { DutySummaryView, DutyView } from '../api-schema/duty-view.ts';
 import {
   type AcceptedJob,
   type AccountView,
@@ -54,8 +55,7 @@ import {
   transactionSchema,
   type WaitingView,
   waitingSchema,
-} from '../contract/contract.ts';
-import type { DutySummaryView, DutyView } from '../contract/duty-view.ts';
+} from '../api-schema/schemas.ts';
 import {
   ApiError,
   type ApiErrorDetail,

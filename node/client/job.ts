@@ -22,7 +22,7 @@ import {
 } from '../../protocol/params.ts';
 import { planFor, tolerableSeats } from '../../protocol/sampling/plan.ts';
 import { featuresOf } from '../../protocol/versions.ts';
-import { blobSetCountMax } from '../contract/blob-set.ts';
+import { blobSetCountMax } from '../api-schema/blob-set.ts';
 import type { Executor, Files } from '../ports.ts';
 import { ClientError } from '../program/error.ts';
 import type { FuelLimits } from '../program/fuel.ts';

@@ -3,7 +3,7 @@ import { createParser, type EventSourceMessage } from 'eventsource-parser';
 import type { z } from 'zod';
 import { unhex } from '../../protocol/brand.ts';
 import { protocolName } from '../../protocol/params.ts';
-import { type JobEvent, jobSchema, pageOf } from '../contract/contract.ts';
+import { type JobEvent, jobSchema, pageOf } from '../api-schema/schemas.ts';
 import { ClientError } from '../program/error.ts';
 import { plainText } from '../text.ts';
 import { type Asking, isPassing, parseJson, type Transport } from './transport.ts';

@@ -1,7 +1,7 @@
 /** HTTP requests to a node, each with a timeout and a limit on the size of its answer. */
 
+import { problemSchema } from '../api-schema/schemas.ts';
 import { abortable, wait } from '../async.ts';
-import { problemSchema } from '../contract/contract.ts';
 import { ApiError, ClientError } from '../program/error.ts';
 import { plainText } from '../text.ts';
 

@@ -2,7 +2,7 @@
 import { type Hex, hex } from '../../protocol/brand.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { createApi } from '../api/app.ts';
-import type { ApiParts } from '../api/parts.ts';
+import type { ApiParts } from '../api/dependencies.ts';
 import { type Client, createClient } from '../client/http.ts';
 import { ClientError } from '../program/error.ts';
 import type { Embedded } from '../runtime/embedded.ts';

@@ -7,7 +7,7 @@ import { itemBytesMax } from '../../protocol/params.ts';
 import { limitBytes } from '../../protocol/wasm/admit.ts';
 import { engine, type Module } from './engine.ts';
 import { examineEngine } from './engine-vectors.ts';
-import { closeInheritedFiles } from './inherited.ts';
+import { closeInheritedFiles } from './inherited-files.ts';
 import { type CallResult, HostFailure } from './instance.ts';
 import { type Item, type OpenedProgram, openProgram } from './program.ts';
 import { localFailure, runTask, type TaskHost } from './run-task.ts';

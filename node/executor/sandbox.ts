@@ -4,7 +4,7 @@ import { existsSync, realpathSync } from 'node:fs';
 import { extname, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { openFilesFolder } from './inherited.ts';
+import { openFilesFolder } from './inherited-files.ts';
 
 /** Maximum private memory of a child, in bytes: many times the 256 MiB of a program. */
 const dataBytesMax = 3 * 1024 ** 3;

@@ -1,8 +1,8 @@
 /** The health checks of a running node: disk, clock, peers, quorum. */
 import { statfs } from 'node:fs/promises';
 import { clockOf, clockRemedy, hearingOf, isBehindChain, keyWarning } from '../api/status-view.ts';
+import type { Finding, Peer } from '../api-schema/schemas.ts';
 import { codeEntry } from '../codes.ts';
-import type { Finding, Peer } from '../contract/contract.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { awaitedQuorum } from '../text.ts';
 import { reasonCode, reasonText } from './log.ts';

@@ -4,7 +4,7 @@ import { hasEpochs } from '../../protocol/ledger/epochs/epoch-change.ts';
 import { stateKeys } from '../../protocol/ledger/state.ts';
 import { mapGet } from '../../protocol/merkle/map.ts';
 import { epochOf } from '../api/epoch-view.ts';
-import type { EpochView } from '../contract/contract.ts';
+import type { EpochView } from '../api-schema/schemas.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 
 /** The part of a log that is used here. */

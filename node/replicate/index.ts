@@ -31,7 +31,7 @@ export {
   type PeerConnection,
   type PeerOptions,
 } from './peer.ts';
+export { type Repred, repred } from './replicated-reduce.ts';
 export type { CollectionStatus } from './replicator.ts';
-export { type Repred, repred } from './repred.ts';
 export { memoryStore, type PeerStore } from './store.ts';
 export { type Dialer, duplexPair, libp2pStream, webSocket } from './transports.ts';

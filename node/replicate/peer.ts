@@ -9,7 +9,7 @@
  *   `folder-store.ts` are the others. `link.ts` puts messages on the streams of `transports.ts` and
  *   `server.ts`.
  * - On top of collections: `blobs.ts` (long values), `cuts.ts` (one agreed order), `react.ts`
- *   (rules), `prove.ts` (jobs over cuts), `merge.ts` (documents), `folder/folder.ts` (files), `repred.ts`.
+ *   (rules), `prove.ts` (jobs over cuts), `merge.ts` (documents), `folder/folder.ts` (files), `replicated-reduce.ts`.
  *
  * `index.ts` is the entry for web pages and imports nothing of Node; `node.ts` adds what Node has.
  */

@@ -18,7 +18,7 @@ import { rulesOfLane } from '../../protocol/ledger/jobs/order.ts';
 import { hiddenRules, hidesClaims, type JobRecord } from '../../protocol/ledger/jobs/record.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { digestBytes } from '../../protocol/params.ts';
-import type { DutyView } from '../contract/duty-view.ts';
+import type { DutyView } from '../api-schema/duty-view.ts';
 import type { Store, StoreChange } from '../ports.ts';
 import { type DutyRow, type DutyStatus, dutyRowCodec, lawlessWhy } from './duty-row.ts';
 import { hiddenRows } from './hidden-rows.ts';

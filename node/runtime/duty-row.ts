@@ -12,7 +12,7 @@ import {
 } from '../../protocol/codec/schema.ts';
 import { tokensMax } from '../../protocol/ledger/genesis.ts';
 import { digestBytes, heightMax, seatCountMax, waveCountMax } from '../../protocol/params.ts';
-import { type DutyState, dutyStates } from '../contract/duty-view.ts';
+import { type DutyState, dutyStates } from '../api-schema/duty-view.ts';
 
 const rowShape = struct({
   job: fixedBytes(digestBytes),

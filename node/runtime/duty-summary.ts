@@ -4,7 +4,7 @@ import type { ChainState } from '../../protocol/ledger/chain.ts';
 import { hidesClaims, type JobPlan, type JobRecord } from '../../protocol/ledger/jobs/record.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { formatRatio, type Ratio, ratio } from '../../protocol/ratio.ts';
-import { type DutySummaryView, type DutyView, dutyStates } from '../contract/duty-view.ts';
+import { type DutySummaryView, type DutyView, dutyStates } from '../api-schema/duty-view.ts';
 
 /** Maximum number of jobs in a summary: the exact probability grows with their number. */
 export const summaryJobsMax = 1_000;

@@ -1,6 +1,6 @@
 /** Executes one lane: fetches its items, runs them in the seat's own order, stores the results. */
 import { randomBytes } from 'node:crypto';
-import { foldPlanStretches, noiseSeed } from '../../protocol/algebra/noise.ts';
+import { foldPlanStretches, noiseSeed } from '../../protocol/algebra/execution-order.ts';
 import { type LaneLeaf, laneFoldFailure, subtaskLeaf } from '../../protocol/algebra/result.ts';
 import { laneTranscriptStretches } from '../../protocol/algebra/transcript.ts';
 import { type SubtaskWork, subtaskWorkStretches } from '../../protocol/algebra/work.ts';

@@ -10,7 +10,7 @@ import type { EndedJob } from '../../protocol/ledger/jobs/end.ts';
 import type { JobRecord } from '../../protocol/ledger/jobs/record.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
 import type { SealedBlock } from '../../protocol/replica/wire.ts';
-import type { DutySummaryView, DutyView } from '../contract/duty-view.ts';
+import type { DutySummaryView, DutyView } from '../api-schema/duty-view.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import type { JobPage, Submission } from '../storage/jobs.ts';
 import type { JobLabel } from './job-label.ts';

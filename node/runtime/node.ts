@@ -1,7 +1,7 @@
 /**
  * A running node: a replica of the chain with its disk, its network, and the lanes of its seat.
  *
- * `startNode` opens the parts (`parts.ts`), reads back what the store kept, and starts them in
+ * `startNode` opens the parts (`resources.ts`), reads back what the store kept, and starts them in
  * order; `stop` ends them in reverse.
  *
  * - The *driver* (`driver.ts`) is the only caller of the protocol core: it takes one input, steps
@@ -55,6 +55,7 @@ import { dutyChanges } from './duty-history.ts';
 import { judgeByChain } from './gossip-admission.ts';
 import { installHashes } from './hashes.ts';
 import type { AnwansiNode } from './node-interface.ts';
+import { faceOf } from './queries.ts';
 import {
   laneParts,
   type NodeOptions,
@@ -62,12 +63,11 @@ import {
   type Parts,
   storeDirectoryOf,
   tell,
-} from './parts.ts';
-import { faceOf } from './queries.ts';
+} from './resources.ts';
 import { answerSync, askPeers } from './sync.ts';
 
 export type { AnwansiNode, NodeEvent } from './node-interface.ts';
-export { blobDirectoryOf, type NodeOptions } from './parts.ts';
+export { blobDirectoryOf, type NodeOptions } from './resources.ts';
 
 /** Milliseconds after which things are announced, asked for, and voted again. */
 const paces = { repeatMs: 1_000, retryMs: 200, standstillMs: 3_000 };

@@ -24,8 +24,8 @@ import { dutyPageMax, readDuties } from './duty-history.ts';
 import { dutySummary } from './duty-summary.ts';
 import { jobLabels } from './job-label.ts';
 import type { AnwansiNode } from './node-interface.ts';
-import { fetch, type Parts, suite } from './parts.ts';
 import { makeReceipt, stateProofOf } from './receipts.ts';
+import { fetch, type Parts, suite } from './resources.ts';
 import { transactionAnswers } from './transactions.ts';
 
 /** Jobs that may wait here for their order: each is looked at after each final block. */

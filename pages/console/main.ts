@@ -11,9 +11,9 @@
  * `packaging/bundle.ts` makes one HTML file of this folder. Its only script is also that of the
  * worker, so that nothing is loaded or kept twice.
  */
-import { featuresOf } from '../../protocol/versions.ts';
-import './strict.ts';
+import './zod-no-eval.ts';
 
+import { featuresOf } from '../../protocol/versions.ts';
 import { byId } from '../elements.ts';
 import { showEpoch } from './epoch.ts';
 import { openForm } from './form.ts';

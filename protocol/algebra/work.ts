@@ -3,7 +3,7 @@
  *
  * A program maps items to values and combines values. Combining is commutative and associative, so
  * a subtask may be computed in any order. Each seat uses an order and a bracketing of its own
- * (`noise.ts`): seats that copy from each other, or programs that break the promise, are exposed.
+ * (`execution-order.ts`): seats that copy from each other, or programs that break the promise, are exposed.
  *
  * - *Tree A* has one salted leaf for each item: its outcome and the hash of its value.
  * - *Tree B* follows the bracketing: the hash of every intermediate value.
@@ -22,7 +22,7 @@ import { leafHash } from '../merkle/list.ts';
 import { type LeafHasher, type ListTree, listTreeStretches } from '../merkle/tree.ts';
 import { digestBytes } from '../params.ts';
 import { type Resumable, stretchHashCount } from '../steps.ts';
-import { combineEntry, itemSalt } from './noise.ts';
+import { combineEntry, itemSalt } from './execution-order.ts';
 import type { ItemFailureClass, ItemResult, SubtaskResult } from './result.ts';
 
 /** How a subtask was executed, packed: it may have 2^20 items. */

@@ -2,7 +2,7 @@
  * Evaluates a subtask: maps its items in the order of a plan and combines the values.
  *
  * - A *step* is one call of a program: its value and fuel, or the class of its failure.
- * - A *plan* (`../algebra/noise.ts`) is the order and bracketing in which one seat works.
+ * - A *plan* (`../algebra/execution-order.ts`) is the order and bracketing in which one seat works.
  * - A *fold* combines the values of subtasks to the value of a lane or a job.
  *
  * The host makes the calls, in whatever sandbox it has; this folder decides which calls there are and

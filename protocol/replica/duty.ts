@@ -1,6 +1,6 @@
 /** The duties of our seat: requests executions of drawn lanes, and handles their outcomes. */
 
-import { saltInput } from '../algebra/noise.ts';
+import { saltInput } from '../algebra/execution-order.ts';
 import { mark } from '../assert.ts';
 import { hex, sameBytes } from '../brand.ts';
 import { statementKinds } from '../job/statement.ts';

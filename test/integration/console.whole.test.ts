@@ -7,7 +7,7 @@ import type { Page, Route } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, type TestContext, test } from 'vitest';
 import type { App } from '../../node/api/app.ts';
 import { type Listening, startApi } from '../../node/api/server.ts';
-import type { JobView } from '../../node/contract/contract.ts';
+import type { JobView } from '../../node/api-schema/schemas.ts';
 import { type Embedded, startEmbedded } from '../../node/runtime/embedded.ts';
 import type { Action } from '../../protocol/account/transaction.ts';
 import { hex } from '../../protocol/brand.ts';

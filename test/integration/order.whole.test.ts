@@ -9,7 +9,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { runOn } from '../../node/cli/commands/run.ts';
 import { verify } from '../../node/cli/commands/verify.ts';
 import { type Embedded, startEmbedded } from '../../node/runtime/embedded.ts';
-import { foldPlan, noiseSeed } from '../../protocol/algebra/noise.ts';
+import { foldPlan, noiseSeed } from '../../protocol/algebra/execution-order.ts';
 import { utf8 } from '../../protocol/brand.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { eightByteProgram } from '../fixtures/programs/lawless.ts';

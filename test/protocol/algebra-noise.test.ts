@@ -4,7 +4,7 @@
 import { hash as nodeHash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { combineEntry, foldPlan, noiseSeed } from '../../protocol/algebra/noise.ts';
+import { combineEntry, foldPlan, noiseSeed } from '../../protocol/algebra/execution-order.ts';
 import { hash, installSha256, sha256, uint64 } from '../../protocol/crypto/hash.ts';
 import { laneSubtasks, subtaskItems } from '../../protocol/job/split.ts';
 import { foldDepth } from '../support/work.ts';

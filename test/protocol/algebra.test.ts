@@ -10,7 +10,7 @@ import {
   itemSalt,
   noiseSeed,
   saltInput,
-} from '../../protocol/algebra/noise.ts';
+} from '../../protocol/algebra/execution-order.ts';
 import {
   type ItemResult,
   itemFailureClasses,

@@ -2,7 +2,7 @@
 // Method: the plain functions are the oracle, on all sizes around the blocks and on mutated bytes.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { foldPlan, foldPlanStretches } from '../../protocol/algebra/noise.ts';
+import { foldPlan, foldPlanStretches } from '../../protocol/algebra/execution-order.ts';
 import { utf8 } from '../../protocol/brand.ts';
 import { tryDecode } from '../../protocol/codec/codec.ts';
 import { hashFrame } from '../../protocol/crypto/frame.ts';

@@ -1,5 +1,5 @@
 /** Execute lanes without programs: item values are numbers, and combining is addition. */
-import { foldPlan, noiseSeed } from '../../protocol/algebra/noise.ts';
+import { foldPlan, noiseSeed } from '../../protocol/algebra/execution-order.ts';
 import { type LaneLeaf, laneRoot } from '../../protocol/algebra/result.ts';
 import { sha256, uint64 } from '../../protocol/crypto/hash.ts';
 import { itemCount, type Job } from '../../protocol/job/job.ts';

@@ -2,8 +2,8 @@
 
 import { z } from 'zod';
 import { type App, createApi } from '../../node/api/app.ts';
+import type { ApiEvent, ApiParts } from '../../node/api/dependencies.ts';
 import type { StreamLimits } from '../../node/api/events.ts';
-import type { ApiEvent, ApiParts } from '../../node/api/parts.ts';
 import type { Executor } from '../../node/ports.ts';
 import type { AnwansiNode } from '../../node/runtime/node-interface.ts';
 

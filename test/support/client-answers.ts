@@ -1,7 +1,7 @@
 /** Say what a node of the contract would say, and tell what a client makes of it. */
 
+import type { JobView, Status } from '../../node/api-schema/schemas.ts';
 import { ApiError, ClientError } from '../../node/client/http.ts';
-import type { JobView, Status } from '../../node/contract/contract.ts';
 
 export const digest = 'ab'.repeat(32);
 export const status: Status = {

@@ -1,6 +1,6 @@
 /** Judge a book of duties by the blocks alone: what was drawn, said and paid. */
 
-import type { DutyView } from '../../node/contract/duty-view.ts';
+import type { DutyView } from '../../node/api-schema/duty-view.ts';
 import type { Store } from '../../node/ports.ts';
 import { type dutyChanges, readDuties } from '../../node/runtime/duty-history.ts';
 import { hex, unhex } from '../../protocol/brand.ts';

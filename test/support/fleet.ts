@@ -14,7 +14,7 @@ import {
   listenAddress,
 } from '../../node/operator/dev.ts';
 import { operatorPaths } from '../../node/operator/files.ts';
-import { storeDirectoryOf } from '../../node/runtime/parts.ts';
+import { storeDirectoryOf } from '../../node/runtime/resources.ts';
 import { openLevelStore } from '../../node/storage/level.ts';
 import { hex, unhex } from '../../protocol/brand.ts';
 import { jobId } from '../../protocol/job/job.ts';

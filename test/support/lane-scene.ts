@@ -1,6 +1,6 @@
 /** Play one lane by hand: its draws, what its seats say, the ends of its blocks. */
 
-import { saltInput } from '../../protocol/algebra/noise.ts';
+import { saltInput } from '../../protocol/algebra/execution-order.ts';
 import { openItem } from '../../protocol/algebra/transcript.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
 import { jobId, type SignedJob } from '../../protocol/job/job.ts';

@@ -1,7 +1,7 @@
 /** Build finished jobs on a bare ledger: real blocks, real statements, no consensus, no network. */
 
 import { nativeKeys, nativeSuite, rememberingSuite } from '../../node/crypto.ts';
-import { foldPlan, noiseSeed, saltInput } from '../../protocol/algebra/noise.ts';
+import { foldPlan, noiseSeed, saltInput } from '../../protocol/algebra/execution-order.ts';
 import {
   type ItemFailureClass,
   type ItemResult,

@@ -1,5 +1,10 @@
 /** Make the vectors of spec/vectors: what the functions of the specification give for some inputs. */
-import { foldPlan, itemSalt, noiseSeed, saltInput } from '../../protocol/algebra/noise.ts';
+import {
+  foldPlan,
+  itemSalt,
+  noiseSeed,
+  saltInput,
+} from '../../protocol/algebra/execution-order.ts';
 import { leafOfWork } from '../../protocol/algebra/work.ts';
 import { hex, utf8 } from '../../protocol/brand.ts';
 import { voteMessage } from '../../protocol/consensus/message.ts';

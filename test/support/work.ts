@@ -1,5 +1,5 @@
 /** Commitments to work and depths of plans, from plain values and in one step. */
-import { combineEntry } from '../../protocol/algebra/noise.ts';
+import { combineEntry } from '../../protocol/algebra/execution-order.ts';
 import type { ItemResult } from '../../protocol/algebra/result.ts';
 import { type LaneTranscript, laneTranscriptStretches } from '../../protocol/algebra/transcript.ts';
 import {

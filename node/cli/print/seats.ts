@@ -1,7 +1,7 @@
 /** Says when seats come and go: in `node status`, and after what their owners ask for. */
 
+import type { BondView } from '../../api-schema/schemas.ts';
 import type { EpochSeat, EpochView } from '../../client/http.ts';
-import type { BondView } from '../../contract/contract.ts';
 import { spanText } from '../../text.ts';
 import { table } from '../frame/output.ts';
 import { shortened } from '../shared/connect.ts';

@@ -4,8 +4,8 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { bondsOf, epochOf, seatsOwnedBy } from '../../../node/api/epoch-view.ts';
+import type { EpochView } from '../../../node/api-schema/schemas.ts';
 import { epochLines, ownState, turnText } from '../../../node/cli/print/seats.ts';
-import type { EpochView } from '../../../node/contract/contract.ts';
 import { openLog } from '../../../node/operator/log.ts';
 import { seatWords } from '../../../node/operator/seat-log.ts';
 import type { Action } from '../../../protocol/account/transaction.ts';

@@ -3,8 +3,8 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { awaitedText, jobView } from '../../../node/api/job-view.ts';
+import { type JobView, jobSchema } from '../../../node/api-schema/schemas.ts';
 import { codeEntry } from '../../../node/codes.ts';
-import { type JobView, jobSchema } from '../../../node/contract/contract.ts';
 import { nativeSha256 } from '../../../node/crypto.ts';
 import { hex } from '../../../protocol/brand.ts';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';

@@ -15,7 +15,7 @@ import {
   healthSchema,
   stateEntrySchema,
   statusSchema,
-} from '../../../node/contract/contract.ts';
+} from '../../../node/api-schema/schemas.ts';
 import { nativeSha256 } from '../../../node/crypto.ts';
 import { findingsOf } from '../../../node/operator/health-checks.ts';
 import type { AnwansiNode } from '../../../node/runtime/node-interface.ts';

@@ -3,9 +3,9 @@
 // Method: a real listener that cuts, changes and refuses; laws over lengths, cuts and flipped bits.
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { splitBlobs } from '../../../node/api-schema/blob-set.ts';
 import { checkedBlob } from '../../../node/client/blob-transfer.ts';
 import { createClient } from '../../../node/client/http.ts';
-import { splitBlobs } from '../../../node/contract/blob-set.ts';
 import { blobCid, type Cid, formatCid, listBlob } from '../../../protocol/merkle/blob.ts';
 import { all, codeOf, problem, status } from '../../support/client-answers.ts';
 import {

@@ -9,7 +9,7 @@ import { type PreparedJob, prepareJob, renewJob } from '../../../node/client/job
 import { nativeKeys } from '../../../node/crypto.ts';
 import { localNode } from '../../../node/embedded/local-node.ts';
 import { folderFiles } from '../../../node/program/files.ts';
-import { blobDirectoryOf } from '../../../node/runtime/parts.ts';
+import { blobDirectoryOf } from '../../../node/runtime/resources.ts';
 import { hex } from '../../../protocol/brand.ts';
 import { devAccountSeed } from '../../../protocol/receipt/dev.ts';
 import { createMachines, until } from '../../support/nodes.ts';

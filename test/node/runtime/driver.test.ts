@@ -6,7 +6,7 @@ import { immediate } from '../../../node/async.ts';
 import { nativeKeys, nativeSha256 } from '../../../node/crypto.ts';
 import type { StoreChange } from '../../../node/ports.ts';
 import { drive } from '../../../node/runtime/driver.ts';
-import { suite } from '../../../node/runtime/parts.ts';
+import { suite } from '../../../node/runtime/resources.ts';
 import { StorageError } from '../../../node/storage/error.ts';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { ledgerRules } from '../../../protocol/ledger/chain.ts';

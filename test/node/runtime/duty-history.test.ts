@@ -2,7 +2,7 @@
 // Method: run chains of seats that lie, lag, abstain and keep silent; an oracle reads their blocks.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { dutyStates } from '../../../node/contract/duty-view.ts';
+import { dutyStates } from '../../../node/api-schema/duty-view.ts';
 import { nativeSha256 } from '../../../node/crypto.ts';
 import { dutyChanges, readDuties } from '../../../node/runtime/duty-history.ts';
 import { hex } from '../../../protocol/brand.ts';

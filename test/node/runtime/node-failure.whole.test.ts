@@ -3,7 +3,7 @@
 // one that hears its own votes again, and then one that it has not made.
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { healthSchema, statusSchema } from '../../../node/contract/contract.ts';
+import { healthSchema, statusSchema } from '../../../node/api-schema/schemas.ts';
 import { nativeKeys } from '../../../node/crypto.ts';
 import { findingsOf } from '../../../node/operator/health-checks.ts';
 import type { Network } from '../../../node/ports.ts';

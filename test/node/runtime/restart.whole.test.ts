@@ -5,7 +5,7 @@ import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { nativeKeys, nativeSha256, nativeSuite } from '../../../node/crypto.ts';
 import type { Bucket } from '../../../node/ports.ts';
 import type { AnwansiNode } from '../../../node/runtime/node.ts';
-import { storeDirectoryOf } from '../../../node/runtime/parts.ts';
+import { storeDirectoryOf } from '../../../node/runtime/resources.ts';
 import { openLevelStore } from '../../../node/storage/level.ts';
 import { readKept } from '../../../node/storage/recovery.ts';
 import { concatBytes, hex } from '../../../protocol/brand.ts';

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Store } from '../../../node/ports.ts';
 import type { AnwansiNode } from '../../../node/runtime/node.ts';
-import { storeDirectoryOf } from '../../../node/runtime/parts.ts';
+import { storeDirectoryOf } from '../../../node/runtime/resources.ts';
 import { answerSync } from '../../../node/runtime/sync.ts';
 import { openLevelStore } from '../../../node/storage/level.ts';
 import { readBlock, readCertificate } from '../../../node/storage/records.ts';

@@ -1,7 +1,7 @@
 /** What the API is made from, and the events that it logs. */
 
-import type { Finding, Peer } from '../contract/contract.ts';
-import type { DutyView } from '../contract/duty-view.ts';
+import type { DutyView } from '../api-schema/duty-view.ts';
+import type { Finding, Peer } from '../api-schema/schemas.ts';
 import type { Executor } from '../ports.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 
