@@ -1,4 +1,3 @@
-/** Run a job on a measured network, from its options to the audited receipt. */
 import { fileURLToPath } from 'node:url';
 import { wait } from '../node/async.ts';
 import { loadProgram } from '../node/authoring/load-program.ts';
@@ -15,6 +14,7 @@ import type { Audit } from '../protocol/receipt/audit.ts';
 import { devAccountSeed } from '../protocol/receipt/dev.ts';
 import { devTrust } from '../protocol/receipt/trust.ts';
 import { defaultAdversary } from '../protocol/sampling/plan.ts';
+import { inputAt } from '../test/support/inputs.ts';
 import type { Row } from './benchmark.ts';
 import { exactly } from './measure.ts';
 import type { MeasuredNetwork } from './network.ts';
@@ -109,7 +109,7 @@ export async function runJob(network: MeasuredNetwork, options: JobOptions): Pro
     {
       program,
       parameters: options.parameters ?? '',
-      inputPath: options.inputPath ?? null,
+      input: options.inputPath === undefined ? null : await inputAt(options.inputPath),
       subtasks: options.subtasks ?? null,
       lossExponent: 9,
       adversary: denominator === 0 ? 'max' : '1/5',

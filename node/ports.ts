@@ -278,8 +278,6 @@ export type Files = {
   /** Stores bytes under a new path. */
   readonly write: (bytes: Uint8Array | AsyncIterable<Uint8Array>) => Promise<string>;
   readonly read: (path: string) => Promise<Uint8Array>;
-  /** Streams an input, which may be larger than the memory. */
-  readonly open: (path: string, signal?: AbortSignal) => AsyncIterable<Uint8Array>;
   readonly remove: (path: string) => Promise<void>;
 };
 

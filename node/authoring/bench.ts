@@ -1,4 +1,5 @@
 /** Measures a program: fuel, time and memory per item, fuel per combine. */
+
 import { statSync } from 'node:fs';
 import { placeStates } from '../executor/task.ts';
 import type { FailureClass } from '../ports.ts';
@@ -7,6 +8,7 @@ import { foreseenFailures } from '../program/forecast.ts';
 import type { FuelLimits } from '../program/fuel.ts';
 import { evenIndices, type JobItems, linesOf, placeOf } from '../program/measure.ts';
 import type { SandboxedProgram } from '../program/program.ts';
+import type { InputPaths } from './workspace.ts';
 import { type Estimate, estimateJob } from './workspace.ts';
 
 /** Minimum, median and maximum. */
@@ -54,7 +56,7 @@ export type Bench = Estimate & {
 };
 
 export type BenchOptions = {
-  readonly inputPath: string | null;
+  readonly inputPath: InputPaths;
   /** Number of items to run, evenly spread. */
   readonly itemCount: number;
   /** Run only this item; null or undefined to run several. */

@@ -1,14 +1,16 @@
 /** A temporary folder and a sandbox for a program, removed when the command ends. */
+
 import { statSync } from 'node:fs';
 import { programForm } from '../../protocol/input/form.ts';
 import { linesOfFile } from '../../protocol/input/input.ts';
 import { createExecutor } from '../executor/pool.ts';
 import type { Files } from '../ports.ts';
 import { ClientError } from '../program/error.ts';
-import { checkInput, folderFiles } from '../program/files.ts';
+import { folderFiles } from '../program/files.ts';
+import { findFiles } from '../program/find-files.ts';
 import type { FuelLimits } from '../program/fuel.ts';
 import { chooseLimits } from '../program/fuel-limits.ts';
-import { checkParameters, readInput } from '../program/input.ts';
+import { checkParameters, filesInput } from '../program/input.ts';
 import { type Items, noItems } from '../program/laws/runner.ts';
 import {
   countItems,
@@ -51,6 +53,9 @@ export async function sandboxProgram(
 
 // Writes the items of a job to files that the sandbox can read, without a network.
 
+/** Files, folders and patterns; none if the job has no input. */
+export type InputPaths = string | readonly string[] | null;
+
 /** Items, and the program with its final parameters, which may depend on the input. */
 export type OpenedInput = {
   readonly sandboxed: SandboxedProgram;
@@ -68,23 +73,24 @@ export type OpenedInput = {
  */
 export async function openItems(
   sandboxed: SandboxedProgram,
-  inputPath: string | null,
+  inputPaths: InputPaths,
 ): Promise<OpenedInput> {
   const { program, files, signal } = sandboxed;
+  const named = [inputPaths ?? []].flat();
   if (program.exports.generates) {
-    if (inputPath !== null)
-      throw new ClientError({ code: 'INPUT_NEEDLESS', program: program.name });
+    if (named.length > 0) throw new ClientError({ code: 'INPUT_NEEDLESS', program: program.name });
     return { sandboxed, items: { ...noItems, count: await countItems(sandboxed) }, notes: [] };
   }
-  if (inputPath === null) return { sandboxed, items: noItems, notes: [] };
-  await checkInput(inputPath);
+  if (named.length === 0) return { sandboxed, items: noItems, notes: [] };
+  const input = filesInput(await findFiles(named));
+  const origins: (string | undefined)[] = [];
   const paths: string[] = [];
   const lines: number[] = [];
   const given = { parameters: sandboxed.parameters, program: program.bytes, signal };
-  const input = { ...given, path: inputPath, open: files.open };
-  const { parameters, notes, reading, isReformed } = await readInput(
-    input,
-    async ({ bytes, line }) => {
+  const { parameters, notes, reading, isReformed } = await input.read(
+    given,
+    async ({ bytes, line, file }) => {
+      origins.push(file);
       paths.push(await files.write(bytes));
       lines.push(line);
     },
@@ -92,6 +98,7 @@ export async function openItems(
   const items: Items = {
     ...fileItems(paths, files),
     line: (index) => lines[index]!,
+    file: (index) => origins[index],
     isReformed,
   };
   return { sandboxed: { ...sandboxed, parameters }, items, notes, reading };
@@ -153,11 +160,11 @@ export type Estimate = {
  */
 export async function estimateJob(
   sandboxed: SandboxedProgram,
-  inputPath: string | null,
+  inputPaths: InputPaths,
   wished: Partial<FuelLimits>,
   only: number | null = null,
 ): Promise<Estimate> {
-  const opened = await openItems(sandboxed, inputPath);
+  const opened = await openItems(sandboxed, inputPaths);
   if (opened.items.count === 0)
     throw new ClientError({ code: 'INPUT_MISSING', program: sandboxed.program.name });
   const items = sizedItems(opened.items);
@@ -181,7 +188,7 @@ export async function estimateItems(
 }
 
 /** Items with their sizes and offsets in the input. */
-export function sizedItems({ count, source, line, isReformed = false }: Items): JobItems {
+export function sizedItems({ count, source, line, file, isReformed = false }: Items): JobItems {
   const starts: number[] = [];
   let [bytes, largest, most] = [0, 0, 0];
   for (let index = 0; index < count; index++) {
@@ -199,6 +206,7 @@ export function sizedItems({ count, source, line, isReformed = false }: Items): 
     source,
     start: (index) => starts[index]!,
     size: (index) => (starts[index + 1] ?? bytes) - starts[index]!,
+    file,
     isReformed,
     ...(line === undefined ? {} : { line }),
   };

@@ -27,7 +27,7 @@ import type { Executor, Files } from '../ports.ts';
 import { ClientError } from '../program/error.ts';
 import type { FuelLimits } from '../program/fuel.ts';
 import { chooseLimits } from '../program/fuel-limits.ts';
-import { checkParameters, type InputOf, type ReadInput, readInput } from '../program/input.ts';
+import { checkParameters, type InputOf, type JobInput, type ReadInput } from '../program/input.ts';
 import {
   countItems,
   type JobItems,
@@ -45,7 +45,7 @@ export type JobOptions = {
   readonly program: Program;
   /** JSON text, passed to the program unchanged; empty without parameters. */
   readonly parameters: string;
-  readonly inputPath: string | null;
+  readonly input: JobInput | null;
   readonly subtasks: number | null;
   readonly lossExponent: number;
   /** `none`: one seat a lane runs the job, and nothing is checked. `exact` if it is left out. */
@@ -61,6 +61,8 @@ export type JobOptions = {
   readonly fuel?: Partial<FuelLimits>;
   /** Submit the job even if the measurement predicts a failure. */
   readonly unchecked?: boolean;
+  /** Anwansi made the program's `combine`, and the cut is part of the question: neither is tested. */
+  readonly isLawful?: boolean;
 };
 
 /** A job that is ready to be submitted, with its measurement. */
@@ -90,11 +92,11 @@ const subtaskCountDefault = 256;
 const usualFeeFactor = 8n;
 
 /** Whether a program generates its items. @throws ClientError INPUT_MISSING, INPUT_NEEDLESS */
-export function isGenerated({ program, inputPath }: JobOptions): boolean {
+export function isGenerated({ program, input }: JobOptions): boolean {
   const generates = program.exports.generates;
-  if (inputPath === null && !generates)
+  if (input === null && !generates)
     throw new ClientError({ code: 'INPUT_MISSING', program: program.name });
-  if (inputPath !== null && generates)
+  if (input !== null && generates)
     throw new ClientError({ code: 'INPUT_NEEDLESS', program: program.name });
   return generates;
 }
@@ -116,7 +118,7 @@ export async function prepareJob(
   { gateway, executor, files, keys }: Submitter,
   signal: AbortSignal,
 ): Promise<PreparedJob> {
-  const { program, inputPath } = wish;
+  const { program, input } = wish;
   const generated = isGenerated(wish);
   const given = checkParameters(wish.parameters);
   const programCid = await gateway.putBlob(program.bytes, signal);
@@ -128,16 +130,17 @@ export async function prepareJob(
     const items = await jobItems(read, { gateway, files }, signal, () => countItems(sandboxed));
     const measured = await measureJob(sandboxed, items, wished);
     // Their own tests show that the example programs do not depend on the cut.
-    const isTried = read !== null && !program.bundled && wish.unchecked !== true;
+    const isTried = read !== null && !(program.bundled || wish.unchecked || wish.isLawful);
     const cutFault = isTried ? await trySmallerCut(sandboxed, items, measured) : null;
     return { parameters, items, measured, cutFault };
   };
   let measuring: ReturnType<typeof measure> | undefined;
   const list =
-    generated || inputPath === null
+    generated || input === null
       ? null
       : await storeInput(
-          { path: inputPath, open: files.open, program: program.bytes, parameters: given, signal },
+          input,
+          { program: program.bytes, parameters: given, signal },
           gateway,
           (read) => (measuring = measure(read)),
         );
@@ -270,7 +273,7 @@ async function jobItems(
     const source = (index: number) => ({ kind: 'generated', index }) as const;
     return { count: await count(), bytes: null, largest: null, source };
   }
-  const { cids, bytes, largest, starts, lines, isReformed, first } = list;
+  const { cids, bytes, largest, starts, lines, paths, isReformed, first } = list;
   const source = async (index: number) => {
     const held = first[index];
     const path = held === undefined ? gateway.file(cids[index]!, signal) : files.write(held);
@@ -279,7 +282,8 @@ async function jobItems(
   const start = (index: number): number => starts[index]!;
   const size = (index: number): number => starts[index + 1]! - starts[index]!;
   const line = (index: number): number => lines[index]!;
-  return { count: lines.length, bytes, largest, source, start, size, line, isReformed };
+  const file = (index: number) => paths[index];
+  return { count: lines.length, bytes, largest, source, start, size, line, file, isReformed };
 }
 
 // Uploads an input as items, without holding all of it in memory.
@@ -302,6 +306,8 @@ type CutInput = ReadInput & {
   readonly first: readonly Uint8Array[];
   /** Line of the file in which each item begins. */
   readonly lines: readonly number[];
+  /** That file, where there are several. */
+  readonly paths: readonly (string | undefined)[];
 };
 
 /** Bytes of small items that are uploaded together. */
@@ -316,14 +322,16 @@ const firstBytesMax = 8 * 1024 * 1024;
  * @throws ClientError, InputError, errors of the gateway and of `meanwhile`
  */
 export async function storeInput(
-  input: InputOf,
+  input: JobInput,
+  job: InputOf,
   gateway: Gateway,
   meanwhile: (read: CutInput) => Promise<unknown> = async () => undefined,
 ): Promise<ItemList> {
-  const { signal = new AbortController().signal } = input;
+  const { signal = new AbortController().signal } = job;
   const cids: Cid[] = [];
   const starts: number[] = [];
   const lines: number[] = [];
+  const paths: (string | undefined)[] = [];
   const first: Uint8Array[] = [];
   let [largest, largestBytes, end] = [0, 0, 0];
   const puts = boundedPuts(gateway, signal, (first, stored) => {
@@ -341,11 +349,12 @@ export async function storeInput(
   let cut: CutInput;
   let beside: Promise<unknown> = Promise.resolve();
   try {
-    const read = await readInput(input, async ({ bytes, line, start }) => {
+    const read = await input.read(job, async ({ bytes, line, start, file }) => {
       if (bytes.length > largestBytes) [largest, largestBytes] = [starts.length, bytes.length];
       const isSmall = bytes.length <= smallBlobBytesMax;
       if (!isSmall) await putHeld();
       lines.push(line);
+      paths.push(file);
       starts.push(start);
       end = start + bytes.length;
       if (starts.length <= measuredCountMax && end <= firstBytesMax) first.push(bytes);
@@ -357,7 +366,7 @@ export async function storeInput(
     await putHeld();
     await puts.settled();
     puts.check();
-    cut = { ...read, cids, largest, starts: [...starts, end], lines, first };
+    cut = { ...read, cids, largest, starts: [...starts, end], lines, paths, first };
     beside = meanwhile(cut);
     beside.catch(() => undefined); // Awaited below.
     for (const at of postponed) await puts.add(at, [first[at]!]);

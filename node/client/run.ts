@@ -13,6 +13,7 @@
  * Each step is reported as an event. Nothing here prints or imports anything of Node, so that the
  * command line and web pages use the same code.
  */
+
 import { hex } from '../../protocol/brand.ts';
 import { portableSuite } from '../../protocol/crypto/signature.ts';
 import type { CryptoSuite, SeatKeys } from '../../protocol/crypto/suite.ts';
@@ -31,6 +32,7 @@ import { type FiledExecutor, threadExecutor } from '../executor/thread.ts';
 import { ClientError, rejected } from '../program/error.ts';
 import { refuseForeseen } from '../program/forecast.ts';
 import { limitsOf, usualFee } from '../program/fuel.ts';
+import { filesInput, type InputData, memoryFile } from '../program/input.ts';
 import type { Program } from '../program/program.ts';
 import { type SettledReceipt, settleReceipt } from '../program/result.ts';
 import { followJob, type JobProgress, type Renewal } from './follow.ts';
@@ -125,7 +127,7 @@ export type JobRequest = {
   /** The WebAssembly module that `anwansi program build` makes. */
   readonly program: Uint8Array;
   /** The input, which is split into items; omitted if the program generates its items. */
-  readonly input?: Uint8Array | AsyncIterable<Uint8Array> | undefined;
+  readonly input?: InputData | undefined;
   /** Parameters of the program: a value, or JSON text. */
   readonly params?: string | object | undefined;
   /**
@@ -247,8 +249,7 @@ async function runToEnd(
   const lossExponent = isChecked ? lossExponentOf(loss) : lossExponentMin;
   // A copy, because the slices of a Node Buffer share its memory.
   const program = programOf(new Uint8Array(request.program));
-  // Only the input is opened as a stream; it may be larger than the memory.
-  const files = { ...executor.files, open: () => piecesOf(input ?? new Uint8Array()) };
+  const { files } = executor;
   // Waits for a node that restarts while the job runs.
   const jobName = request.name;
   const gateway = await remoteGateway(node, { files, signal, jobName, patience: {} });
@@ -258,7 +259,7 @@ async function runToEnd(
     program,
     parameters: parametersOf(request.params),
     // Errors name it: “the input of the job is empty”.
-    inputPath: input === undefined ? null : 'of the job',
+    input: input === undefined ? null : filesInput([memoryFile('of the job', input)]),
     subtasks: null,
     lossExponent,
     tier: isChecked ? 'exact' : 'none',
@@ -354,15 +355,4 @@ function adversaryOf(share: JobRequest['adversary'], seats: number): AdversaryNa
   const word = adversaryWords[(adversaryDenominators as readonly number[]).indexOf(denominator)];
   if (word !== undefined) return word;
   throw new RangeError("adversary: expected 0.05, 0.1, 0.2 or 'max'");
-}
-
-/** Bytes of an input that are processed at once, so that a page stays responsive. */
-const pieceBytes = 1024 * 1024;
-
-async function* piecesOf(
-  input: Uint8Array | AsyncIterable<Uint8Array>,
-): AsyncGenerator<Uint8Array, void, undefined> {
-  if (!(input instanceof Uint8Array)) yield* input;
-  else
-    for (let at = 0; at < input.length; at += pieceBytes) yield input.subarray(at, at + pieceBytes);
 }

@@ -72,9 +72,6 @@ export function threadExecutor(): FiledExecutor {
         return path;
       },
       read: async (path) => bytesAt(path),
-      open: async function* (path) {
-        yield bytesAt(path);
-      },
       remove: async (path) => void kept.delete(path),
     },
     close: async () => kept.clear(),

@@ -64,6 +64,7 @@ export type ClientErrorDetail = Readonly<
   | { code: 'INPUT_NEEDLESS'; program: string }
   | { code: 'INPUT_NOT_FOUND'; path: string }
   | { code: 'INPUT_UNREADABLE'; path: string; reason: string }
+  | { code: 'INPUT_DAMAGED'; path: string; format: string }
   | { code: 'INPUT_IS_DIRECTORY'; path: string }
   | { code: 'INPUT_EMPTY'; path: string }
   /** Whether any parameters were given. */
@@ -132,8 +133,10 @@ function describe(detail: ClientErrorDetail): string {
       return `there is no input ${detail.path}`;
     case 'INPUT_UNREADABLE':
       return `the input ${detail.path} cannot be read: ${detail.reason}`;
+    case 'INPUT_DAMAGED':
+      return `the input ${detail.path} begins as ${detail.format} does, but is damaged or cut off`;
     case 'INPUT_IS_DIRECTORY':
-      return `the input ${detail.path} is a directory, expected a file`;
+      return `the input ${detail.path} is a directory without files`;
     case 'INPUT_EMPTY':
       return `the input ${detail.path} is empty: there is nothing to compute`;
     case 'COUNT_FAILED':

@@ -32,6 +32,8 @@ export type ItemPlace = {
   readonly head: Uint8Array;
   /** The line in which it starts, if byte positions do not refer to the file as given; else null. */
   readonly line: number | null;
+  /** The file that it is of, where there are several. */
+  readonly file?: string;
 };
 
 /** A range of whole lines that fails by itself in the same way as its item. */

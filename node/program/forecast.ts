@@ -103,7 +103,7 @@ export function itemText(item: Pick<MeasuredItem, 'index' | 'place' | 'lines'>):
   const where =
     place.line === null
       ? `bytes ${start} to ${last} of the input`
-      : `from line ${place.line} of the input`;
+      : `from line ${place.line} of ${place.file ?? 'the input'}`;
   if (lines !== null) return `item ${index}, ${where},`;
   const some = head.subarray(0, shownMax);
   const begins = shownBytes(bytes > shownMax ? wholeLetters(some) : some);

@@ -6,12 +6,13 @@ import type { InputCopy } from '../../protocol/receipt/question.ts';
 import { receiptCodec } from '../../protocol/receipt/receipt.ts';
 import { ProgramError } from '../../protocol/wasm/error.ts';
 import { ClientError } from './error.ts';
-import { type InputOf, readInput } from './input.ts';
+import { filesInput, type InputFile } from './input.ts';
 
 /** @param keep - Gets each item, for a reader who wants to execute some again. */
 export async function readInputCopy(
   receiptBytes: Uint8Array,
-  file: Pick<InputOf, 'path' | 'open' | 'signal'>,
+  files: readonly InputFile[],
+  signal?: AbortSignal,
   keep?: (item: Uint8Array) => Promise<void>,
 ): Promise<InputCopy> {
   const cids: Uint8Array[] = [];
@@ -20,8 +21,8 @@ export async function readInputCopy(
   if (receipt === null || receipt.job.job.input.kind === 'generated') return { cids };
   const { parameters, input } = receipt.job.job;
   try {
-    const read = await readInput(
-      { ...file, program: receipt.program, parameters },
+    const read = await filesInput(files).read(
+      { program: receipt.program, parameters, signal },
       async ({ bytes }) => {
         await keep?.(bytes);
         // One item too many is enough, also of an input without an end.
@@ -30,8 +31,8 @@ export async function readInputCopy(
     );
     return { cids, notes: [...(read.reading === null ? [] : [read.reading]), ...read.notes] };
   } catch (error) {
-    const isEmpty = error instanceof ClientError && error.code === 'INPUT_EMPTY';
-    if (error instanceof InputError || error instanceof ProgramError || isEmpty)
+    const isUnread = error instanceof ClientError && /^INPUT_(EMPTY|DAMAGED)$/.test(error.code);
+    if (error instanceof InputError || error instanceof ProgramError || isUnread)
       return { refusal: error.message };
     throw error;
   }

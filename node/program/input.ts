@@ -1,25 +1,41 @@
-/** The input of a job, read from a file or a pipe and cut into items for its program. */
-import { programForm } from '../../protocol/input/form.ts';
+/** The input of a job: files, read one after the other and cut into items for its program. */
+import { InputError } from '../../protocol/input/error.ts';
+import { isColumnForm, programForm } from '../../protocol/input/form.ts';
 import { InputReader, linesOfFile } from '../../protocol/input/input.ts';
-import { parameterBytesMax } from '../../protocol/params.ts';
-import type { Files } from '../ports.ts';
+import { itemCountMax, parameterBytesMax } from '../../protocol/params.ts';
 import { ClientError } from './error.ts';
+import { unpacked } from './unpack.ts';
 
-/** What is read for which program. */
-export type InputOf = {
+/** A file on a disk, in a page or in memory. It may be larger than the memory. */
+export type InputFile = {
+  /** What messages call it. */
   readonly path: string;
-  readonly open: Files['open'];
+  /** Its path below the folder that was given, with slashes; the base name of a single file. */
+  readonly name: string;
+  /** Null for a stream. */
+  readonly bytes: number | null;
+  readonly open: (signal?: AbortSignal) => AsyncIterable<Uint8Array>;
+  /** A range of it; absent for a stream. */
+  readonly slice?: (start: number, end: number) => Promise<Uint8Array>;
+};
+
+/** For which job an input is read. */
+export type InputOf = {
   /** The program's bytes. */
   readonly program: Uint8Array;
   readonly parameters: Uint8Array;
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
+  /** Told of the bytes of each piece that was read from a file. */
+  readonly onRead?: ((bytes: number) => void) | undefined;
 };
 
-/** An item, and where it begins: its line in the file, from 1, and its byte in what was read. */
+/** An item, and where it begins: its line in its file, from 1, and its byte in all that was read. */
 export type ReadItem = {
   readonly bytes: Uint8Array;
   readonly line: number;
   readonly start: number;
+  /** The path of its file, where there are several. */
+  readonly file?: string | undefined;
 };
 
 /** What is known once the input was read to its end. */
@@ -32,44 +48,147 @@ export type ReadInput = {
   readonly reading: string | null;
   /** Whether the file was read into another form, so that bytes are not counted in it. */
   readonly isReformed: boolean;
-  /** Bytes of the file. */
+  /** Bytes of the files. */
   readonly bytes: number;
 };
 
-/**
- * Hands over the items of an input one by one, so that it is never held whole. Ends early once
- * `keep` returns false.
- * @throws ClientError INPUT_EMPTY, InputError, ProgramError; what `keep` throws
- */
-export async function readInput(
-  { path, open, program, parameters, signal }: InputOf,
+export type JobInput = {
+  readonly files: readonly InputFile[];
+  /**
+   * Hands over the items one by one, so that the input is never held whole. Ends early once `keep`
+   * returns false.
+   * @throws ClientError INPUT_EMPTY, InputError, ProgramError; what `keep` throws
+   */
+  readonly read: (job: InputOf, keep: (item: ReadItem) => Promise<unknown>) => Promise<ReadInput>;
+};
+
+/** Files in the form that the program declares. Each is cut by itself. */
+export function filesInput(files: readonly InputFile[]): JobInput {
+  return { files, read: (job, keep) => readFiles(files, job, keep) };
+}
+
+async function readFiles(
+  files: readonly InputFile[],
+  job: InputOf,
   keep: (item: ReadItem) => Promise<unknown>,
 ): Promise<ReadInput> {
-  const reader = new InputReader(program, parameters);
-  const form = programForm(program);
-  let [count, lines, start, bytes] = [0, 0, 0, 0];
-  const keepAll = async (items: readonly Uint8Array[]): Promise<boolean> => {
-    for (const item of items) {
-      count += 1;
-      const line = reader.firstLine() + lines;
-      if ((await keep({ bytes: item, line, start })) === false) return false;
-      lines += linesOfFile(item, form);
-      start += item.length;
-    }
-    return true;
-  };
+  const form = programForm(job.program);
   const isReformed = form.kind !== 'bytes';
-  const read = (): ReadInput => {
-    const told = { notes: reader.notes(), reading: reader.reading() };
-    return { parameters: reader.parameters(), ...told, isReformed, bytes };
-  };
-  for await (const chunk of open(path, signal)) {
-    bytes += chunk.length;
-    if (!(await keepAll(reader.push(chunk)))) return read();
+  const notes: string[] = [];
+  let [count, start, bytes] = [0, 0, 0];
+  let parameters: Uint8Array | null = null;
+  let reading: string | null = null;
+  let goesOn = true;
+  for (const one of files) {
+    const file = files.length > 1 ? one.path : undefined;
+    const reader = new InputReader(job.program, job.parameters);
+    let lines = 0;
+    const keepAll = async (items: readonly Uint8Array[]): Promise<void> => {
+      for (const item of items) {
+        if (++count > itemCountMax)
+          throw new InputError({ code: 'INPUT_TOO_MANY_ITEMS', itemCountMax });
+        goesOn =
+          (await keep({ bytes: item, line: reader.firstLine() + lines, start, file })) !== false;
+        if (!goesOn) return;
+        lines += linesOfFile(item, form);
+        start += item.length;
+      }
+    };
+    const before = count;
+    const pieces = counted(one.open(job.signal), (length) => {
+      bytes += length;
+      job.onRead?.(length);
+    });
+    await naming(file, async () => {
+      for await (const piece of isReformed ? unpacked(pieces, one.path) : pieces) {
+        await keepAll(reader.push(piece));
+        if (!goesOn) return;
+      }
+      await keepAll(reader.finish());
+    });
+    if (count === before) continue;
+    notes.push(...reader.notes().map((note) => (file === undefined ? note : `${file}: ${note}`)));
+    reading ??= reader.reading();
+    const own = reader.parameters();
+    parameters =
+      parameters === null || !isColumnForm(form)
+        ? own
+        : agreed(parameters, own, form.digits, one.path);
+    if (!goesOn) break;
   }
-  await keepAll(reader.finish());
-  if (count === 0) throw new ClientError({ code: 'INPUT_EMPTY', path });
-  return read();
+  if (parameters === null) throw new ClientError({ code: 'INPUT_EMPTY', path: pathsOf(files) });
+  return { parameters, notes: fewNotes(notes), reading, isReformed, bytes };
+}
+
+export async function* counted(
+  pieces: AsyncIterable<Uint8Array>,
+  tell: (bytes: number) => void,
+): AsyncGenerator<Uint8Array, void, undefined> {
+  for await (const piece of pieces) {
+    tell(piece.length);
+    yield piece;
+  }
+}
+
+/** Runs the reading of one file, and puts its path before what is wrong with it. */
+export async function naming<T>(path: string | undefined, read: () => Promise<T>): Promise<T> {
+  try {
+    return await read();
+  } catch (error) {
+    if (error instanceof InputError && path !== undefined)
+      error.message = `${path}: ${error.message}`;
+    throw error;
+  }
+}
+
+/** The files of an input, for a message. */
+export function pathsOf(files: readonly InputFile[]): string {
+  const [{ path = '' } = {}, ...others] = files;
+  return others.length === 0 ? path : `${path} and ${others.length} more`;
+}
+
+/** A folder may have the same to say of thousands of files. */
+const noteCountMax = 20;
+
+export function fewNotes(notes: readonly string[]): readonly string[] {
+  const more = notes.length - noteCountMax;
+  return more <= 0
+    ? notes
+    : [...notes.slice(0, noteCountMax), `and ${more} more notes of this kind`];
+}
+
+/** A job has one set of parameters: its files may differ only in their decimal places. */
+function agreed(one: Uint8Array, other: Uint8Array, digits: string, path: string): Uint8Array {
+  const [first, second] = [one, other].map((bytes) => {
+    const { [digits]: places = 0, ...rest } =
+      JSON.parse(new TextDecoder().decode(bytes) || '{}') ?? {};
+    return { places, rest: JSON.stringify(rest) };
+  });
+  if (first!.rest === second!.rest) return second!.places > first!.places ? other : one;
+  const reason =
+    `${path} has its column or its titles in another place than the files before it ` +
+    `(${second!.rest}, not ${first!.rest}): run it as a job of its own, or use \`anwansi sql\``;
+  throw new InputError({ code: 'INPUT_HEADER', reason });
+}
+
+/** Bytes of a file in memory that are processed at once, so that a page stays responsive. */
+const pieceBytes = 1024 * 1024;
+
+/** What programs and pages have of a file. A stream can be read once. */
+export type InputData = Uint8Array | Blob | AsyncIterable<Uint8Array>;
+
+export function memoryFile(name: string, data: InputData): InputFile {
+  if (!(data instanceof Uint8Array || data instanceof Blob))
+    return { path: name, name, bytes: null, open: () => data };
+  const bytes = data instanceof Blob ? data.size : data.length;
+  const slice = async (start: number, end: number): Promise<Uint8Array> =>
+    data instanceof Blob
+      ? new Uint8Array(await data.slice(start, end).arrayBuffer())
+      : data.subarray(start, end);
+  async function* open(): AsyncGenerator<Uint8Array, void, undefined> {
+    for (let at = 0; at < bytes; at += pieceBytes) yield await slice(at, at + pieceBytes);
+  }
+  return { path: name, name, bytes, open, slice };
 }
 
 /** Checks that parameters are JSON; they are never parsed for the program. @throws ClientError */

@@ -21,6 +21,8 @@ export type JobItems = {
   readonly size?: (index: number) => number;
   /** Line of the file in which an item begins, from 1; absent if unknown. */
   readonly line?: (index: number) => number;
+  /** The path of that file, where there are several. */
+  readonly file?: ((index: number) => string | undefined) | undefined;
   /** Whether the file was converted, so that offsets do not apply to it. */
   readonly isReformed?: boolean;
   /** The items to run, in ascending order. Default: an even selection. */
@@ -248,17 +250,29 @@ export async function firstFailing(
 
 /** Where an item lies in the input, and its first bytes; null if it is generated. */
 export async function placeOf(
-  { start, line, isReformed = false }: Pick<JobItems, 'start' | 'line' | 'isReformed'>,
+  {
+    start,
+    line,
+    file,
+    isReformed = false,
+  }: Pick<JobItems, 'start' | 'line' | 'file' | 'isReformed'>,
   source: ItemSource,
   index: number,
   files: Pick<Files, 'read'>,
 ): Promise<ItemPlace | null> {
   if (source.kind === 'generated') return null;
   const bytes = await files.read(source.path);
-  const begins = isReformed && line !== undefined ? line(index) : null;
+  const path = file?.(index);
+  const begins = (isReformed || path !== undefined) && line !== undefined ? line(index) : null;
   // A copy, so that the rest of a large item can be freed.
   const head = bytes.slice(0, headBytesMax);
-  return { start: start?.(index) ?? 0, bytes: bytes.length, head, line: begins };
+  return {
+    start: start?.(index) ?? 0,
+    bytes: bytes.length,
+    head,
+    line: begins,
+    ...(path && { file: path }),
+  };
 }
 
 /** Folds values from left to right and renders the result. */

@@ -15,7 +15,7 @@ import {
   writeProved,
 } from '../../node/cli/shared/audit-files.ts';
 import { nativeSuite } from '../../node/crypto.ts';
-import { checkInput, openFile } from '../../node/program/files.ts';
+import { findFiles } from '../../node/program/find-files.ts';
 import { readInputCopy } from '../../node/program/input-copy.ts';
 import { systemRefusal } from '../../node/system-error.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
@@ -34,7 +34,7 @@ Verifies a receipt or a state proof offline and renders the proved result.
 It cannot execute subtasks again; \`anwansi verify --reexecute\` can.
 
   --trust FILE|dev  Trust file with the network and your policy; dev for a development network.
-  --input FILE      Your copy of the input; the job must have run on it.
+  --input PATH      Your copy of the input: a file, a folder or a pattern in quotes.
   --program FILE    Your copy of the built program, or its folder; the job must have run it.
   --out FILE        Output file for the verified result.
   --source FILE     Output file for the source inside a JavaScript program.
@@ -87,9 +87,9 @@ async function verify(args: readonly string[], output: Output): Promise<number> 
     refuseJobOptions(file, { input: path, program: values.program, source });
     return tellStateProof(auditStateProof(bytes, trust, clock), output);
   }
-  if (path !== null) await checkInput(path);
+  const files = path === null ? null : await findFiles([path]);
   const program = values.program === undefined ? null : await readModule(values.program);
-  const input = path === null ? undefined : await readInputCopy(bytes, { path, open: openFile });
+  const input = files === null ? undefined : await readInputCopy(bytes, files);
   const audit = auditReceipt(bytes, trust, { ...clock, input, program: program?.bytes });
   const fold = await foldAndRender(audit.work, { workerSource, startWorker: startThread });
   const audited = { audit, conclusion: concludeAudit(audit, { fold }) };

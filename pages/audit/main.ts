@@ -8,7 +8,9 @@
  * `packaging/bundle.ts` makes one HTML file of this folder. It puts in the worker's source, and the
  * meanings of the codes.
  */
+
 import { foldAndRender } from '../../node/browser/executor.ts';
+import { memoryFile } from '../../node/program/input.ts';
 import { readInputCopy } from '../../node/program/input-copy.ts';
 import { savedText } from '../../node/saved-text.ts';
 import { hex, sameBytes, utf8 } from '../../protocol/brand.ts';
@@ -152,8 +154,8 @@ async function reportOf(name: string, bytes: Uint8Array, given: Copies): Promise
   const clock = { nowMs: Date.now() };
   if (proofKindOf(bytes) === 'state-proof')
     return stateReport(auditStateProof(bytes, believed, clock));
-  const open = () => chunksOf(given.input!);
-  const input = given.input && (await readInputCopy(bytes, { path: given.input.name, open }));
+  const input =
+    given.input && (await readInputCopy(bytes, [memoryFile(given.input.name, given.input)]));
   const program = given.program && new Uint8Array(await given.program.arrayBuffer());
   const found = auditReceipt(bytes, believed, { ...clock, input, program });
   const fold = await foldAndRender(found.work, { workerSource });
@@ -162,12 +164,6 @@ async function reportOf(name: string, bytes: Uint8Array, given: Copies): Promise
     program: given.program?.name ?? null,
     howToGive: { input: 'drop yours on this page', program: 'drop yours on this page to compare' },
   });
-}
-
-async function* chunksOf(file: File): AsyncIterable<Uint8Array> {
-  const chunkBytes = 1024 * 1024;
-  for (let at = 0; at < file.size; at += chunkBytes)
-    yield new Uint8Array(await file.slice(at, at + chunkBytes).arrayBuffer());
 }
 
 function showTrust(): void {

@@ -2,7 +2,7 @@
 // ends with the right code and without a stack, and the network runs the next job.
 // Method: hostile programs, inputs and options, all at once, on one network of four real hosts;
 // then a good job on the same network. Receipts of failed jobs are verified.
-import { readdirSync, truncateSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { runOn } from '../../node/cli/commands/run.ts';
@@ -30,6 +30,7 @@ beforeAll(async () => {
   for (const [name, bytes] of Object.entries(programs)) writeFileSync(file(`${name}.wasm`), bytes);
   writeFileSync(file('harmless.wasm'), harmlessProgram);
   writeFileSync(file('empty'), '');
+  mkdirSync(file('hollow'));
   writeFileSync(file('text'), 'one two three');
   writeFileSync(file('one-word'), Buffer.alloc(itemBytesMax + 1, 'a'));
   writeFileSync(file('huge.wasm'), '');
@@ -108,7 +109,13 @@ const rows: readonly Row[] = [
   ['no such input', ['wordcount', '--input', 'none'], 'INPUT_NOT_FOUND', 3, 'none'],
   ['an empty input', ['wordcount', '--input', 'empty'], 'INPUT_EMPTY', 2, 'is empty'],
   ['an empty device', ['wordcount', '--input', '/dev/null'], 'INPUT_EMPTY', 2, 'is empty'],
-  ['a directory', ['wordcount', '--input', '.'], 'INPUT_IS_DIRECTORY', 2, 'is a directory'],
+  [
+    'a directory without files',
+    ['wordcount', '--input', 'hollow'],
+    'INPUT_IS_DIRECTORY',
+    2,
+    'is a directory',
+  ],
   ['one endless word', ['wordcount', '--input', 'one-word'], 'INPUT_UNSPLITTABLE', 2, 'to cut'],
   ['a needless input', ['primes', '--input', 'text'], 'INPUT_NEEDLESS', 2, 'takes no input'],
   ['no JSON', ['primes', '--params', '{"from":'], 'PARAMETERS_NOT_JSON', 2, 'is not JSON'],

@@ -235,7 +235,7 @@ describe('verify', () => {
       const saved = join(texts.directory, 'saved.txt');
       writeFileSync(saved, `\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le');
       const packed = join(texts.directory, 'packed.gz');
-      writeFileSync(packed, gzipSync(text));
+      writeFileSync(packed, gzipSync(gzipSync(text)));
       const [good, wrong, unread, none] = await Promise.all([
         verify([...given, '--input', saved]),
         verify([...given, '--input', other]),

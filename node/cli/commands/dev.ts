@@ -13,7 +13,9 @@ import { fired } from '../../async.ts';
 import { bundledProgram, loadProgram } from '../../authoring/load-program.ts';
 import type { JobOptions } from '../../client/job.ts';
 import type { DevLayout } from '../../operator/dev.ts';
+import { findFiles } from '../../program/find-files.ts';
 import { usualFee } from '../../program/fuel.ts';
+import { filesInput } from '../../program/input.ts';
 import { shellWord } from '../../text.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { CliError, exitCodes, usageError } from '../frame/error.ts';
@@ -162,13 +164,13 @@ export const demo = defineCommand({
   summary: 'Count primes, then the words of the specification, and verify both receipts.',
   examples: [['anwansi demo', 'Seven validators in one process; takes half a minute.']],
   run: async (context) => {
-    const { embeddedGround, startNetwork } = await import('../shared/run-job.ts');
+    const { embeddedConnection, startNetwork } = await import('../shared/run-job.ts');
     const { output } = context;
     const folder = scratchFolder(context);
     const text = join(folder, 'spec.md');
     const words = await writeSpecification(text);
     const wish = { seats: 7, faulty: 0, fault: null, seed: null, looking: false };
-    const ground = await embeddedGround(await startNetwork(wish, context), context);
+    const ground = await embeddedConnection(await startNetwork(wish, context), context);
     const common = { subtasks: null, lossExponent: 9, adversary: '1/5', fee: usualFee } as const;
     output.note(`\nprimes below ${primesBelow}`);
     const primes = await runAndVerify(
@@ -176,7 +178,7 @@ export const demo = defineCommand({
         ...common,
         program: await loadProgram(bundledProgram('primes'), context.resolvePath),
         parameters: `{"from":0,"to":${primesBelow}}`,
-        inputPath: null,
+        input: null,
       },
       join(folder, 'primes.receipt'),
       ground,
@@ -189,7 +191,7 @@ export const demo = defineCommand({
         ...common,
         program: await loadProgram(bundledProgram('wordcount'), context.resolvePath),
         parameters: '',
-        inputPath: text,
+        input: filesInput(await findFiles([text])),
       },
       join(folder, 'words.receipt'),
       ground,
@@ -215,7 +217,10 @@ async function runAndVerify(
 ): Promise<{ readonly job: FinishedJob; readonly text: string }> {
   const { finishAndPrint, submitAndPrint } = await import('../shared/run-job.ts');
   const { passLaws } = await import('../shared/law-check.ts');
-  const named = { program: wish.program.name, input: wish.inputPath ?? undefined };
+  const named = {
+    program: wish.program.name,
+    input: wish.input?.files.map(({ path }) => path) ?? [],
+  };
   await passLaws(wish, ground, { ...named, params: wish.parameters }, context);
   const job = await finishAndPrint(await submitAndPrint(wish, ground, context), ground, context);
   await writeFile(receiptFile, job.receipt);

@@ -40,8 +40,8 @@ export const programBench = defineCommand({
   },
   options: {
     input: {
-      kind: 'source',
-      placeholder: 'FILE',
+      kind: 'inputs',
+      placeholder: 'PATH',
       describe: 'A typical input.',
     },
     params: { kind: 'text', placeholder: 'JSON', describe: 'Parameters of the program.' },
@@ -73,7 +73,7 @@ export const programBench = defineCommand({
     const wished = fuelWish(values);
     const sandboxed = await sandboxProgram(context, program, params ?? '');
     const itemCount = items ?? itemCountUsual;
-    const options = { inputPath: input ?? null, itemCount, only: item ?? null, wished };
+    const options = { inputPath: input, itemCount, only: item ?? null, wished };
     const progress = showItems(context);
     const bench = await benchProgram(sandboxed, { ...options, told: progress.told }).finally(
       progress.end,

@@ -49,8 +49,8 @@ export const programCheck = defineCommand({
     },
     seed: { kind: 'text', placeholder: 'S', describe: 'Seed that repeats a check.' },
     input: {
-      kind: 'source',
-      placeholder: 'FILE',
+      kind: 'inputs',
+      placeholder: 'PATH',
       describe: 'A typical input.',
     },
     params: { kind: 'text', placeholder: 'JSON', describe: 'Parameters of the program.' },
@@ -71,7 +71,7 @@ export const programCheck = defineCommand({
       throw usageError(`a seed has at most ${seedLengthMax} letters`, 'Choose a shorter one.');
     if (file !== undefined) await checkTarget(file);
     const start = await sandboxProgram(context, program, params ?? '');
-    const opened = await openItems(start, input ?? null);
+    const opened = await openItems(start, input);
     const { sandboxed, items } = opened;
     if (opened.reading != null) context.output.note(opened.reading);
     for (const note of opened.notes) context.output.warn(note);
@@ -122,7 +122,7 @@ export const programCheck = defineCommand({
 function valuelessLines(refused: string, { input, params }: NamedJob): readonly string[] {
   const missing = [
     ...(params === undefined ? ['parameters: --params JSON'] : []),
-    ...(input === undefined ? ['an input of the kind that it works on: --input FILE'] : []),
+    ...(input.length === 0 ? ['an input of the kind that it works on: --input FILE'] : []),
   ];
   return [
     `none  no item that was tried gave a value; the first: ${refused}`,

@@ -70,7 +70,7 @@ export const quote = defineCommand({
     },
   },
   options: {
-    input: { kind: 'source', placeholder: 'FILE', describe: 'Input of the job.' },
+    input: { kind: 'inputs', placeholder: 'PATH', describe: 'Input of the job.' },
     params: { kind: 'text', placeholder: 'JSON', describe: 'Parameters of the job.' },
     seats: {
       kind: 'integer',
@@ -118,7 +118,7 @@ export const quote = defineCommand({
 
 type QuoteValues = FuelValues & {
   readonly program: string | undefined;
-  readonly input: string | undefined;
+  readonly input: readonly string[];
   readonly params: string | undefined;
 };
 
@@ -129,7 +129,7 @@ async function estimateOf(values: QuoteValues, context: Context): Promise<FoundE
   const { program, input, params } = values;
   const wished = fuelWish(values);
   if (program === undefined) {
-    const given = jobOnly.filter((name) => values[name] !== undefined);
+    const given = jobOnly.filter((name) => [values[name] ?? []].flat().length > 0);
     if (given.length === 0) return null;
     throw usageError(
       `${given.map(flagOf).join(', ')} without a program: there is no job to quote`,
@@ -140,7 +140,7 @@ async function estimateOf(values: QuoteValues, context: Context): Promise<FoundE
   const { sandboxProgram } = await import('../../authoring/workspace.ts');
   const { estimateJob } = await import('../../authoring/workspace.ts');
   const sandboxed = await sandboxProgram(context, program, params ?? '');
-  const estimate = await estimateJob(sandboxed, input ?? null, wished);
+  const estimate = await estimateJob(sandboxed, input, wished);
   if (estimate.reading != null) context.output.note(estimate.reading);
   for (const note of estimate.notes) context.output.warn(note);
   const failures = failureLines(estimate, sandboxed.program, { program, input, params });

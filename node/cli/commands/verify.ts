@@ -1,4 +1,5 @@
 /** The command `verify`: audits a receipt or a state proof offline. */
+
 import { randomBytes } from 'node:crypto';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import { answerProofCodec, isAnswerProof } from '../../../protocol/receipt/answer-proof.ts';
@@ -16,7 +17,9 @@ import { type Checkpoint, formatTrust, type Trust } from '../../../protocol/rece
 import { reexecute } from '../../client/reexecute.ts';
 import { nativeSuite } from '../../crypto.ts';
 import { createExecutor } from '../../executor/pool.ts';
-import { checkInput, folderFiles, openFile } from '../../program/files.ts';
+import { folderFiles } from '../../program/files.ts';
+import { findFiles } from '../../program/find-files.ts';
+import type { InputFile } from '../../program/input.ts';
 import { readInputCopy } from '../../program/input-copy.ts';
 import { foldWork } from '../../program/result.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
@@ -81,8 +84,8 @@ export const verify = defineCommand({
       max: 65_536,
     },
     input: {
-      kind: 'source',
-      placeholder: 'FILE',
+      kind: 'inputs',
+      placeholder: 'PATH',
       describe: 'Your copy of the input; the job must have run on it.',
     },
     program: {
@@ -99,7 +102,8 @@ export const verify = defineCommand({
   },
   run: async (context, values) => {
     const { file, trust: trustName = null, renew, reexecute: count = 0 } = values;
-    const { input = null, out = null, source = null } = values;
+    const { out = null, source = null } = values;
+    const input = values.input.length === 0 ? null : values.input.join(', ');
     const { output } = context;
     if (renew && (trustName === null || trustName === 'dev'))
       throw usageError('--renew needs a trust file', 'Name one with --trust FILE.');
@@ -136,12 +140,12 @@ export const verify = defineCommand({
       if (audit.verdict === 'verified') await remember(trust, audit.proof!);
       return tellStateProof(audit, output);
     }
-    if (input !== null) await checkInput(input);
+    const files = input === null ? null : await findFiles(values.input);
     const trust = await readTrust(trustName, context);
     const program = await readProgram(tryDecode(receiptCodec, bytes)?.program);
     const audited = await verifyReceipt(bytes, trust, context, {
       count,
-      inputPath: input,
+      input: files,
       program,
     });
     if (audited.conclusion.verdict === 'verified') await remember(trust, audited.audit.receipt!);
@@ -167,7 +171,7 @@ async function writeRenewed(
 /** What a reader wants beside the audit: subtasks run again, and copies of his own compared. */
 type Extras = {
   readonly count: number;
-  readonly inputPath: string | null;
+  readonly input: readonly InputFile[] | null;
   readonly program: ProgramCopy | null;
 };
 
@@ -177,7 +181,7 @@ export async function verifyFile(
   trustName: string | null,
   context: Context,
 ): Promise<ConcludedAudit> {
-  const nothing = { count: 0, inputPath: null, program: null };
+  const nothing = { count: 0, input: null, program: null };
   return verifyReceipt(
     await readProof(file),
     await readTrust(trustName, context),
@@ -190,7 +194,7 @@ async function verifyReceipt(
   bytes: Uint8Array,
   trust: Trust | null,
   context: Context,
-  { count, inputPath: path, program }: Extras,
+  { count, input: copy, program }: Extras,
 ): Promise<ConcludedAudit> {
   const { signal } = context;
   const scratch = scratchFolder(context);
@@ -199,8 +203,7 @@ async function verifyReceipt(
   const keep = async (item: Uint8Array): Promise<void> => {
     if (count > 0) sources.push(await files.write(item));
   };
-  const input =
-    path === null ? undefined : await readInputCopy(bytes, { path, open: openFile, signal }, keep);
+  const input = copy === null ? undefined : await readInputCopy(bytes, copy, signal, keep);
   const cids = input === undefined ? null : 'cids' in input ? input.cids : [];
   const audit = auditReceipt(bytes, trust, {
     ...{ suite: nativeSuite, nowMs: Date.now(), input, program: program?.bytes },

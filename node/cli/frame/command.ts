@@ -25,6 +25,8 @@ export type OptionSpec =
     }
   /** May be given several times, each time with several values; none without it. */
   | { readonly kind: 'texts' | 'sources'; readonly placeholder: string; readonly describe: string }
+  /** As `sources`, but an argument of the command may follow its values. */
+  | { readonly kind: 'inputs'; readonly placeholder: string; readonly describe: string }
   | {
       readonly kind: 'integer';
       readonly placeholder: string;
@@ -59,7 +61,7 @@ type Arguments = Readonly<Record<string, ArgumentSpec>>;
 
 type OptionValue<O> = O extends { kind: 'flag' }
   ? boolean
-  : O extends { kind: 'texts' | 'sources' }
+  : O extends { kind: 'texts' | 'sources' | 'inputs' }
     ? readonly string[]
     : OneValue<O>;
 
@@ -138,6 +140,7 @@ export function defineCommand<const A extends Arguments, const O extends Options
     for (const [name, argument] of argumentSpecs) command.addArgument(argumentOf(name, argument));
     for (const [name, option] of optionSpecs) {
       command.addOption(optionOf(name, option));
+      if (option.kind === 'inputs') giveBackArgument(command, name);
       if (option.kind !== 'flag' && !isList(option.kind))
         refuseSecondValue(command, flagOf(name), spec.name);
     }
@@ -155,7 +158,7 @@ export function defineCommand<const A extends Arguments, const O extends Options
       const values: Record<string, unknown> = {};
       const resolved = (kind: string, value: unknown): unknown => {
         if (Array.isArray(value)) return value.map((one) => resolved(kind, one));
-        const isPath = ['path', 'source', 'sources', 'target'].includes(kind);
+        const isPath = ['path', 'source', 'sources', 'inputs', 'target'].includes(kind);
         return isPath && typeof value === 'string' && value !== '-' ? resolvePath(value) : value;
       };
       argumentSpecs.forEach(([name, { kind }], index) => {
@@ -245,7 +248,7 @@ async function settleFiles(
         settled[name] = file;
       });
     }
-    if (kind !== 'sources') continue;
+    if (kind !== 'sources' && kind !== 'inputs') continue;
     const files = [...(value as readonly string[])];
     settled[name] = files;
     for (const [index, path] of files.entries()) {
@@ -264,7 +267,21 @@ async function settleFiles(
   return settled;
 }
 
-const isList = (kind: OptionSpec['kind']): boolean => kind === 'texts' || kind === 'sources';
+const isList = (kind: OptionSpec['kind']): boolean => ['texts', 'sources', 'inputs'].includes(kind);
+
+/** In `run --input a.txt wordcount`, Commander would take the program for a second input. */
+function giveBackArgument(command: CommanderCommand, option: string): void {
+  const parse = command.parseOptions.bind(command);
+  command.parseOptions = (words) => {
+    const parsed = parse(words);
+    const values: string[] = command.opts()[option] ?? [];
+    // The parent has taken the command's name, and the arguments before the first option.
+    const before = command.parent!.args.length - 1 - words.length;
+    if (before + parsed.operands.length === 0 && values.length > 1)
+      parsed.operands.push(values.pop()!);
+    return parsed;
+  };
+}
 
 /** Commander would keep the last value, and drop the others in silence. */
 function refuseSecondValue(command: CommanderCommand, flag: string, name: string): void {

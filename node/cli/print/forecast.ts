@@ -26,15 +26,16 @@ import { CliError, exitCodes } from '../frame/error.ts';
 /** A job as given on the command line. */
 export type NamedJob = {
   readonly program: string;
-  readonly input: string | undefined;
+  readonly input: readonly string[];
   readonly params: string | undefined;
 };
 
 /** The command line for a job. @param more - Options after the program. */
 export function jobWords({ program, input, params }: NamedJob, more = ''): string {
-  const options = Object.entries({ input, params }).flatMap(([name, value]) =>
-    value === undefined ? [] : [`--${name}`, value],
-  );
+  const options = [
+    ...(input.length === 0 ? [] : ['--input', ...input]),
+    ...(params === undefined ? [] : ['--params', params]),
+  ];
   const behind = more === '' ? [] : [more];
   return [shellWord(program), ...behind, ...options.map(shellWord)].join(' ');
 }

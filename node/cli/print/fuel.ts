@@ -131,7 +131,7 @@ function submittedJob({ input, parameters }: Job): NamedJob {
   const isPlain = params.length <= paramsLengthMax && !/[\p{C}\u2028\u2029\ufffd]/u.test(params);
   return {
     program: 'PROGRAM',
-    input: input.kind === 'list' ? 'INPUT' : undefined,
+    input: input.kind === 'list' ? ['INPUT'] : [],
     params: params === '' ? undefined : isPlain ? params : 'PARAMETERS',
   };
 }

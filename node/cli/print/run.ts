@@ -18,6 +18,11 @@ import {
   unrenderableJob,
 } from './fuel.ts';
 
+/** What is shown of a result, and what `--json` says of it beside the usual fields. */
+export type Present = (
+  result: Uint8Array,
+) => Promise<{ readonly shown: Uint8Array; readonly fields?: Readonly<Record<string, unknown>> }>;
+
 type RunFiles = {
   readonly networkMs: number;
   /** The value for --trust. */
@@ -28,6 +33,7 @@ type RunFiles = {
   readonly outFile: string | null;
   /** The job as given on the command line. */
   readonly named: NamedJob;
+  readonly present?: Present | undefined;
 };
 
 /**
@@ -37,7 +43,7 @@ type RunFiles = {
  */
 export async function tellRun(
   job: FinishedJob,
-  { networkMs, trust, receiptFile, unkept, outFile, named }: RunFiles,
+  { networkMs, trust, receiptFile, unkept, outFile, named, present }: RunFiles,
   { output }: Context,
 ): Promise<number> {
   const { conclusion, audit, prepared } = job;
@@ -80,10 +86,14 @@ export async function tellRun(
     if (output.json) output.result(data(null), '');
     throw unrenderableJob(job.fold, terms);
   }
+  const { shown, fields } = (await present?.(result)) ?? { shown: result };
   const unwritten =
-    outFile === null ? null : await failureOf(writeTarget(outFile, result), elsewhere);
+    outFile === null ? null : await failureOf(writeTarget(outFile, shown), elsewhere);
   const file = unwritten === null ? outFile : null;
-  output.result(data(result, file), file === null ? result : `result ${resolve(file)}`);
+  output.result(
+    { ...data(shown, file), ...fields },
+    file === null ? shown : `result ${resolve(file)}`,
+  );
   const [first, ...others] = [unkept, unwritten].filter((error) => error !== null);
   for (const { message } of others) output.warn(message);
   if (first !== undefined) throw first;

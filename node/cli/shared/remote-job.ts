@@ -39,7 +39,7 @@ export type RemoteValues = {
 };
 
 /** The network of a node as the ground of jobs. @throws by what is missing */
-export async function remoteGround(
+export async function remoteConnection(
   client: Client,
   values: RemoteValues,
   context: Context,

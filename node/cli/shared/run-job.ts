@@ -9,21 +9,15 @@ import { devTrust } from '../../../protocol/receipt/trust.ts';
 import { usualRules } from '../../../protocol/versions.ts';
 import type { Renewal } from '../../client/follow.ts';
 import { type Gateway, remoteGateway } from '../../client/gateway.ts';
-import {
-  isGenerated,
-  type JobOptions,
-  type PreparedJob,
-  type Submitter,
-} from '../../client/job.ts';
+import type { JobOptions, PreparedJob, Submitter } from '../../client/job.ts';
 import { type Auditor, finishJob, submitJob } from '../../client/run.ts';
 import { codeEntry } from '../../codes.ts';
 import { nativeKeys, nativeSuite } from '../../crypto.ts';
 import { countExecuted, type Executed, localNode } from '../../embedded/local-node.ts';
 import type { Executor } from '../../ports.ts';
 import { ApiError, ClientError } from '../../program/error.ts';
-import { checkInput, folderFiles } from '../../program/files.ts';
+import { folderFiles } from '../../program/files.ts';
 import { limitsOf } from '../../program/fuel.ts';
-import { checkParameters } from '../../program/input.ts';
 import type { Program } from '../../program/program.ts';
 import type { SettledReceipt } from '../../program/result.ts';
 import { type Embedded, startEmbedded } from '../../runtime/embedded.ts';
@@ -81,13 +75,6 @@ export async function startNetwork(wish: EmbeddedJobOptions, context: Context): 
   return network;
 }
 
-/** Refuses what can be refused before a network is started. @throws ClientError */
-export async function checkWish(wish: JobOptions): Promise<void> {
-  checkParameters(wish.parameters);
-  isGenerated(wish);
-  if (wish.inputPath !== null) await checkInput(wish.inputPath);
-}
-
 /** The network that a job runs on, and what its submitter needs. */
 export type JobConnection = Submitter &
   Auditor & {
@@ -102,7 +89,10 @@ export type JobConnection = Submitter &
   };
 
 /** An embedded network, used by its first dev account. */
-export async function embeddedGround(network: Embedded, context: Context): Promise<JobConnection> {
+export async function embeddedConnection(
+  network: Embedded,
+  context: Context,
+): Promise<JobConnection> {
   const { executor, scratch, nodes } = network;
   const { node, failed } = localNode(network);
   const signal = AbortSignal.any([context.signal, failed]);

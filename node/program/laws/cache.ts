@@ -1,4 +1,5 @@
 /** Checks the laws of a program before a job is submitted, and remembers reports in a folder. */
+
 import { randomBytes, randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
 import { mkdtemp, open, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
@@ -12,8 +13,8 @@ import { nativeSha256 } from '../../crypto.ts';
 import { makeFolder } from '../../folders.ts';
 import type { Executor } from '../../ports.ts';
 import { nameBlob } from '../../storage/blob-files.ts';
-import { folderFiles, openFile } from '../files.ts';
-import { type InputOf, readInput } from '../input.ts';
+import { folderFiles } from '../files.ts';
+import type { InputOf, JobInput } from '../input.ts';
 import type { Program, SandboxedProgram } from '../program.ts';
 import { type Check, checkLaws, quickBounds, quickRunCount } from './check.ts';
 import {
@@ -175,19 +176,19 @@ export async function lawsBefore(
   {
     program,
     parameters,
-    inputPath,
+    input,
   }: {
     readonly program: Program;
     readonly parameters: string;
-    readonly inputPath: string | null;
+    readonly input: JobInput | null;
   },
   { executor, scratch, remembered, signal, broke: tell = () => {} }: LawCheckParts,
 ): Promise<LawStatus | null> {
   const cid = nameBlob(program.bytes).cid as Cid;
   const passed = new TextEncoder().encode(parameters);
   const narrow = await remembered.readForItems(cid, passed);
-  const job = { path: inputPath, program: program.bytes, parameters: passed, signal };
-  const isRefuted = narrow !== null && (await hasItems(job, narrow.input));
+  const job = { program: program.bytes, parameters: passed, signal };
+  const isRefuted = narrow !== null && (await hasItems(input, job, narrow.input));
   const known = isRefuted ? narrow : await remembered.read(cid, passed);
   if (known !== null) return { report: known, check: null, late: false };
   const folder = await mkdtemp(join(scratch, 'laws-'));
@@ -208,7 +209,7 @@ export async function lawsBefore(
       parameters: passed,
       signal: AbortSignal.any([signal, late.signal]),
     };
-    const first = await firstItems(subject, inputPath);
+    const first = await firstItems(subject, input);
     if (first === null) return null;
     const seed = randomBytes(4).toString('hex');
     const settled = { ...subject, parameters: first.parameters };
@@ -228,17 +229,20 @@ export async function lawsBefore(
 
 /** Whether a job has the items that a report names, at their places. */
 async function hasItems(
-  { path, ...job }: Omit<InputOf, 'path' | 'open'> & { readonly path: string | null },
+  given: JobInput | null,
+  job: InputOf,
   input: LawReport['input'],
 ): Promise<boolean> {
-  if (input.kind !== 'list' || path === null) return input.kind === 'generated';
+  if (input.kind !== 'list' || given === null) return input.kind === 'generated';
   const cids: Uint8Array[] = [];
   let place = 0;
   // What is wrong with the input is reported when the job is prepared.
-  await readInput({ ...job, path, open: openFile }, async ({ bytes }) => {
-    if (input.places.includes(place++)) cids.push(nameBlob(bytes).cid);
-    return cids.length < input.places.length;
-  }).catch(() => null);
+  await given
+    .read(job, async ({ bytes }) => {
+      if (input.places.includes(place++)) cids.push(nameBlob(bytes).cid);
+      return cids.length < input.places.length;
+    })
+    .catch(() => null);
   return cids.length === input.places.length && sameBytes(listRoot(cids), input.root);
 }
 
@@ -256,26 +260,22 @@ export function standsForQuick({ verdict, runs, bounds, input }: LawReport): boo
 /** The first items of the job, without reading the whole input, and the resulting parameters. */
 async function firstItems(
   subject: SandboxedProgram,
-  inputPath: string | null,
+  input: JobInput | null,
 ): Promise<{ readonly items: Items; readonly parameters: Uint8Array } | null> {
   const { program, parameters: given } = subject;
   if (program.exports.generates) {
     const items = await generatedItems(subject);
     return items === null ? null : { items, parameters: given };
   }
-  if (inputPath === null) return null;
+  if (input === null) return null;
   const paths: string[] = [];
   const found: Uint8Array[] = [];
-  const input = {
-    path: inputPath,
-    open: subject.files.open,
-    program: program.bytes,
-    parameters: given,
-  };
-  const read = await readInput(input, async ({ bytes }) => {
-    paths.push(await subject.files.write(bytes));
-    return found.push(bytes) < quickBounds.items;
-  }).catch(() => null);
+  const read = await input
+    .read({ program: program.bytes, parameters: given }, async ({ bytes }) => {
+      paths.push(await subject.files.write(bytes));
+      return found.push(bytes) < quickBounds.items;
+    })
+    .catch(() => null);
   if (read === null) return null;
   const items: Items = {
     count: found.length,

@@ -295,6 +295,7 @@ export type Items = {
   readonly count: number;
   readonly source: (index: number) => ItemSource;
   /** Line of the input at which an item starts, from 1; absent if unknown. */
+  readonly file?: (index: number) => string | undefined;
   readonly line?: (index: number) => number;
   /** Whether the file was converted, so that byte positions do not refer to it. */
   readonly isReformed?: boolean;

@@ -43,7 +43,7 @@ describe('words', () => {
   });
 
   test('end with a whole command that looks at what failed, as the job was named', () => {
-    const named = { program: 'my prog', input: '/a file', params: '{"a":1}' };
+    const named = { program: 'my prog', input: ['/a file'], params: '{"a":1}' };
     const closer = (terms: Job, as: typeof named | null, what: object = { class: 'trap' }) =>
       failureWords({ ...failure, ...what }, terms, null, as)
         .hint.split('\n')

@@ -3,6 +3,7 @@
 // small takes a bounded time, and a person hears of it.
 // Method: programs whose combine is known through the real command and sandbox, each beside a sound
 // one; a clock of the test.
+
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -22,6 +23,7 @@ import { reportLines } from '../../../node/program/laws/text.ts';
 import { op, program } from '../../fixtures/programs/assemble.ts';
 import { type CombineName, eightByteProgram } from '../../fixtures/programs/lawless.ts';
 import { runWords } from '../../support/command-line.ts';
+import { inputAt } from '../../support/inputs.ts';
 import { floatItems, lawSubject } from '../../support/law-subject.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-laws-words-'));
@@ -197,9 +199,14 @@ describe('an example', () => {
       const { program: subject, scratch } = lawSubject(eightByteProgram(name), directory, executor);
       const wish = { program: { ...subject, name, bundled: false }, parameters: '' };
       const inputPath = join(directory, 'numbers');
-      const job = { program: name, input: inputPath, params: undefined };
+      const job = { program: name, input: [inputPath], params: undefined };
       const ground = { executor, scratch };
-      return passLaws({ ...wish, inputPath } as never, ground, job, context as never);
+      return passLaws(
+        { ...wish, input: await inputAt(inputPath) } as never,
+        ground,
+        job,
+        context as never,
+      );
     };
     await expect(passed('first')).rejects.toMatchObject({ detail: { exitCode: 4 } });
     expect(notes).toEqual([
@@ -258,7 +265,7 @@ test('who submits without a test is told what order would mean, and promised not
   const pool = { items: 3, made: 0, samples: 0, folds: 0, doubled: 0 };
   const tried = { commutative: 0, associative: 0, canonical: 0, identity: 0, order: 0, replay: 0 };
   const report = { bounds: quickBounds, tried, failedAlike: 0, pool };
-  const job = { program: 'x', input: undefined, params: undefined };
+  const job = { program: 'x', input: [], params: undefined };
   const lines = untestedLines({ report, check: null, late: true } as never, job).join(' ');
   expect(lines).toContain('that of this cut and its order alone');
   expect(lines).not.toContain('no result');

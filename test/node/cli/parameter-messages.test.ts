@@ -48,7 +48,7 @@ test('refused parameters name where it stands what the program takes', async () 
     const executor = { count: async () => ({ ...trapped, class: 'bad-value', reason }) };
     const ground = { gateway, executor, scratch: '' };
     const context = { output: {}, signal: never };
-    const full = { ...wish, inputPath: null };
+    const full = { ...wish, input: null };
     return submitAndPrint(full as never, ground as never, context as never).then(
       () => ({ message: '', detail: { hint: '' } }),
       (error: unknown) => error as { message: string; detail: { hint: string } },

@@ -1,6 +1,7 @@
 // Goal: a submitter's gateway to a node uploads, submits, follows and gets receipts over HTTP (C54),
 // and the commands against a node do what they say.
 // Method: four real nodes with one real API.
+
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -46,6 +47,7 @@ import { devAccountSeed } from '../../../protocol/receipt/dev.ts';
 import { devTrust } from '../../../protocol/receipt/trust.ts';
 import { testApi } from '../../support/api.ts';
 import { runWords, type World } from '../../support/command-line.ts';
+import { inputAt } from '../../support/inputs.ts';
 import { createMachines, type Machines, until } from '../../support/nodes.ts';
 
 const scratch = mkdtempSync(join(tmpdir(), 'anwansi-client-'));
@@ -90,7 +92,7 @@ async function wish(inputPath: string | null = join(scratch, 'input.txt')): Prom
   return {
     program,
     parameters: inputPath === null ? '{"from":0,"to":1000}' : '',
-    inputPath,
+    input: inputPath === null ? null : await inputAt(inputPath),
     subtasks: null,
     lossExponent: 9,
     adversary: 'max',
@@ -146,8 +148,8 @@ describe('a network over HTTP', () => {
           .finally(() => under--);
       },
     };
-    const of = { path: file, open: files.open, program, parameters: new Uint8Array(0), signal };
-    const list = await storeInput(of, counted);
+    const of = { program, parameters: new Uint8Array(0), signal };
+    const list = await storeInput(await inputAt(file), of, counted);
     expect(list.cids).toEqual(cutInput(manifest.cut, input).map(blobCid));
     expect(list.cids.length).toBeGreaterThan(3);
     expect(list).toMatchObject({ bytes: input.length, list: listBlob(list.cids).cid });
@@ -159,7 +161,7 @@ describe('a network over HTTP', () => {
       putBlob: (bytes, signal) =>
         ++put === 3 ? Promise.reject(broken) : counted.putBlob(bytes, signal),
     };
-    await expect(storeInput(of, failing)).rejects.toBe(broken);
+    await expect(storeInput(await inputAt(file), of, failing)).rejects.toBe(broken);
     expect(under, 'nothing goes on behind the back').toBe(0);
   });
 

@@ -29,7 +29,7 @@ describe('after an outage of five minutes', async () => {
     await until('a block is final', () => node.state().final.header.height > 0);
     const program = await loadProgram('primes', (path) => path);
     const wish = {
-      ...{ program, parameters: '{"from":0,"to":1000}', inputPath: null, subtasks: null },
+      ...{ program, parameters: '{"from":0,"to":1000}', input: null, subtasks: null },
       ...{ lossExponent: 9, adversary: 'max' as const, fee: 1n },
     };
     const signal = AbortSignal.timeout(100_000);

@@ -93,7 +93,7 @@ describe('what is foreseen', () => {
     expect((error as Error).message).toBe(
       'item 2, bytes 7 to 106 of the input, 0x61206c696e6507…, failed here: trap (it broke)',
     );
-    const job = { program: 'mean', input: '/a file', params: '{"colum":1}' };
+    const job = { program: 'mean', input: ['/a file'], params: '{"colum":1}' };
     const told = refusedJob(error, job, { name: 'mean', bundled: true } as never) as {
       detail: { hint: string; exitCode: number };
     };
@@ -124,7 +124,7 @@ describe('laws that could not be tested', () => {
   const values = { items: 3, made: 0, samples: 0, folds: 0, doubled: 0 };
   const report = { bounds: quickBounds, tried: none, failedAlike: 0, pool: values };
   const check = { blob: {}, notTried: ['the rest: this machine cannot run it (killed: no)'] };
-  const job = { program: './my.wasm', input: '/a file', params: undefined };
+  const job = { program: './my.wasm', input: ['/a file'], params: undefined };
   const told = (changes: object, word: object = {}): readonly string[] =>
     untestedLines({ report: { ...report, ...changes }, check, late: false, ...word } as never, job);
 

@@ -34,7 +34,7 @@ const looked = (items: bigint) => {
   const { program: subject, scratch, signal } = lawSubject(counting(items), directory, executor);
   const named = { ...subject, name: 'counting', bundled: false };
   return lawsBefore(
-    { program: named, parameters: '', inputPath: null },
+    { program: named, parameters: '', input: null },
     { executor, scratch, remembered: forgetful, signal },
   );
 };

@@ -2,6 +2,7 @@
 // same program and parameters; one that was shorter, or saw no input, spares nothing.
 // Method: the real commands in the real sandbox, one folder of remembered words each; the calls of
 // the look before a job are counted.
+
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -14,6 +15,7 @@ import { standsForQuick } from '../../../node/program/laws/cache.ts';
 import { fullBounds, quickBounds, quickRunCount } from '../../../node/program/laws/check.ts';
 import { eightByteProgram } from '../../fixtures/programs/lawless.ts';
 import { runWords } from '../../support/command-line.ts';
+import { inputAt } from '../../support/inputs.ts';
 import { lawSubject } from '../../support/law-subject.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-laws-spared-'));
@@ -56,14 +58,14 @@ async function look(environment: Environment, parameters = '') {
   const { program, scratch } = lawSubject(sound, directory, executor);
   const wish = { program: { ...program, name: 'sum', bundled: false }, parameters };
   const inputPath = join(directory, 'numbers');
-  const job = { program: 'sum', input: inputPath, params: parameters };
+  const job = { program: 'sum', input: [inputPath], params: parameters };
   const output = { note: () => {}, detail: (line: string) => details.push(line) };
   const { signal } = new AbortController();
   const context = { ...{ output, signal, environment }, resolvePath: (path: string) => path };
   const ground = { executor: counting, scratch };
   // Only a busy machine, which runs out of time, may leave a sound program untested.
   const [untested = 'ends after 3 seconds'] = await passLaws(
-    { ...wish, inputPath } as never,
+    { ...wish, input: await inputAt(inputPath) } as never,
     ground,
     job,
     context as never,

@@ -1,0 +1,477 @@
+/** What `run`, `sql` and `exec` have in common: options, the network, the job and its receipt. */
+
+import { rm } from 'node:fs/promises';
+import { hex } from '../../../protocol/brand.ts';
+import {
+  type AdversaryName,
+  adversaryDenominators,
+  adversaryWords,
+} from '../../../protocol/job/job.ts';
+import { spareCountMax } from '../../../protocol/params.ts';
+import { defaultAdversary } from '../../../protocol/sampling/plan.ts';
+import { featuresOf, usualRules } from '../../../protocol/versions.ts';
+import type { Client } from '../../client/http.ts';
+import type { JobOptions } from '../../client/job.ts';
+import { jobNameMax } from '../../ports.ts';
+import { ClientError } from '../../program/error.ts';
+import { usualFee } from '../../program/fuel.ts';
+import type { Embedded } from '../../runtime/embedded.ts';
+import { type FaultName, faultNames } from '../../runtime/faults.ts';
+import { isMissing } from '../../system-error.ts';
+import { plainText } from '../../text.ts';
+import type { Context, Values } from '../frame/command.ts';
+import { CliError, exitCodes, usageError } from '../frame/error.ts';
+import {
+  checkReceiptFolder,
+  checkTarget,
+  type FuelValues,
+  fuelOptions,
+  fuelWish,
+  parseAdversary,
+  parseTier,
+  unwritable,
+  writeNew,
+  writeTarget,
+} from '../frame/options.ts';
+import type { NamedJob } from '../print/forecast.ts';
+import { attachLine, leaving } from '../print/job.ts';
+import type { Present } from '../print/run.ts';
+import { failureOf, tellRun } from '../print/run.ts';
+import {
+  findNode,
+  type NodeValues,
+  nodeOptions,
+  openClient,
+  retriesOf,
+  shortened,
+  toldError,
+  usualApi,
+} from './connect.ts';
+import type { RemoteValues } from './remote-job.ts';
+import type { EmbeddedJobOptions, FinishedJob, JobConnection } from './run-job.ts';
+
+/** Default number of validators of an embedded network. */
+const usualNodes = 7;
+
+export const jobOptions = {
+  subtasks: {
+    kind: 'integer',
+    placeholder: 'M',
+    describe: 'Number of subtasks. Default: one per item, at most 256.',
+    min: 1,
+    max: 65_536,
+  },
+  loss: {
+    kind: 'text',
+    placeholder: 'P',
+    describe: 'Accepted probability of a wrong result, 1e-1 to 1e-15; `none` checks nothing.',
+    default: '1e-9',
+  },
+  adversary: {
+    kind: 'text',
+    placeholder: 'SHARE',
+    describe: 'Share of seats assumed to collude: 0.05, 0.1, 0.2, max.',
+  },
+  spare: {
+    kind: 'integer',
+    placeholder: 'N',
+    describe:
+      'Seats of a lane that may be silent without a further draw; those that work are paid. Default: 0, or 1 where a lane has no more than K seats.',
+    min: 0,
+    max: spareCountMax,
+  },
+  ...fuelOptions,
+  feeMax: {
+    kind: 'integer',
+    placeholder: 'N',
+    describe: 'Most tokens to offer for a million units of fuel. Default: 8 times the least fee.',
+    min: 1,
+    max: 2 ** 40,
+  },
+  unchecked: {
+    kind: 'flag',
+    describe: 'Submit without the checks of the laws and the cut, even if test items fail.',
+  },
+  nodes: {
+    kind: 'integer',
+    placeholder: 'N',
+    describe: 'Validators of an embedded network. Default: 7.',
+    min: 4,
+    max: 31,
+  },
+  faulty: {
+    kind: 'integer',
+    placeholder: 'K',
+    describe: 'Number of faulty validators in an embedded network.',
+    min: 0,
+    max: 31,
+  },
+  fault: {
+    kind: 'text',
+    placeholder: 'KIND',
+    describe: 'Fault of these validators.',
+    choices: faultNames,
+  },
+  seed: {
+    kind: 'text',
+    placeholder: 'S',
+    describe: 'Seed for a reproducible embedded network.',
+  },
+  rules: {
+    kind: 'integer',
+    placeholder: 'N',
+    describe: 'Version of the rules of an embedded network. Default: 2.',
+    min: 1,
+    max: 3,
+  },
+  api: {
+    kind: 'text',
+    placeholder: 'URL',
+    describe: `URL of a node, or \`embedded\`. Default: ${usualApi} if a node answers there.`,
+  },
+  tokenFile: nodeOptions.tokenFile,
+  keyFile: {
+    kind: 'source',
+    placeholder: 'FILE',
+    describe: 'Key of the paying account, with a node. Default on development networks: dev0.',
+  },
+  trust: {
+    kind: 'text',
+    placeholder: 'FILE|dev',
+    orSource: true,
+    describe: 'Trust file, with a node. Default: that of the node.',
+  },
+  name: {
+    kind: 'text',
+    placeholder: 'NAME',
+    describe: 'Name shown in `job list`; only the node that you submit to stores it.',
+  },
+  detach: { kind: 'flag', describe: 'Print the job id and exit without waiting; needs a node.' },
+  out: {
+    kind: 'target',
+    orOutput: true,
+    placeholder: 'FILE',
+    describe: 'File for the result. Default: standard output.',
+  },
+  receipt: {
+    kind: 'target',
+    placeholder: 'FILE',
+    describe: 'File for the receipt. Default: PROGRAM-ID.receipt in this directory.',
+  },
+} as const;
+
+/** Starts an embedded network. */
+type Start = (request: EmbeddedJobOptions, context: Context) => Promise<Embedded>;
+
+/** Finds a running node; null if there is none. */
+type Find = (values: NodeValues, context: Context, patient: boolean) => Promise<Client | null>;
+
+/** What a command has computed, and how its result is shown. */
+export type JobWork = Pick<JobOptions, 'program' | 'parameters' | 'input' | 'isLawful'> & {
+  /** The job as `program check` and `program bench` would be given it, for hints. */
+  readonly named: NamedJob;
+  /** Makes the verified result into what is printed, or written to `--out`. */
+  readonly present?: Present;
+};
+
+/** Where jobs run. Tests have their own. */
+export type JobNetworks = { readonly start: Start; readonly find: Find };
+
+export const usualNetworks: JobNetworks = {
+  start: async (options, context) => (await import('./run-job.ts')).startNetwork(options, context),
+  find: findNode,
+};
+
+/** Runs a job through a node, or on an embedded network; returns the exit code. */
+export async function runJobCommand(
+  context: Context,
+  values: Values<object, typeof jobOptions>,
+  work: () => Promise<JobWork>,
+  { start, find }: JobNetworks = usualNetworks,
+): Promise<number> {
+  const faults = checkFaults(values);
+  checkName(values.name);
+  const client = await chosenNode(values, find, context);
+  const running =
+    client === null
+      ? runEmbedded(start, { ...values, ...faults, work }, context)
+      : runRemote(client, { ...values, work }, context);
+  return running.catch(async (error: unknown) => {
+    throw await toldError(error);
+  });
+}
+
+type NetworkValues = {
+  readonly nodes: number | undefined;
+  readonly faulty: number | undefined;
+  readonly fault: FaultName | undefined;
+  readonly seed: string | undefined;
+  readonly rules: number | undefined;
+};
+
+type JobValues = FuelValues & {
+  readonly unchecked: boolean;
+  readonly work: () => Promise<JobWork>;
+  readonly subtasks: number | undefined;
+  readonly loss: string;
+  readonly adversary: string | undefined;
+  readonly spare: number | undefined;
+  readonly feeMax: number | undefined;
+  readonly out: string | undefined;
+  readonly receipt: string | undefined;
+};
+
+/** Options of a job on any network. */
+type RunValues = JobValues & Pick<RemoteValues, 'detach' | 'trust'>;
+
+type ChosenValues = NetworkValues &
+  NodeValues &
+  RemoteValues & {
+    readonly detach: boolean;
+  };
+
+function checkName(name: string | undefined): void {
+  if (name === undefined || (name !== '' && name === plainText(name, jobNameMax))) return;
+  throw usageError(
+    `--name: expected one line of 1 to ${jobNameMax} characters`,
+    'Use a shorter name on one line.',
+  );
+}
+
+function checkFaults({ nodes = usualNodes, faulty = 0, fault }: NetworkValues): {
+  readonly nodes: number;
+  readonly faulty: number;
+  readonly fault: FaultName | null;
+} {
+  if (faulty > 0 && fault === undefined)
+    throw usageError('--faulty needs --fault', `Add --fault ${faultNames.join('|')}.`);
+  if (faulty >= nodes)
+    throw usageError(`--faulty ${faulty} leaves no honest validator of ${nodes}`, 'Use fewer.');
+  if (fault === 'equivocate' && faulty > Math.floor((nodes - 1) / 3))
+    throw usageError(
+      `${faulty} of ${nodes} equivocating validators can break consensus itself`,
+      `Use at most ${Math.floor((nodes - 1) / 3)}.`,
+    );
+  return { nodes, faulty, fault: faulty > 0 ? (fault ?? null) : null };
+}
+
+/** The given node, or one found at the default URL; null for an embedded network. @throws USAGE */
+async function chosenNode(
+  values: ChosenValues,
+  find: Find,
+  context: Context,
+): Promise<Client | null> {
+  const { api, nodes, faulty, fault, seed, rules } = values;
+  const own = Object.entries({ nodes, faulty, fault, seed, rules })
+    .filter(([, value]) => value !== undefined)
+    .map(([name]) => `--${name}`);
+  const remote = api !== undefined && api !== 'embedded';
+  if (remote && own.length > 0)
+    throw usageError(
+      `${own.join(', ')} and --api ${api} exclude each other`,
+      'The first is for an embedded network, the second for an existing one.',
+    );
+  if (remote) return openClient(values, context);
+  // These options need a node.
+  const needless = [
+    ...(values.detach ? ['--detach'] : []),
+    ...(values.keyFile === undefined ? [] : ['--key-file']),
+    ...(values.trust === undefined ? [] : ['--trust']),
+  ];
+  const patient = needless.length > 0;
+  const client = api === 'embedded' || own.length > 0 ? null : await find(values, context, patient);
+  if (client !== null) return client;
+  if (patient)
+    throw usageError(
+      `${needless.join(', ')}: not possible with an embedded network, which ends with this command`,
+      `Give a node with --api URL; none was found at ${usualApi}, or an embedded network was chosen.`,
+    );
+  return null;
+}
+
+/** The requested job, checked as far as possible without a network. */
+async function requestOf(
+  values: JobValues,
+  seats: number,
+  context: Context,
+): Promise<JobOptions & JobWork> {
+  const { isGenerated } = await import('../../client/job.ts');
+  const { checkParameters } = await import('../../program/input.ts');
+  const { resolvePath } = context;
+  const request = {
+    ...(await values.work()),
+    subtasks: values.subtasks ?? null,
+    ...parseTier(values.loss),
+    adversary: adversaryWord(values.adversary, seats, context),
+    spare: values.spare,
+    fee: usualFee,
+    feeMax: values.feeMax === undefined ? undefined : BigInt(values.feeMax),
+    fuel: fuelWish(values),
+    unchecked: values.unchecked,
+  };
+  checkParameters(request.parameters);
+  isGenerated(request);
+  // A job costs tokens, so its output files are checked before it runs.
+  if (values.receipt === undefined) await checkReceiptFolder(resolvePath('.'));
+  for (const file of [values.receipt, values.out]) if (file !== undefined) await checkTarget(file);
+  const receipt = values.receipt ?? resolvePath(`${request.program.name}-${process.pid}.receipt`);
+  for (const file of [receipt, values.out]) if (file !== undefined) await tryCreating(file);
+  return request;
+}
+
+/** Permissions do not tell whether a file system takes new files: /proc does not. @throws CliError */
+async function tryCreating(file: string): Promise<void> {
+  try {
+    await writeNew(file, new Uint8Array(0));
+  } catch (error) {
+    if (error instanceof CliError && error.code === 'OUTPUT_EXISTS') return;
+    const { cause } = error as Error;
+    if (!isMissing(cause)) throw error;
+    throw unwritable(file, 'the system lets no file be made there', cause as Error);
+  }
+  await rm(file, { force: true });
+}
+
+async function runEmbedded(
+  start: Start,
+  values: RunValues & ReturnType<typeof checkFaults> & Pick<ChosenValues, 'seed' | 'rules'>,
+  context: Context,
+): Promise<number> {
+  // Imported late, so that help and errors appear immediately.
+  const { embeddedConnection } = await import('./run-job.ts');
+  const { nodes: seats, faulty, fault, seed = null, rules } = values;
+  const request = await requestOf(values, seats, context);
+  if (!featuresOf(rules ?? usualRules).tiers && request.tier === 'none')
+    throw usageError('--loss none needs --rules 2', 'Leave out --rules 1, or choose a loss.');
+  const started = Date.now();
+  const looking = values.unchecked;
+  const network = await start({ seats, faulty, fault, seed, looking, rules }, context);
+  const connection = await embeddedConnection(network, context);
+  return runThrough(connection, { request, networkMs: Date.now() - started }, values, context);
+}
+
+async function runRemote(
+  { url, status: ask }: Client,
+  values: JobValues & ChosenValues,
+  context: Context,
+): Promise<number> {
+  const { remoteConnection } = await import('./remote-job.ts');
+  const started = Date.now();
+  const status = await ask({ signal: context.signal });
+  context.output.note(
+    `node ${url}, network ${shortened(status.network)} of ${status.seats} validators`,
+  );
+  const request = await requestOf(values, status.seats, context);
+  const patient = await openClient({ ...values, api: url }, context, retriesOf.upload);
+  const connection = await remoteConnection(patient, values, context);
+  return runThrough(connection, { request, networkMs: Date.now() - started }, values, context);
+}
+
+/** Runs the job through a node, in this process or another, and saves its receipt. */
+async function runThrough(
+  connection: JobConnection,
+  { request, networkMs }: { readonly request: JobOptions & JobWork; readonly networkMs: number },
+  values: RunValues,
+  context: Context,
+): Promise<number> {
+  const { finishAndPrint, submitAndPrint } = await import('./run-job.ts');
+  const { passLaws, unlookedLine } = await import('./law-check.ts');
+  const { trustWord } = await import('./remote-job.ts');
+  const { output } = context;
+  const { url } = connection;
+  const doubts = request.isLawful
+    ? []
+    : values.unchecked
+      ? [unlookedLine]
+      : await passLaws(request, connection, request.named, context);
+  const leave = leaving(url, context);
+  const submitting = submitAndPrint(request, connection, context, (id) => {
+    doubts.forEach(output.note);
+    leave.following(hex(id));
+  }).catch(async (error: unknown) => {
+    throw await toldError(error);
+  });
+  const submitted = await leave.during(submitting).catch(refusing(request, context));
+  if (values.detach && url !== null) {
+    leave.over();
+    return detached(hex(submitted.prepared.id), url, context);
+  }
+  const finishing = finishAndPrint(submitted, connection, context, (id) =>
+    leave.following(hex(id)),
+  );
+  const job = await leave.during(finishing);
+  leave.over();
+  const trust = trustWord(connection.trust, values.trust);
+  const again =
+    url === null
+      ? 'Its network ended with this command: run the job again for a receipt.'
+      : `The node has it: anwansi job receipt ${hex(job.prepared.id)} --out FILE --api ${url}`;
+  return keepAndTell(job, { networkMs, trust, work: request, again }, values, context);
+}
+
+/** Reports why a job would fail; nothing was submitted. */
+function refusing(
+  { program, named }: JobWork,
+  { output }: Context,
+): (error: unknown) => Promise<never> {
+  return async (error) => {
+    const { foreseenDocument, refusedJob } = await import('../print/forecast.ts');
+    if (output.json && error instanceof ClientError && 'failure' in error.detail) {
+      const failure = foreseenDocument(error.detail.failure);
+      output.result({ job: null, state: 'refused', result: null, failure }, '');
+    }
+    throw refusedJob(error, named, program);
+  };
+}
+
+function detached(job: string, url: string, { output }: Context): number {
+  const attach = attachLine(job, url);
+  output.note(`the job continues in the background; follow it: ${attach}`);
+  output.note('if no block includes it before its deadline, it is not resubmitted: run it again');
+  output.result({ job, state: 'pending', attach }, job);
+  return exitCodes.done;
+}
+
+type Ended = {
+  readonly networkMs: number;
+  readonly trust: string;
+  readonly work: JobWork;
+  /** How to get the receipt if its file cannot be written. */
+  readonly again: string;
+};
+
+/** Saves the receipt and prints the outcome. */
+async function keepAndTell(
+  job: FinishedJob,
+  { networkMs, trust, work, again }: Ended,
+  values: JobValues,
+  context: Context,
+): Promise<number> {
+  const { shortId } = await import('./run-job.ts');
+  const receiptFile =
+    values.receipt ??
+    context.resolvePath(`${work.program.name}-${shortId(job.prepared.id)}.receipt`);
+  const unkept = await failureOf(writeTarget(receiptFile, job.receipt), again);
+  const outFile = values.out ?? null;
+  const files = {
+    networkMs,
+    trust,
+    receiptFile,
+    unkept,
+    outFile,
+    named: work.named,
+    present: work.present,
+  };
+  return tellRun(job, files, context);
+}
+
+function adversaryWord(
+  text: string | undefined,
+  seats: number,
+  { output }: Context,
+): AdversaryName {
+  const denominator = text === undefined ? defaultAdversary(seats) : parseAdversary(text);
+  const word = adversaryWords[adversaryDenominators.indexOf(denominator)]!;
+  if (text === undefined) output.detail(`adversary ${word} (default)`);
+  return word;
+}

@@ -1,0 +1,102 @@
+/** Finds the files of an input on this machine: single ones, those in folders, those of patterns. */
+import { constants, createReadStream, type Stats } from 'node:fs';
+import { access, glob, open, readdir, stat } from 'node:fs/promises';
+import { basename, dirname, join, relative, sep } from 'node:path';
+import { InputError } from '../../protocol/input/error.ts';
+import { itemCountMax } from '../../protocol/params.ts';
+import { isMissing, systemReason } from '../system-error.ts';
+import { ClientError } from './error.ts';
+import { type InputFile, pathsOf } from './input.ts';
+
+const pieceBytes = 1024 * 1024;
+const patternSigns = /[*?[{]/;
+
+/**
+ * The files in the order of the paths; those of one folder or pattern in the order of their names,
+ * which is the same on every machine. Folders are read without hidden files, and without receipts,
+ * which commands leave there.
+ * @throws ClientError if a path names nothing that can be read, or all files are empty
+ */
+export async function findFiles(paths: readonly string[]): Promise<readonly InputFile[]> {
+  const files: InputFile[] = [];
+  for (const path of paths) {
+    const found = await stat(path).catch((cause: unknown) =>
+      isMissing(cause) && patternSigns.test(path) ? null : refuse(path, cause),
+    );
+    if (found !== null && !found.isDirectory()) {
+      files.push(await diskFile(path, basename(path), found));
+      continue;
+    }
+    const own = found === null ? await matches(path) : await filesBelow(path, path, []);
+    if (own.length === 0)
+      throw new ClientError({ code: found ? 'INPUT_IS_DIRECTORY' : 'INPUT_NOT_FOUND', path });
+    for (const file of own.sort((a, b) => (a.name < b.name ? -1 : 1))) files.push(file);
+  }
+  if (files.every(({ bytes }) => bytes === 0))
+    throw new ClientError({ code: 'INPUT_EMPTY', path: pathsOf(files) });
+  return files;
+}
+
+async function matches(pattern: string): Promise<InputFile[]> {
+  // The folders above may have such signs in their own names.
+  let root = dirname(pattern);
+  while ((await stat(root).catch(() => null)) === null) root = dirname(root);
+  const files: InputFile[] = [];
+  for await (const name of glob(relative(root, pattern), { cwd: root })) {
+    const path = join(root, name);
+    const found = await stat(path).catch((cause: unknown) => refuse(path, cause));
+    if (found.isFile()) bounded(files.push(await diskFile(path, nameBelow(root, path), found)));
+  }
+  return files;
+}
+
+/** @param above - The folders on the way here: a link to one of them is not followed. */
+async function filesBelow(
+  root: string,
+  folder: string,
+  above: readonly string[],
+  files: InputFile[] = [],
+): Promise<InputFile[]> {
+  const { dev, ino } = await stat(folder, { bigint: true });
+  if (above.includes(`${dev}:${ino}`)) return files;
+  for (const name of await readdir(folder).catch((cause: unknown) => refuse(folder, cause))) {
+    if (name.startsWith('.') || name.endsWith('.receipt')) continue;
+    const path = join(folder, name);
+    const found = await stat(path).catch((cause: unknown) => refuse(path, cause));
+    if (found.isDirectory()) await filesBelow(root, path, [...above, `${dev}:${ino}`], files);
+    else if (found.isFile())
+      bounded(files.push(await diskFile(path, nameBelow(root, path), found)));
+  }
+  return files;
+}
+
+/** macOS may spell a name in another form of Unicode than it was given in. */
+function nameBelow(root: string, path: string): string {
+  return relative(root, path).split(sep).join('/').normalize('NFC');
+}
+
+function bounded(count: number): void {
+  if (count > itemCountMax) throw new InputError({ code: 'INPUT_TOO_MANY_ITEMS', itemCountMax });
+}
+
+async function diskFile(path: string, name: string, found: Stats): Promise<InputFile> {
+  await access(path, constants.R_OK).catch((cause: unknown) => refuse(path, cause));
+  const stream: InputFile['open'] = (signal) =>
+    createReadStream(path, { highWaterMark: pieceBytes, ...(signal && { signal }) });
+  if (!found.isFile()) return { path, name, bytes: null, open: stream };
+  const slice = async (start: number, end: number): Promise<Uint8Array> => {
+    const file = await open(path);
+    const bytes = new Uint8Array(Math.max(0, Math.min(end, found.size) - start));
+    const { bytesRead } = await file
+      .read(bytes, 0, bytes.length, start)
+      .finally(() => file.close());
+    return bytes.subarray(0, bytesRead);
+  };
+  return { path, name, bytes: found.size, open: stream, slice };
+}
+
+function refuse(path: string, cause: unknown): never {
+  throw isMissing(cause)
+    ? new ClientError({ code: 'INPUT_NOT_FOUND', path }, { cause })
+    : new ClientError({ code: 'INPUT_UNREADABLE', path, reason: systemReason(cause) }, { cause });
+}

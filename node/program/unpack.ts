@@ -1,0 +1,104 @@
+/** Unpacks a stream that is compressed by gzip or zstd; any other passes unchanged. */
+import { Decompress } from 'fzstd';
+import { concatBytes } from '../../protocol/brand.ts';
+import { ClientError } from './error.ts';
+
+type Pieces = AsyncGenerator<Uint8Array, void, undefined>;
+
+/** Readers pay for each piece, and the streams of gzip give some of 16 KiB. */
+const pieceBytes = 1024 * 1024;
+
+/** @throws ClientError INPUT_DAMAGED */
+export async function* unpacked(given: AsyncIterable<Uint8Array>, path: string): Pieces {
+  const [head, pieces] = await peeked(given, 4);
+  const begins = (...bytes: number[]): boolean => bytes.every((byte, at) => head[at] === byte);
+  const format = begins(0x1f, 0x8b) ? 'gzip' : begins(0x28, 0xb5, 0x2f, 0xfd) ? 'zstd' : null;
+  if (format === null) return yield* pieces;
+  let unread: unknown = null;
+  const source = (async function* () {
+    try {
+      yield* pieces;
+    } catch (error) {
+      unread = error;
+      throw error;
+    }
+  })();
+  let held: Uint8Array[] = [];
+  let heldBytes = 0;
+  try {
+    for await (const piece of format === 'gzip' ? gunzip(source) : unzstd(source)) {
+      held.push(piece);
+      heldBytes += piece.length;
+      if (heldBytes < pieceBytes) continue;
+      yield concatBytes(...held);
+      [held, heldBytes] = [[], 0];
+    }
+  } catch (cause) {
+    throw unread ?? new ClientError({ code: 'INPUT_DAMAGED', path, format }, { cause });
+  }
+  yield concatBytes(...held);
+}
+
+/** At least the first bytes of a stream, as far as it has them; and the whole stream again. */
+export async function peeked(
+  pieces: AsyncIterable<Uint8Array>,
+  bytes: number,
+): Promise<readonly [head: Uint8Array, all: Pieces]> {
+  const rest = pieces[Symbol.asyncIterator]();
+  let head: Uint8Array = new Uint8Array(0);
+  while (head.length < bytes) {
+    const next = await rest.next();
+    if (next.done === true) break;
+    head = head.length === 0 ? next.value : concatBytes(head, next.value);
+  }
+  async function* all(): Pieces {
+    try {
+      yield head;
+      for (let next = await rest.next(); next.done !== true; next = await rest.next())
+        yield next.value;
+    } finally {
+      await rest.return?.();
+    }
+  }
+  return [head, all()];
+}
+
+/** That of browsers refuses a file of several members, as bgzip and `cat` make them. */
+function gzipStream(): DecompressionStream {
+  const builtIn = globalThis.process?.getBuiltinModule;
+  if (builtIn === undefined) return new DecompressionStream('gzip');
+  const stream = builtIn('node:zlib').createGunzip({ chunkSize: pieceBytes });
+  return builtIn('node:stream').Duplex.toWeb(stream) as DecompressionStream;
+}
+
+async function* gunzip(pieces: Pieces): Pieces {
+  const source = new ReadableStream({
+    pull: async (controller) => {
+      const next = await pieces.next();
+      if (next.done === true) controller.close();
+      else controller.enqueue(next.value);
+    },
+    cancel: async () => void (await pieces.return()),
+  });
+  const reader = source.pipeThrough<Uint8Array>(gzipStream()).getReader();
+  try {
+    for (let next = await reader.read(); !next.done; next = await reader.read()) yield next.value;
+  } finally {
+    await reader.cancel().catch(() => undefined);
+  }
+}
+
+/** Four bytes of zstd can stand for 128 KiB, and all that one push gives is held at once. */
+const zstdStepBytes = 4_096;
+
+async function* unzstd(pieces: Pieces): Pieces {
+  const out: Uint8Array[] = [];
+  const stream = new Decompress((piece) => out.push(piece));
+  for await (const piece of pieces)
+    for (let at = 0; at < piece.length; at += zstdStepBytes) {
+      stream.push(piece.subarray(at, at + zstdStepBytes));
+      yield* out.splice(0);
+    }
+  stream.push(new Uint8Array(0), true);
+  yield* out;
+}
