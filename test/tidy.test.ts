@@ -33,6 +33,7 @@ const nodeRows = [
   [''],
   ['executor', 'storage', 'api-schema'],
   ['program', 'network', 'browser'],
+  ['sql', 'wasi'],
   ['runtime', 'client', 'authoring'],
   ['api'],
   ['operator', 'embedded'],

@@ -1,6 +1,7 @@
 /** Separates the data of a table from its titles, captions and totals, and names what is not data. */
+
 import { mark } from '../assert.ts';
-import { concatBytes, sameBytes, utf8 } from '../brand.ts';
+import { joinBytes, sameBytes, utf8 } from '../brand.ts';
 import { type DecimalSign, readDecimal } from './decimal.ts';
 import { cellsOf, escapedLineEnds } from './table.ts';
 import { shownCells, type TableLayout } from './table-layout.ts';
@@ -104,7 +105,7 @@ export class RecordFilter {
       this.#line += lines;
       start = end + 1;
     }
-    return parts.length === 0 ? records : joined([...parts, records.subarray(kept)]);
+    return parts.length === 0 ? records : joinBytes([...parts, records.subarray(kept)]);
   }
 
   /** Looks at the end of the table. */
@@ -263,12 +264,4 @@ function isEmpty(record: Uint8Array): boolean {
 
 function cellsIn(record: Uint8Array): string[] {
   return cellsOf(new TextDecoder().decode(record));
-}
-
-/** For more parts than a call takes as arguments. */
-function joined(parts: readonly Uint8Array[]): Uint8Array {
-  const groups: Uint8Array[] = [];
-  for (let at = 0; at < parts.length; at += 1_024)
-    groups.push(concatBytes(...parts.slice(at, at + 1_024)));
-  return concatBytes(...groups);
 }

@@ -145,6 +145,10 @@ export class TableReader {
     return this.#head;
   }
 
+  separator(): number | null {
+    return this.#separator;
+  }
+
   isMisdivided(): boolean {
     return this.#isMisdivided;
   }

@@ -57,6 +57,11 @@ export class TextReader {
     return concatBytes(last, this.#read(nothing));
   }
 
+  /** The first line so far with bytes that are not of the encoding. */
+  oddLine(): number | null {
+    return this.#oddLine;
+  }
+
   /** What the submitter should know of his text. */
   notes(): readonly string[] {
     if (this.#oddLine === null) return [];
