@@ -4,6 +4,7 @@
  * A *row* is a line of UTF-8 that ends with a line feed, with tabs between its cells. In a cell, `\t`,
  * `\n` and `\\` stand for a tab, a line feed and a backslash. An empty cell is NULL, and so are the
  * cells that a short row lacks; the cell `\e` is the empty text. An empty line is a row of NULLs.
+ * A job needs an item, so a table without rows is the one line `\z`, which is no row.
  *
  * In a column of numbers, a cell without a digit (`NA`, `-`) is NULL. Any other is a plain number,
  * `-?digits[.digits][e[+-]digits]` with `e` in either case; in an `integer` column it is `-?digits`

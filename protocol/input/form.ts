@@ -22,10 +22,12 @@ export type DeclaredColumns = Readonly<Record<string, 'text' | 'number'>>;
  * The others pass on every record: `table` keeps cells as they are, `numbers` converts all numbers to
  * plain decimals, `column` only those in the selected column.
  *
+ * `sql` is that of the SQL engine. Its rows depend on the query, and `node/sql/input/` makes them.
+ *
  * What a form makes of a file never changes, because receipts are compared with files.
  */
 export type InputForm =
-  | { readonly kind: 'bytes' | 'text' | 'lines' | 'table' | 'numbers' }
+  | { readonly kind: 'bytes' | 'text' | 'lines' | 'table' | 'numbers' | 'sql' }
   | { readonly kind: 'rows'; readonly columns?: DeclaredColumns | undefined }
   | ColumnForm;
 
@@ -51,7 +53,7 @@ export function isColumnForm(form: InputForm): form is ColumnForm {
 /** Columns that a program may declare; each is searched for in the first records. */
 export const declaredCountMax = 256;
 
-const plainKinds = ['text', 'lines', 'table', 'numbers', 'rows'] as const;
+const plainKinds = ['text', 'lines', 'table', 'numbers', 'rows', 'sql'] as const;
 const columnPattern = /^(column|series) ([A-Za-z]\w{0,31}) ([A-Za-z]\w{0,31}) (\d|1\d)$/;
 
 function formText(form: InputForm): string {

@@ -66,6 +66,12 @@ export class InputReader {
     const form = programForm(program);
     const { kind } = form;
     const { cut } = programManifest(program);
+    if (kind === 'sql')
+      throw new ProgramError(
+        'PROGRAM_MANIFEST',
+        0,
+        'this is the engine of `anwansi sql`: use that command',
+      );
     if (kind === 'rows' && cut.kind === 'fixed')
       throw new ProgramError('PROGRAM_MANIFEST', 0, 'rows cannot be cut by size');
     this.#form = form;
