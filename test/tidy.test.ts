@@ -32,7 +32,7 @@ const protocolRows = [
 const nodeRows = [
   [''],
   ['executor', 'storage', 'api-schema'],
-  ['program', 'network', 'browser'],
+  ['program', 'linker', 'network', 'browser'],
   ['sql', 'wasi'],
   ['runtime', 'client', 'authoring'],
   ['api'],

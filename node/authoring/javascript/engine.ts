@@ -6,8 +6,8 @@ import { assert } from '../../../protocol/assert.ts';
 import { parseModule } from '../../../protocol/wasm/parse.ts';
 import { Reader } from '../../../protocol/wasm/reader.ts';
 import { type Exports, engine as host } from '../../executor/engine.ts';
-import { type LinkableEngine, prepareEngine } from './link.ts';
-import { generous } from './tree.ts';
+import { type LinkableEngine, prepareEngine } from '../../linker/link.ts';
+import { generous } from '../../linker/tree.ts';
 
 /** QuickJS, as WebAssembly, with the C functions that quickjs-emscripten calls it by. */
 const enginePackage = '@jitl/quickjs-wasmfile-release-sync';

@@ -5,11 +5,11 @@ import { depthExport, fuelExport } from '../../../protocol/wasm/abi.ts';
 import { instrument } from '../../../protocol/wasm/instrument.ts';
 import { depthLimit } from '../../../protocol/wasm/outcome.ts';
 import { type Global, engine as host, type Memory } from '../../executor/engine.ts';
+import { link, pageBytes } from '../../linker/link.ts';
 import { buildFailed } from '../languages/compiler.ts';
 import type { Bundle } from './bundle.ts';
 import { type OpenedEngine, stackBytes } from './engine.ts';
 import { type GlueAddresses, stackReserveBytes } from './glue.ts';
-import { link, pageBytes } from './link.ts';
 
 /** The script that the build evaluates, and one that calls evaluate. With both, `now` combines and renders. */
 export type Scripts = { readonly now: Bundle | null; readonly later: Bundle | null };

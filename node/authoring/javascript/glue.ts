@@ -1,6 +1,7 @@
 /** The functions that a network calls, in WebAssembly: they pass texts to functions of the prelude. */
+
+import type { OwnFunction } from '../../linker/link.ts';
 import { stackBytes } from './engine.ts';
-import type { OwnFunction } from './link.ts';
 
 const [i32, i64] = [0x7f, 0x7e];
 

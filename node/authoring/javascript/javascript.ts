@@ -5,8 +5,8 @@
  * package `@jitl/quickjs-wasmfile-release-sync` publishes it. No compiler for C is needed.
  *
  * 1. `bundle.ts` makes one script of the author's files with esbuild, which also removes types.
- * 2. `engine.ts` opens the published engine. `link.ts` replaces its imports by a few instructions,
- *    and `nesting.ts` brings its functions within the limits of programs.
+ * 2. `engine.ts` opens the published engine. `node/linker/` replaces its imports by a few
+ *    instructions, and brings its functions within the limits of programs.
  * 3. `evaluate.ts` starts the engine, evaluates the prelude (`programs/javascript/prelude.js`) and
  *    the script, and keeps the memory. So a call does not start an engine or parse a source; it
  *    continues where the build stopped.

@@ -1,11 +1,11 @@
 /** Makes the WebAssembly module of a script: the engine, with the evaluated script in its memory. */
 import { programBytesMax } from '../../../protocol/params.ts';
+import { type DataPiece, link, pageBytes } from '../../linker/link.ts';
 import type { BuildOptions, ProgramSources } from '../languages/compiler.ts';
 import { type Bundle, rebundle, valueBundle } from './bundle.ts';
 import { openEngine } from './engine.ts';
 import { type Evaluated, evaluate, type Scripts } from './evaluate.ts';
 import { glue } from './glue.ts';
-import { type DataPiece, link, pageBytes } from './link.ts';
 import { nameWarnings, neededNames, usedNames } from './names.ts';
 import { polyfillScript } from './polyfills.ts';
 

@@ -1,10 +1,22 @@
-/** Writes a module of the engine, functions of our own, and a memory. */
+/**
+ * Makes a program, which has no imports, of a module that others have compiled.
+ *
+ * An *engine* is such a module as its authors publish it, with imports and with functions that may
+ * nest deeper than a program's. Linking needs no compiler, and gives the same bytes everywhere.
+ *
+ * - `tree.ts` parses a function body into instructions and the blocks that they are in.
+ * - `nesting.ts` makes a body shallower.
+ * - This file writes a module of the engine, stubs in the place of its imports, functions of our
+ *   own, and a memory.
+ *
+ * Receipts name programs by their content, so the bytes that this folder writes must not change.
+ */
 
-import { protocolLimits } from '../../../protocol/wasm/limits.ts';
-import { moduleMagic } from '../../../protocol/wasm/outline.ts';
-import { parseModule } from '../../../protocol/wasm/parse.ts';
-import { Reader } from '../../../protocol/wasm/reader.ts';
-import { Writer } from '../../../protocol/wasm/writer.ts';
+import { protocolLimits } from '../../protocol/wasm/limits.ts';
+import { moduleMagic } from '../../protocol/wasm/outline.ts';
+import { parseModule } from '../../protocol/wasm/parse.ts';
+import { Reader } from '../../protocol/wasm/reader.ts';
+import { Writer } from '../../protocol/wasm/writer.ts';
 import { flatten } from './nesting.ts';
 import { generous, readBody } from './tree.ts';
 

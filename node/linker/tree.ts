@@ -1,10 +1,10 @@
 /** Parses a function body into instructions and the blocks that they are in. */
 
-import { passOver, readBlockType, readOpcode } from '../../../protocol/wasm/immediates.ts';
-import { protocolLimits } from '../../../protocol/wasm/limits.ts';
-import { form, forms } from '../../../protocol/wasm/opcodes.ts';
-import type { ParsedModule } from '../../../protocol/wasm/parse.ts';
-import { Reader } from '../../../protocol/wasm/reader.ts';
+import { passOver, readBlockType, readOpcode } from '../../protocol/wasm/immediates.ts';
+import { protocolLimits } from '../../protocol/wasm/limits.ts';
+import { form, forms } from '../../protocol/wasm/opcodes.ts';
+import type { ParsedModule } from '../../protocol/wasm/parse.ts';
+import { Reader } from '../../protocol/wasm/reader.ts';
 
 /** A `block`, `loop` or `if`. */
 export type Construct = {

@@ -1,6 +1,6 @@
 /** Makes nested blocks shallower: compilers write a `switch` as one block inside another per case. */
-import { form } from '../../../protocol/wasm/opcodes.ts';
-import { Writer } from '../../../protocol/wasm/writer.ts';
+import { form } from '../../protocol/wasm/opcodes.ts';
+import { Writer } from '../../protocol/wasm/writer.ts';
 import type { Construct, ParsedBody, PlacedInstruction } from './tree.ts';
 
 const i32 = 0x7f;
