@@ -217,6 +217,8 @@ export type CheckQuestion = {
 
 /** Runs programs in sandboxed children. Never rejects for what a program does. */
 export type Executor = {
+  /** How many subtasks it can run at once; one if this is absent. */
+  readonly width?: () => number;
   readonly runSubtask: (run: SubtaskRun, signal: AbortSignal) => Promise<SubtaskOutcome>;
   /**
    * Runs subtasks that differ in items and plan alone, one after another: small ones take less time

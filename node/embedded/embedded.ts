@@ -55,6 +55,7 @@ export async function startNetwork({
     nonce,
     readable: [],
     rules,
+    sharesItems: true,
   });
   const { node, failed: signal } = localNode(network);
   const files = folderFiles(network.scratch);

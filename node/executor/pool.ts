@@ -98,7 +98,8 @@ function commandFor(hardening: Hardening, readable: readonly string[]): ChildCom
  */
 export async function createExecutor(options: ExecutorOptions): Promise<ChildPool> {
   const command = commandFor(await probeHardening(), options.readable);
-  const { submit, crew, close } = openPool(command, options);
+  const places = options.children ?? availableParallelism();
+  const { submit, crew, close } = openPool(command, places, options);
   const { guard = wallGuardMs } = options;
   const never = new AbortController().signal;
   try {
@@ -123,6 +124,7 @@ export async function createExecutor(options: ExecutorOptions): Promise<ChildPoo
     return subtaskOutcomes(await submit(task, { wallMs, each: 'step' }, signal, turn));
   };
   return {
+    width: () => places,
     runSubtasks,
     runSubtask: async (run, signal) => (await runSubtasks([run], signal))[0]!,
     ...executorCalls(call, absolute),
@@ -153,8 +155,7 @@ type Waiting = {
   member: Member | null;
 };
 
-function openPool(command: ChildCommand, options: ExecutorOptions): Pool {
-  const places = options.children ?? availableParallelism();
+function openPool(command: ChildCommand, places: number, options: ExecutorOptions): Pool {
   const { sliceMs = sliceMsDefault, haltedCountMax = haltedCountMaxDefault } = options;
   const { haltedBytesMax = usualHaltedBytesMax() } = options;
   const { recycleTaskCount = 4_096, recycleBytes = 768 * 1024 * 1024 } = options;

@@ -7,6 +7,7 @@ import {
   formatCid,
   isCid,
   manifestBlockBytes,
+  manifestCodec,
   readListStretches,
   readManifest,
   verifyBlock,
@@ -155,9 +156,9 @@ function share(fetch: BlobFetch, cid: Cid, arrivals: Arrivals): SharedFetch {
   };
   arrivals.shared.set(name, shared);
   const work = async (): Promise<number> => {
-    const bytes = await gather(fetch.network, cid, shared, arrivals.partials);
+    const { bytes, manifest } = await gather(fetch.network, cid, shared, arrivals.partials);
     if (bytes.length > shared.bytesMax) throw tooLong(name, bytes.length, shared.bytesMax);
-    await fetch.store.putAs(cid, bytes);
+    await fetch.store.putAs(cid, bytes, { manifest });
     return bytes.length;
   };
   shared.done = work().finally(() => {
@@ -168,21 +169,24 @@ function share(fetch: BlobFetch, cid: Cid, arrivals: Arrivals): SharedFetch {
   return shared;
 }
 
-/** All bytes of the blob. */
+/** All bytes of the blob, each verified, and its manifest if it has one. */
 async function gather(
   network: Pick<Network, 'request'>,
   cid: Cid,
   shared: SharedFetch,
   kept: Partials,
-): Promise<Uint8Array> {
+): Promise<{ readonly bytes: Uint8Array; readonly manifest: Uint8Array | null }> {
   const { crowd, stop } = shared;
   const ask = asker(network);
   const codec = cidCodec(cid);
-  if (codec === listCodec)
-    return crowd.seek((...one) => wholeList(ask, one, cid, shared), stop.signal);
+  if (codec === listCodec) {
+    const bytes = await crowd.seek((...one) => wholeList(ask, one, cid, shared), stop.signal);
+    return { bytes, manifest: null };
+  }
   if (codec !== manifestBlockCodec) {
     const request: BlobRequest = { kind: 'block', cid, index: 0 };
-    return crowd.seek((...one) => piece(ask, one, request, cid), stop.signal);
+    const bytes = await crowd.seek((...one) => piece(ask, one, request, cid), stop.signal);
+    return { bytes, manifest: null };
   }
   const name = formatCid(cid);
   let partial = kept.take(name);
@@ -192,7 +196,8 @@ async function gather(
     partial = emptyPartial(manifest);
   } else mark('W33');
   try {
-    return await gatherBlocks(ask, cid, partial, shared);
+    const bytes = await gatherBlocks(ask, cid, partial, shared);
+    return { bytes, manifest: manifestCodec.encode(partial.manifest) };
   } catch (error) {
     kept.keep(name, partial);
     throw error;

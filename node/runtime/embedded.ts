@@ -1,5 +1,5 @@
 /** Runs a whole development network in this process, over libp2p on the loopback interface. */
-import { rm } from 'node:fs/promises';
+import { rm, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hash } from '../../protocol/crypto/hash.ts';
 import { type Genesis, type NetworkParameters, networkId } from '../../protocol/ledger/genesis.ts';
@@ -13,7 +13,7 @@ import { createLibp2pNetwork, type Libp2pNetwork } from '../network/network.ts';
 import type { Network } from '../ports.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../temporary.ts';
 import type { FaultName } from './faults.ts';
-import { type AnwansiNode, blobDirectoryOf, startNode } from './node.ts';
+import { type AnwansiNode, blobDirectoryOf, type NodeOptions, startNode } from './node.ts';
 
 export type EmbeddedOptions = {
   readonly seats: number;
@@ -32,6 +32,11 @@ export type EmbeddedOptions = {
   readonly rules?: number;
   /** Makes the network persistent: its genesis, and the folder that stores its data. */
   readonly kept?: { readonly genesis: Genesis; readonly directory: string };
+  /**
+   * Whether seats read the items of a job from the files of the node that has them, instead of
+   * fetching a copy each. Inputs are then limited by the disk alone.
+   */
+  readonly sharesItems?: boolean;
   /** Multiaddr on which a seat listens. Default: a free port on the loopback interface. */
   readonly listen?: (seat: number) => string;
   /** Wraps the network of a node, for example to count messages. */
@@ -49,8 +54,9 @@ export type Embedded = {
   readonly stop: () => Promise<void>;
 };
 
-/** Maximum size of a node's blobs, in bytes. */
-const blobQuotaBytes = 4 * 1024 * 1024 * 1024;
+/** Bytes of a node's blobs; where items are shared, this share of the free disk if that is more. */
+const usualQuotaBytes = 4 * 1024 * 1024 * 1024;
+const diskShare = 0.9;
 /** Maximum wait for the nodes to connect to each other, in ms. */
 const meshMsMax = 20_000;
 
@@ -82,9 +88,20 @@ export async function startEmbedded(options: EmbeddedOptions): Promise<Embedded>
   };
   try {
     const hosts = await createHosts(options, genesis);
-    const starts = directories.map((directory, seat) =>
-      startSeat(options, { genesis, seat, network: hosts[seat]!, executor, directory }),
-    );
+    const { sharesItems = false, faulty, fault } = options;
+    const isTemporary = options.kept === undefined;
+    const roomBytes = sharesItems ? Math.floor(diskShare * (await freeBytes(root))) : 0;
+    const blobQuotaBytes = Math.max(usualQuotaBytes, roomBytes);
+    const faultOf = (seat: number) => (seat >= genesis.seats.length - faulty ? fault : null);
+    const starts = directories.map((directory, seat) => {
+      const neighbours = () =>
+        nodes.flatMap(({ blobs }, at) => (at === seat || faultOf(at) === 'silent' ? [] : [blobs]));
+      return startSeat(options, {
+        ...{ genesis, seat, network: hosts[seat]!, executor, directory, blobQuotaBytes },
+        fault: faultOf(seat),
+        embedded: sharesItems ? { neighbours, isTemporary } : undefined,
+      });
+    });
     // Waits for all, so that a failure also stops the nodes that did start.
     const started = await Promise.allSettled(starts);
     for (const one of started) if (one.status === 'fulfilled') nodes.push(one.value);
@@ -116,21 +133,20 @@ function createHosts({ listen }: EmbeddedOptions, genesis: Genesis): Promise<Lib
   );
 }
 
+/** 0 where the system does not tell. */
+function freeBytes(directory: string): Promise<number> {
+  return statfs(directory).then(
+    ({ bavail, bsize }) => bavail * bsize,
+    () => 0,
+  );
+}
+
 function startSeat(
-  { faulty, fault, wrap = (network) => network, unchecked = false }: EmbeddedOptions,
-  parts: Pick<Parameters<typeof startNode>[0], 'genesis' | 'network' | 'executor' | 'directory'> & {
-    readonly seat: number;
-  },
+  { wrap = (network) => network, unchecked = false }: EmbeddedOptions,
+  parts: Omit<NodeOptions, 'keys' | 'seat'> & { readonly seat: number },
 ): Promise<AnwansiNode> {
-  const { seat, genesis, network } = parts;
-  return startNode({
-    ...parts,
-    network: wrap(network),
-    keys: nativeKeys(devSeatSeed(seat)),
-    blobQuotaBytes,
-    unchecked,
-    fault: seat >= genesis.seats.length - faulty ? fault : null,
-  });
+  const keys = nativeKeys(devSeatSeed(parts.seat));
+  return startNode({ ...parts, network: wrap(parts.network), keys, unchecked });
 }
 
 async function connect(hosts: readonly Libp2pNetwork[]): Promise<void> {

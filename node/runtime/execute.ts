@@ -16,25 +16,23 @@ import {
   type PackedList,
   readListStretches,
 } from '../../protocol/merkle/blob.ts';
-import { type Cid, cidDigest, listCid } from '../../protocol/merkle/cid.ts';
+import { type Cid, cidCodec, cidDigest, listCid, rawCodec } from '../../protocol/merkle/cid.ts';
 import { inlineValueBytesMax, itemBytesMax, programBytesMax } from '../../protocol/params.ts';
 import type { Duty } from '../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../protocol/replica/input.ts';
 import { type Resumable, stretchHashCount } from '../../protocol/steps.ts';
 import { unhurried } from '../async.ts';
-import type { Executor, FileSource, ItemSource, SubtaskOutcome, SubtaskRun } from '../ports.ts';
+import type { Executor, FileSource, ItemSource, SubtaskRun } from '../ports.ts';
 import type { Blobs } from '../storage/blobs.ts';
+import type { DoneOutcome, LaneJournal } from '../storage/lane-journal.ts';
 import { runLedgerTask } from './ledger-task.ts';
 import { mindsOrder, sampleValues } from './order-check.ts';
+import { groupItemCount, runSubtasks } from './subtask-runner.ts';
 
 /** Blobs of one lane that are fetched at the same time. */
 export const laneFetchCountMax = 8;
-/** Items that are looked for together, and that small subtasks have that are run together. */
-const groupItemCount = 4_096;
 /** Items that come one by one: then another peer is asked beside one that is slow. */
 const fewItemCount = 32;
-/** Subtasks that are run together. */
-const groupSubtaskCount = 64;
 /** Values of subtasks that a lane holds until it folds them: in number and bytes. */
 const heldValueCountMax = 256;
 const heldValueBytesMax = 32 * 1024 * 1024;
@@ -42,7 +40,11 @@ const heldValueBytesMax = 32 * 1024 * 1024;
 /** What running a lane needs of its node. */
 export type LaneParts = {
   readonly blobs: Blobs;
+  /** Stores of other nodes in this process, whose files the executor can read. */
+  readonly neighbours?: readonly Blobs[];
   readonly executor: Executor;
+  /** Where it keeps its progress; absent if no restart could use that. */
+  readonly journal?: LaneJournal | undefined;
   /**
    * Brings a blob here from whoever has it. Rejects when `signal` fires first, and when all peers
    * have said for `absentMsMax` that they have not got it.
@@ -80,7 +82,8 @@ class Abstention extends Error {
 /**
  * Executes a duty. A blob that is slow to come is waited for until `signal` fires: the seat is late
  * then, which says nothing about the job. It abstains from what nobody has.
- * The pins that it takes on blobs are given back when it ends; its results stay kept.
+ * An item is pinned until its subtask is done, so a lane may be larger than the quota. All other
+ * pins are given back when it ends; its results stay kept.
  * @see spec/protocol/replica.md R46
  */
 export async function runLane(
@@ -88,60 +91,92 @@ export async function runLane(
   parts: LaneParts,
   signal: AbortSignal,
 ): Promise<LaneOutcome> {
-  const pinned: Uint8Array[] = [];
   const ended = new AbortController();
   const either = AbortSignal.any([signal, ended.signal]);
-  const pin = (cid: Uint8Array): void => {
-    ended.signal.throwIfAborted(); // Nobody would give back a pin that is taken now.
-    parts.blobs.pin(cid);
-    pinned.push(cid);
+  const supply = openSupply(duty, parts, either);
+  try {
+    return await execute(duty, parts, supply, either);
+  } catch (error) {
+    if (error instanceof Abstention) return { kind: 'local', class: error.reason };
+    throw error;
+  } finally {
+    ended.abort();
+    supply.releaseAll();
+  }
+}
+
+/** Brings blobs here and pins them: for the subtask at a place, or else for the whole lane. */
+type Supply = {
+  /** @throws Abstention */
+  readonly bring: (cid: Uint8Array, bytesMax: number, at?: number) => Promise<string>;
+  /** Brings together what can come together. @throws Abstention */
+  readonly seek: (cids: readonly Cid[]) => Promise<void>;
+  /** Null for what is neither here nor at a neighbour. */
+  readonly find: (cids: readonly Cid[], at: number) => Promise<readonly (FileSource | null)[]>;
+  readonly release: (at: number) => void;
+  readonly releaseAll: () => void;
+};
+
+const wholeLane = -1;
+
+function openSupply(duty: Duty, parts: LaneParts, signal: AbortSignal): Supply {
+  const { blobs, neighbours = [] } = parts;
+  const stores = [blobs, ...neighbours];
+  const pins = new Map<number, { readonly store: Blobs; readonly cids: readonly Uint8Array[] }[]>();
+  const pin = (store: Blobs, cids: readonly Uint8Array[], at: number): void => {
+    // Nobody would give back a pin that is taken now.
+    if (signal.aborted) throw new Abstention('killed');
+    for (const cid of cids) store.pin(cid);
+    if (!pins.has(at)) pins.set(at, []);
+    pins.get(at)!.push({ store, cids });
   };
-  const bring = async (cid: Uint8Array, bytesMax: number): Promise<string> => {
+  const release: Supply['release'] = (at) => {
+    for (const { store, cids } of pins.get(at) ?? []) for (const cid of cids) store.release(cid);
+    pins.delete(at);
+  };
+  const bring: Supply['bring'] = async (cid, bytesMax, at = wholeLane) => {
     try {
-      await parts.fetch(cid, bytesMax, either, duty.patienceMs);
-      pin(cid);
-      const path = await parts.blobs.path(cid);
+      pin(blobs, [cid], at);
+      await parts.fetch(cid, bytesMax, signal, duty.patienceMs);
+      const path = await blobs.path(cid);
       if (path !== null) return path;
     } catch {
       // Nobody has it, it is not what was signed, or there is no room for it here.
     }
     throw new Abstention('unavailable');
   };
+  const isNear = async (cid: Cid): Promise<boolean> => {
+    for (const store of stores) if (await store.has(cid)) return true;
+    return false;
+  };
   const seek = async (cids: readonly Cid[], isRetry = false): Promise<void> => {
     const missing: Cid[] = [];
-    for (const cid of cids) if (!(await parts.blobs.has(cid))) missing.push(cid);
+    // Only blobs of one block can come together.
+    for (const cid of cids)
+      if (cidCodec(cid) === rawCodec && !(await isNear(cid))) missing.push(cid);
     if (missing.length <= fewItemCount || parts.fetchAll === undefined) return;
     // The connection may have been lost. Once one item has come, the others can come together.
     if (isRetry) await bring(missing[0]!, itemBytesMax);
     // What fails here is tried again one by one, with a reason.
-    await parts.fetchAll(missing, either, isRetry).catch(() => undefined);
+    await parts.fetchAll(missing, signal, isRetry).catch(() => undefined);
     if (!isRetry) await seek(missing, true);
   };
-  const find = (cids: readonly Cid[]): Promise<readonly (FileSource | null)[]> => {
-    cids.forEach(pin);
-    // A damaged file has been removed: its items are fetched anew.
-    return parts.blobs.places(cids).catch(() => cids.map(() => null));
+  const find: Supply['find'] = async (cids, at) => {
+    const found: (FileSource | null)[] = cids.map(() => null);
+    let missing = [...cids.keys()];
+    for (const store of stores) {
+      if (missing.length === 0) break;
+      const wanted = missing.map((place) => cids[place]!);
+      pin(store, wanted, at);
+      // A damaged file has been removed: its items are fetched anew.
+      const sources = await store.places(wanted).catch(() => []);
+      for (const [place, source] of sources.entries()) found[missing[place]!] = source;
+      missing = missing.filter((place) => found[place] === null);
+    }
+    return found;
   };
-  try {
-    return await execute(duty, parts, { bring, seek, find }, signal);
-  } catch (error) {
-    if (error instanceof Abstention) return { kind: 'local', class: error.reason };
-    throw error;
-  } finally {
-    ended.abort();
-    for (const cid of pinned) parts.blobs.release(cid);
-  }
+  return { bring, seek, find, release, releaseAll: () => [...pins.keys()].forEach(release) };
 }
-
-/** Brings blobs here and pins them until the lane ends. */
-type Supply = {
-  /** @throws Abstention */
-  readonly bring: (cid: Uint8Array, bytesMax: number) => Promise<string>;
-  /** Brings together what can come together. @throws Abstention */
-  readonly seek: (cids: readonly Cid[]) => Promise<void>;
-  /** Null for what is not here. */
-  readonly find: (cids: readonly Cid[]) => Promise<readonly (FileSource | null)[]>;
-};
 
 async function execute(
   duty: Duty,
@@ -167,19 +202,21 @@ async function execute(
   const subtasks = laneSubtasks(job.subtasks, duty.lanes, duty.lane);
   const rangeOf = (at: number) => subtaskItems(items, job.subtasks, subtasks[at]!);
   const seekAhead = itemSeeker(cids, subtasks.length, rangeOf, supply);
-  const runner = subtaskRunner(parts.executor, subtasks.length, async (at) => {
-    await seekAhead(at);
+  const planOf = (at: number) => {
     const { first, end } = rangeOf(at);
     const { beacon, wave, seat } = duty;
     const seed = noiseSeed({ beacon, job: duty.job, subtask: subtasks[at]!, wave, seat });
-    const plan = await calmly(foldPlanStretches(seed, end - first), signal);
-    const sources = await itemSources(cids, first, end, supply, signal);
+    return calmly(foldPlanStretches(seed, end - first), signal);
+  };
+  const prepare = async (at: number): Promise<SubtaskRun> => {
+    await seekAhead(at);
+    const plan = await planOf(at);
+    const sources = await itemSources(cids, { at, ...rangeOf(at) }, supply, signal);
     return { programPath, parameters: job.parameters, items: sources, plan, fuel, turn };
-  });
-  for await (const { at, plan, outcome } of runner(signal)) {
+  };
+  const take = async (at: number, plan: SubtaskRun['plan'], outcome: DoneOutcome) => {
     const subtask = subtasks[at]!;
     const { first, end } = rangeOf(at);
-    if (outcome.kind === 'local') throw new Abstention(outcome.class);
     const { states, hashes, folds } = outcome;
     const trace = { subtask, first, plan, states, hashes, folds };
     const work = await calmly(subtaskWorkStretches(trace, duty.saltKey), signal);
@@ -192,6 +229,15 @@ async function execute(
     }
     const used = outcome.spent.used ?? outcome.mapFuel;
     parts.progress(duty.key, end - first, used);
+  };
+  for await (const outcome of parts.journal?.replay() ?? [])
+    await take(works.length, await planOf(works.length), outcome);
+  const rest = { first: works.length, count: subtasks.length, prepare };
+  for await (const { at, plan, outcome } of runSubtasks(parts.executor, rest, signal)) {
+    if (outcome.kind === 'local') throw new Abstention(outcome.class);
+    supply.release(at);
+    await parts.journal?.add(outcome);
+    await take(at, plan, outcome);
   }
   const value = await fold.end(leaves);
   if (value !== null && parts.refused !== null) {
@@ -205,65 +251,6 @@ async function execute(
     }
   }
   return finish(parts, works, { leaves, mapFuel }, value, signal);
-}
-
-type RanSubtask = {
-  /** Place among the subtasks of the lane. */
-  readonly at: number;
-  readonly plan: SubtaskRun['plan'];
-  readonly outcome: SubtaskOutcome;
-};
-
-/**
- * Runs the subtasks of a lane in order. While some are executed, the next ones are prepared and the
- * results of the last ones are used. As many go to the executor together as it can do quickly.
- */
-function subtaskRunner(
-  { runSubtask, runSubtasks }: Executor,
-  count: number,
-  prepare: (at: number) => Promise<SubtaskRun>,
-): (signal: AbortSignal) => AsyncGenerator<RanSubtask, void, undefined> {
-  const prepared: SubtaskRun[] = [];
-  let started = 0;
-  let width = 1;
-  const fill = async (): Promise<void> => {
-    let items = prepared.reduce((sum, run) => sum + run.items.length, 0);
-    while (started < count && prepared.length < width && items < groupItemCount) {
-      const run = await prepare(started);
-      started += 1;
-      items += run.items.length;
-      prepared.push(run);
-    }
-  };
-  const run = async (signal: AbortSignal) => {
-    await filling;
-    if (prepared.length === 0) await fill();
-    const group = prepared.splice(0, width);
-    const outcomes =
-      runSubtasks === undefined ? [runSubtask(group[0]!, signal)] : runSubtasks(group, signal);
-    filling = fill();
-    filling.catch(() => undefined); // Looked at before the next ones are run, or never.
-    return { group, outcomes: await Promise.all(await outcomes) };
-  };
-  let filling = Promise.resolve();
-  return async function* (signal) {
-    let running = run(signal);
-    for (let at = 0; at < count; ) {
-      const { group, outcomes } = await running;
-      const done = outcomes.length;
-      await filling.catch(() => undefined);
-      prepared.unshift(...group.slice(done));
-      if (runSubtasks !== undefined)
-        width = done < group.length ? done : Math.min(2 * width, groupSubtaskCount);
-      if (at + done < count) {
-        running = run(signal);
-        running.catch(() => undefined); // The same.
-      }
-      for (const [place, outcome] of outcomes.entries())
-        yield { at: at + place, plan: group[place]!.plan, outcome };
-      at += done;
-    }
-  };
 }
 
 /** Long work between other things; a lane that is broken off ends like a killed one. */
@@ -306,6 +293,7 @@ function itemSeeker(
   let sought = 0;
   return async (at) => {
     if (cids === null || at < sought) return;
+    sought = at;
     let group: Cid[] = [];
     for (let count = 0; sought < subtasks && count < groupItemCount; sought++) {
       const { first, end } = rangeOf(sought);
@@ -324,8 +312,11 @@ function itemSeeker(
 /** Where a subtask's items are, in order. What did not come together comes a few at a time. */
 async function itemSources(
   cids: PackedList | null,
-  first: number,
-  end: number,
+  {
+    at: subtask,
+    first,
+    end,
+  }: { readonly at: number; readonly first: number; readonly end: number },
   { bring, find }: Supply,
   signal: AbortSignal,
 ): Promise<readonly ItemSource[]> {
@@ -334,7 +325,7 @@ async function itemSources(
   for (let from = first; from < end; from += groupItemCount) {
     const count = Math.min(groupItemCount, end - from);
     const group = Array.from({ length: count }, (_, at) => cids.entry(from + at) as Cid);
-    const found = [...(await find(group))];
+    const found = [...(await find(group, subtask))];
     let next = 0;
     let failed = false;
     const fetcher = async (): Promise<void> => {
@@ -342,7 +333,7 @@ async function itemSources(
         const at = next++;
         if (found[at] !== null) continue;
         try {
-          found[at] = { kind: 'file', path: await bring(group[at]!, itemBytesMax) };
+          found[at] = { kind: 'file', path: await bring(group[at]!, itemBytesMax, subtask) };
         } catch (error) {
           failed = true;
           throw error;

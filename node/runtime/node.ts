@@ -7,7 +7,8 @@
  * - The *driver* (`driver.ts`) is the only caller of the protocol core: it takes one input, steps
  *   the replica, writes what must survive a crash, then performs the other effects.
  * - A *lane* is a share of a job that the own seat was drawn to execute. `duties.ts` queues lanes,
- *   `execute.ts` runs one, `duty-history.ts` records what became of each.
+ *   `execute.ts` runs one, on all cores (`subtask-runner.ts`); `duty-history.ts` records what became
+ *   of each.
  * - `order-check.ts` notices programs whose result depends on the order of values.
  * - `sync.ts` asks peers for blocks, `receipts.ts` gathers receipts, `queries.ts` answers the API.
  *
@@ -27,7 +28,7 @@ import type { Seat } from '../../protocol/ledger/genesis.ts';
 import type { JobRecord } from '../../protocol/ledger/jobs/record.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { jobLifeMsMax } from '../../protocol/params.ts';
-import { jobFault } from '../../protocol/replica/block-content.ts';
+import { jobFault, openJobs } from '../../protocol/replica/block-content.ts';
 import { boot, type Kept } from '../../protocol/replica/boot.ts';
 import type { Effect } from '../../protocol/replica/effect.ts';
 import { seatIndex } from '../../protocol/replica/epoch.ts';
@@ -120,6 +121,8 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
     final.header.timeMs - jobLifeMsMax - clockDoubtMs,
   );
   await pins.restore(store, submissions, final);
+  const open = openJobs(final);
+  await parts.journals.remove((job) => !open.has(job));
   const hasMachines = rules.features.machines;
   if (hasMachines) parts.machines.follow(final);
   await blobs.trim();
@@ -149,6 +152,10 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
       parts.transactions.follow(effect.blocks, final);
       announcePending(parts, driver, final);
       pins.follow(final);
+      if (effect.ended.length > 0) {
+        const ended = new Set(effect.ended.map(({ id }) => hex(id)));
+        track(parts.journals.remove((job) => ended.has(job)));
+      }
       if (hasMachines) {
         parts.machines.follow(final);
         parts.programs.fetchMissing();

@@ -17,6 +17,7 @@ import { fetchBatch } from '../network/blob-batch.ts';
 import { fetchBlob } from '../network/blob-fetch.ts';
 import type { Executor, Network, Store } from '../ports.ts';
 import { type Blobs, openBlobStore } from '../storage/blobs.ts';
+import { type LaneJournals, openJournals } from '../storage/lane-journal.ts';
 import { openLevelStore } from '../storage/level.ts';
 import { type JobPins, jobPins } from '../storage/retention.ts';
 import { createSeatClocks, type SeatClocks } from './clocks.ts';
@@ -45,11 +46,24 @@ export type NodeOptions = {
   /** The node's data directory. */
   readonly directory: string;
   readonly blobQuotaBytes: number;
+  /** Of a node whose network lives in one process, with one client and one executor. */
+  readonly embedded?: EmbeddedSeat | undefined;
   readonly fault?: FaultName | null;
   /** Whether to skip the checks of the programs' laws. */
   readonly unchecked?: boolean;
   readonly log?: (notice: Notice) => void;
 };
+
+/** What a node may rely on because its whole network is in this process. */
+export type EmbeddedSeat = {
+  /** The blob stores of the other nodes that answer requests. */
+  readonly neighbours: () => readonly Blobs[];
+  /** Its directory ends with the process. */
+  readonly isTemporary: boolean;
+};
+
+/** Share of an embedded node's quota that uploads may have: the rest is for results. */
+const embeddedUploadShare = 0.95;
 
 /** Directory of a node's blobs, which the executor must be able to read. */
 export function blobDirectoryOf(directory: string): string {
@@ -62,6 +76,7 @@ export type Parts = {
   readonly rules: LedgerRules;
   readonly store: Store;
   readonly blobs: Blobs;
+  readonly journals: LaneJournals;
   readonly network: Network;
   readonly listeners: Set<(event: NodeEvent) => void>;
   /** When each seat of this epoch was heard last, milliseconds since 1970. */
@@ -89,18 +104,21 @@ export type Parts = {
 
 /** Opens store and blobs; closes what was opened if the rest fails. */
 export async function openParts(options: NodeOptions): Promise<Parts> {
-  const { genesis, directory, keys, blobQuotaBytes: quotaBytes } = options;
+  const { genesis, directory, keys, embedded, blobQuotaBytes: quotaBytes } = options;
   const rules = ledgerRules(genesis, suite, contractsOf(genesis));
   const store = await openLevelStore({
     directory: storeDirectoryOf(directory),
     network: rules.network,
   });
-  const blobs = await openBlobStore({ directory: blobDirectoryOf(directory), quotaBytes }).catch(
-    async (error: unknown) => {
-      await store.close();
-      throw error;
-    },
-  );
+  const blobs = await openBlobStore({
+    directory: blobDirectoryOf(directory),
+    quotaBytes,
+    uploadShare: embedded && embeddedUploadShare,
+    isTemporary: embedded?.isTemporary,
+  }).catch(async (error: unknown) => {
+    await store.close();
+    throw error;
+  });
   const network =
     keys === null
       ? options.network
@@ -113,6 +131,7 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
   const listeners: Parts['listeners'] = new Set();
   return {
     ...{ options, rules, store, blobs, network, listeners, origin },
+    journals: await openJournals({ directory: join(directory, 'lanes') }),
     lastHeard: new Map(),
     clocks: createSeatClocks(options.seat),
     pending: new Map(),
@@ -160,6 +179,8 @@ export function laneParts(parts: Parts, duty: Duty): LaneParts {
   let retries = 0;
   return {
     blobs,
+    neighbours: options.embedded?.neighbours() ?? [],
+    journal: options.embedded?.isTemporary ? undefined : parts.journals.of(duty),
     executor: options.executor,
     fetchAll: (cids, signal, isRetry) => {
       if (isRetry && unfit.size > 0 && retries++ < batchRetryCountMax) unfit.clear();

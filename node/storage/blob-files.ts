@@ -1,7 +1,16 @@
 /** The files of blobs: their names, and writes that happen completely or not at all. */
 import { randomUUID } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
-import { type FileHandle, open, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
+import {
+  type FileHandle,
+  mkdir,
+  open,
+  readdir,
+  readFile,
+  rename,
+  rm,
+  stat,
+} from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { assert } from '../../protocol/assert.ts';
 import { hex, sameBytes } from '../../protocol/brand.ts';
@@ -15,7 +24,6 @@ import {
   finishBlob,
   formatCid,
   isCid,
-  isListBlob,
   parseCid,
   pushBlock,
   readListStretches,
@@ -32,13 +40,22 @@ import { packCid } from './packs.ts';
 /** Folder, beside the blobs, for files that are being written. */
 const draftFolder = 'draft';
 
+/**
+ * Seconds by which a new file is dated back. Any later write then changes its time, also on systems
+ * that count it in steps of two seconds.
+ */
+const backdatedSeconds = 2;
+
+/** Differs after each change of a file. */
+export type FileState = string;
+
 /** Files in two levels of folders, of which there are at most 65,536. */
 export type BlobFolder = {
   /** The files that existed at start, least recently changed first. */
   readonly found: readonly { readonly name: string; readonly bytes: number }[];
   readonly pathOf: (name: string) => string;
   /** Resolves when the file survives a power failure. @throws BLOB_NO_SPACE, BLOB_FAILED */
-  readonly write: (name: string, bytes: Uint8Array) => Promise<void>;
+  readonly write: (name: string, bytes: Uint8Array) => Promise<FileState>;
   /** Starts a file whose content id is only known at its end. @throws BLOB_NO_SPACE, BLOB_FAILED */
   readonly begin: () => Promise<DraftFile>;
   /** Removes a file, if it exists. */
@@ -52,24 +69,27 @@ export type BlobFolder = {
 export type DraftFile = {
   readonly append: (bytes: Uint8Array) => Promise<void>;
   /** Gives it its name; resolves when the file survives a power failure. */
-  readonly keep: (name: string) => Promise<void>;
+  readonly keep: (name: string) => Promise<FileState>;
   /** Removes it; does nothing once it is kept. */
   readonly discard: () => Promise<void>;
 };
 
-/** Opens or creates a folder, and removes partial files. */
-export async function openFolder(directory: string): Promise<BlobFolder> {
+/**
+ * Opens or creates a folder, and removes partial files.
+ * @param isTemporary - The folder ends with this process, so nothing in it is flushed.
+ */
+export async function openFolder(directory: string, isTemporary = false): Promise<BlobFolder> {
   try {
     await rm(join(directory, draftFolder), { recursive: true, force: true });
     await makeFolder(join(directory, draftFolder), 0o700);
     const found = await survey(directory);
-    return folder(directory, found);
+    return folder(directory, found, isTemporary);
   } catch (cause) {
     throw new StorageError({ code: 'BLOB_FAILED', path: directory, action: 'open' }, { cause });
   }
 }
 
-function folder(directory: string, found: BlobFolder['found']): BlobFolder {
+function folder(directory: string, found: BlobFolder['found'], isTemporary: boolean): BlobFolder {
   const pathOf = (name: string): string => {
     // Uses the last bytes of the digest, because the first bytes of a content id are always the
     // same.
@@ -84,9 +104,9 @@ function folder(directory: string, found: BlobFolder['found']): BlobFolder {
       isFull(cause)
         ? new StorageError({ code: 'BLOB_NO_SPACE', directory, bytes }, { cause })
         : new StorageError({ code: 'BLOB_FAILED', path: draft, action: 'write' }, { cause });
-    const guarded = async (work: () => Promise<void>): Promise<void> => {
+    const guarded = async <T>(work: () => Promise<T>): Promise<T> => {
       try {
-        await work();
+        return await work();
       } catch (cause) {
         throw failed(cause);
       }
@@ -103,12 +123,20 @@ function folder(directory: string, found: BlobFolder['found']): BlobFolder {
       keep: (name) =>
         guarded(async () => {
           const path = pathOf(name);
-          await makeFolder(dirname(path), 0o700);
-          await file.sync();
+          if (isTemporary) await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+          else await makeFolder(dirname(path), 0o700);
+          const dated = Date.now() / 1_000 - backdatedSeconds;
+          // Where the system refuses that, the state matches none, and the file is read again.
+          const state = await file.utimes(dated, dated).then(
+            async () => identity(await file.stat({ bigint: true })),
+            () => '',
+          );
+          if (!isTemporary) await file.sync();
           await file.close();
           await rename(draft, path);
           done = true;
-          await flushFolder(dirname(path));
+          if (!isTemporary) await flushFolder(dirname(path));
+          return state;
         }),
       discard: async () => {
         if (done) return;
@@ -121,7 +149,7 @@ function folder(directory: string, found: BlobFolder['found']): BlobFolder {
     const draft = await begin();
     try {
       await draft.append(bytes);
-      await draft.keep(name);
+      return await draft.keep(name);
     } finally {
       await draft.discard();
     }
@@ -169,6 +197,20 @@ async function folders(directory: string): Promise<string[]> {
 /** Cache sizes: verified files, and manifests. */
 const checkedCountMax = 65_536;
 const manifestCountMax = 256;
+/** Bytes of a manifest that stays with each verified file: that of an item of 2 MiB. */
+const shortManifestBytesMax = 320;
+/**
+ * Milliseconds for which bytes that were hashed on their way into a file need no second look. So
+ * soon a read would come from the system's cache, and say nothing about the disk.
+ */
+export const writtenMsMax = 60_000;
+
+type CheckedState = {
+  readonly state: FileState;
+  readonly untilMs: number;
+  /** Undefined if it is too long to be kept here. */
+  readonly manifest: Uint8Array | null | undefined;
+};
 
 /** Cached knowledge about files. A missing file is an error with the code ENOENT. */
 export type BlobChecks = {
@@ -179,12 +221,21 @@ export type BlobChecks = {
   readonly holds: (cid: Cid, path: string) => Promise<boolean>;
   /** The manifest of a file that matches `cid`; null if it needs none. */
   readonly manifest: (cid: Cid, path: string) => Promise<Uint8Array | null>;
+  /** Records a file that was just written from bytes that match its name. */
+  readonly written: (path: string, state: FileState, manifest: Uint8Array | null) => void;
 };
 
-/** Nothing checked yet. */
-export function openChecks(): BlobChecks {
-  const checked = recent<string>(checkedCountMax);
+/** Nothing checked yet. @param now - A monotonic clock, in milliseconds. */
+export function openChecks(now: () => number = () => performance.now()): BlobChecks {
+  const checked = recent<CheckedState>(checkedCountMax);
   const manifests = recent<Uint8Array>(manifestCountMax);
+  const note = (path: string, state: FileState, manifest: Uint8Array | null, untilMs: number) => {
+    const isLong = manifest !== null && manifest.length > shortManifestBytesMax;
+    if (isLong) manifests.set(path, manifest);
+    // A copy, because an encoding may be a view of a larger buffer.
+    const short = isLong ? undefined : manifest && new Uint8Array(manifest);
+    checked.set(path, { state, untilMs, manifest: short });
+  };
 
   const naming = new Map<string, Promise<FinishedBlob | null>>();
 
@@ -195,7 +246,7 @@ export function openChecks(): BlobChecks {
     if (begun !== undefined) return begun;
     const named = nameFile(cid, path)
       .then((finished) => {
-        if (finished !== null && finished.manifest !== null) manifests.set(path, finished.manifest);
+        if (finished !== null) note(path, state, finished.manifest, Infinity);
         return finished;
       })
       .finally(() => naming.delete(key));
@@ -207,21 +258,30 @@ export function openChecks(): BlobChecks {
   return {
     holds: async (cid, path) => {
       const state = await stateOf(path);
-      if (checked.get(path) === state) return true;
-      const finished = await remember(cid, path, state);
-      if (finished !== null) checked.set(path, state);
-      return finished !== null;
+      const known = checked.get(path);
+      if (known?.state === state && now() < known.untilMs) return true;
+      return (await remember(cid, path, state)) !== null;
     },
-    manifest: async (cid, path) =>
-      manifests.get(path) ?? (await remember(cid, path, await stateOf(path)))?.manifest ?? null,
+    manifest: async (cid, path) => {
+      const short = checked.get(path)?.manifest;
+      if (short !== undefined) return short;
+      return (
+        manifests.get(path) ?? (await remember(cid, path, await stateOf(path)))?.manifest ?? null
+      );
+    },
+    written: (path, state, manifest) => note(path, state, manifest, now() + writtenMsMax),
   };
 }
 
 /** The bytes of a file, or null if they do not match `cid`. */
 export async function readBlob(cid: Cid, path: string): Promise<Uint8Array | null> {
-  const buffer = await readFile(path);
-  const bytes = new Uint8Array(buffer.buffer, buffer.byteOffset, buffer.byteLength);
-  return (await isNamedUnhurried(cid, bytes)) ? bytes : null;
+  const bytes = await readBytes(path);
+  return (await nameAs(cid, bytes)) === null ? null : bytes;
+}
+
+async function readBytes(path: string): Promise<Uint8Array> {
+  const { buffer, byteOffset, byteLength } = await readFile(path);
+  return new Uint8Array(buffer, byteOffset, byteLength);
 }
 
 /** Block `index` of a file; null beyond its end. An empty file has one empty block. */
@@ -235,21 +295,19 @@ export async function readFileBlock(path: string, index: number): Promise<Uint8A
   }
 }
 
-function identity({ ino, size, mtimeNs }: BigIntStats): string {
+function identity({ ino, size, mtimeNs }: BigIntStats): FileState {
   return `${ino} ${size} ${mtimeNs}`;
 }
 
 /** Computes the content id of a file block by block; null if it is not `cid`. */
 async function nameFile(cid: Cid, path: string): Promise<FinishedBlob | null> {
-  if (isList(cid)) {
-    const bytes = await readBlob(cid, path);
-    return bytes === null ? null : { cid, size: bytes.length, manifest: null };
-  }
+  if (isList(cid)) return nameAs(cid, await readBytes(path));
   const file = await open(path, 'r');
   try {
     let draft = emptyBlob;
+    const buffer = new Uint8Array(blobBlockBytes);
     for (let index = 0; ; index++) {
-      const block = await blockAt(file, index);
+      const block = await blockAt(file, index, buffer);
       if (block.length === 0) break;
       if (index === blobBlockCountMax) return null;
       draft = pushBlock(draft, nativeSha256(block) as Digest, block.length);
@@ -263,8 +321,11 @@ async function nameFile(cid: Cid, path: string): Promise<FinishedBlob | null> {
 }
 
 /** One block of a file, full unless the file ends in it. */
-async function blockAt(file: FileHandle, index: number): Promise<Uint8Array> {
-  const block = new Uint8Array(blobBlockBytes);
+async function blockAt(
+  file: FileHandle,
+  index: number,
+  block = new Uint8Array(blobBlockBytes),
+): Promise<Uint8Array> {
   let filled = 0;
   while (filled < blobBlockBytes) {
     const position = index * blobBlockBytes + filled;
@@ -292,15 +353,14 @@ export function isList(cid: Cid): boolean {
   return cidCodec(cid) === listCodec;
 }
 
-/** Whether bytes are the complete blob or list with the id `cid`. */
-export function isNamed(cid: Cid, bytes: Uint8Array): boolean {
-  return isList(cid) ? isListBlob(cid, bytes) : sameBytes(nameBlob(bytes).cid, cid);
-}
-
-/** The same, but a long list is verified incrementally. */
-export async function isNamedUnhurried(cid: Cid, bytes: Uint8Array): Promise<boolean> {
-  if (!isList(cid)) return isNamed(cid, bytes);
-  return (await unhurried(readListStretches(cid, bytes))) !== null;
+/** What is known of bytes that are the complete blob or list with the id `cid`; null for others. */
+export async function nameAs(cid: Cid, bytes: Uint8Array): Promise<FinishedBlob | null> {
+  if (isList(cid)) {
+    const list = await unhurried(readListStretches(cid, bytes));
+    return list === null ? null : { cid, size: bytes.length, manifest: null };
+  }
+  const finished = nameBlob(bytes);
+  return sameBytes(finished.cid, cid) ? finished : null;
 }
 
 /** Text of a content id, or null for an invalid one. */

@@ -18,9 +18,10 @@ import { type Turns, turns, unhurried } from '../async.ts';
 import { nativeSha256 } from '../crypto.ts';
 import { systemCode } from '../system-error.ts';
 import {
+  type BlobChecks,
   type BlobFolder,
   isList,
-  isNamedUnhurried,
+  nameAs,
   nameBlob,
   nameText,
   openChecks,
@@ -46,7 +47,11 @@ export type BlobStoreOptions = {
   /** Created, with its parents, if it does not exist. */
   readonly directory: string;
   readonly quotaBytes: number;
-  /** The clock for the age of uploads, in milliseconds; by default a monotonic one. */
+  /** Share of the bytes that are not pinned that uploads may have. Default: half. */
+  readonly uploadShare?: number | undefined;
+  /** The directory ends with this process, so nothing in it is flushed. */
+  readonly isTemporary?: boolean | undefined;
+  /** The clock for the age of uploads and checks, in milliseconds; by default a monotonic one. */
   readonly now?: () => number;
 };
 
@@ -55,14 +60,14 @@ export type BlobStoreOptions = {
  * excess stays until `trim`.
  *
  * `path` verifies a file once and remembers its size and modification time, so that using it again
- * is cheap. Pin a blob while its path is in use.
+ * is cheap. A file that was just written counts as verified. Pin a blob while its path is in use.
  *
  * @throws {@link StorageError} `BLOB_FAILED`; from `put` `BLOB_QUOTA`, `BLOB_NO_SPACE`; from reads
  * `BLOB_CORRUPT`, after which the blob is removed.
  */
 export async function openBlobStore(options: BlobStoreOptions): Promise<Blobs> {
-  const files = await openFolder(options.directory);
-  const quota = openQuota(options.quotaBytes, options.now);
+  const files = await openFolder(options.directory, options.isTemporary);
+  const quota = openQuota(options.quotaBytes, options.now, options.uploadShare);
   const packs = packIndex(quota.has);
   const folder: BlobFolder = {
     ...files,
@@ -82,14 +87,13 @@ export async function openBlobStore(options: BlobStoreOptions): Promise<Blobs> {
     }
     quota.add(name, bytes);
   }
-  return blobs(folder, quota, packs);
+  return blobs(folder, quota, packs, openChecks(options.now));
 }
 
-function blobs(folder: BlobFolder, quota: Quota, packs: PackIndex): Blobs {
+function blobs(folder: BlobFolder, quota: Quota, packs: PackIndex, checks: BlobChecks): Blobs {
   const changes = turns();
-  const store = storing(folder, quota, changes);
+  const store = storing(folder, quota, changes, checks);
   const reading = readingFrom(folder, quota, changes);
-  const checks = openChecks();
 
   /** Runs `work` on a verified file. */
   const checked: CheckedFile = (name, work) =>
@@ -103,20 +107,21 @@ function blobs(folder: BlobFolder, quota: Quota, packs: PackIndex): Blobs {
   const files: BlobsOfFiles = {
     has: async (cid) => isCid(cid) && ((await reading(formatCid(cid), async () => true)) ?? false),
     put: async (bytes) => {
-      const { cid } = nameBlob(bytes);
-      await store(formatCid(cid), bytes);
+      const { cid, manifest } = nameBlob(bytes);
+      await store(formatCid(cid), bytes, manifest);
       return cid;
     },
-    putAs: async (cid, bytes) => {
+    putAs: async (cid, bytes, verified) => {
       const name = nameText(cid);
-      if (name === null || !(await isNamedUnhurried(cid as Cid, bytes)))
+      const named = name === null ? null : (verified ?? (await nameAs(cid as Cid, bytes)));
+      if (name === null || named === null)
         throw new StorageError({ code: 'BLOB_MISMATCH', cid: name ?? 'without a name' });
-      await store(name, bytes);
+      await store(name, bytes, named.manifest);
     },
-    putStream: (chunks) => storeStream(folder, quota, changes, chunks),
+    putStream: (chunks) => storeStream(folder, quota, changes, checks, chunks),
     putList: async (entries) => {
       const { cid, bytes } = await unhurried(listBlobStretches(entries));
-      await store(formatCid(cid), bytes, true);
+      await store(formatCid(cid), bytes, null, true);
       return cid;
     },
     read: async (cid) =>
@@ -152,9 +157,19 @@ function blobs(folder: BlobFolder, quota: Quota, packs: PackIndex): Blobs {
   return withPacks(files, { quota, packs, store, checked });
 }
 
-/** Writes a new blob, after making room for it. */
-function storing(folder: BlobFolder, quota: Quota, { exclusive, settled }: Turns) {
-  return async (name: string, bytes: Uint8Array, isUpload = false): Promise<void> => {
+/** Writes a new blob whose bytes match its name, after making room for it. */
+function storing(
+  folder: BlobFolder,
+  quota: Quota,
+  { exclusive, settled }: Turns,
+  checks: BlobChecks,
+) {
+  return async (
+    name: string,
+    bytes: Uint8Array,
+    manifest: Uint8Array | null,
+    isUpload = false,
+  ): Promise<void> => {
     if (quota.has(name)) {
       await settled(name);
       return isUpload ? quota.upload(name, false) : quota.touch(name);
@@ -169,7 +184,7 @@ function storing(folder: BlobFolder, quota: Quota, { exclusive, settled }: Turns
     try {
       await exclusive(name, async () => {
         await Promise.all(evictions);
-        await folder.write(name, bytes);
+        checks.written(folder.pathOf(name), await folder.write(name, bytes), manifest);
       });
     } catch (error) {
       quota.drop(name);
@@ -188,6 +203,7 @@ async function storeStream(
   folder: BlobFolder,
   quota: Quota,
   { exclusive, settled }: Turns,
+  checks: BlobChecks,
   chunks: AsyncIterable<Uint8Array>,
 ): Promise<StoredBlob> {
   const file = await folder.begin();
@@ -195,14 +211,17 @@ async function storeStream(
   quota.upload(place, true);
   let named = emptyBlob;
   try {
-    for await (const block of blocksOf(chunks)) {
-      named = pushBlock(named, nativeSha256(block) as Digest, block.length);
-      const victims = quota.makeRoomForUpload(block.length);
+    for await (const blocks of blocksOf(chunks)) {
+      for (let at = 0; at < blocks.length; at += blobBlockBytes) {
+        const block = blocks.subarray(at, at + blobBlockBytes);
+        named = pushBlock(named, nativeSha256(block) as Digest, block.length);
+      }
+      const victims = quota.makeRoomForUpload(blocks.length);
       quota.add(place, named.size);
       for (const victim of victims) await exclusive(victim, () => folder.remove(victim));
-      await file.append(block);
+      await file.append(blocks);
     }
-    const { cid, size: bytes } = finishBlob(named);
+    const { cid, size: bytes, manifest } = finishBlob(named);
     const name = nameText(cid)!;
     quota.drop(place);
     if (quota.has(name)) {
@@ -211,7 +230,8 @@ async function storeStream(
     } else {
       quota.add(name, bytes);
       quota.upload(name, true);
-      await exclusive(name, () => file.keep(name)).catch((error: unknown) => {
+      const keep = async () => checks.written(folder.pathOf(name), await file.keep(name), manifest);
+      await exclusive(name, keep).catch((error: unknown) => {
         quota.drop(name);
         throw error;
       });
@@ -224,15 +244,29 @@ async function storeStream(
   }
 }
 
-/** The same bytes in full blocks, the last one shorter. Each is valid until the next is asked for. */
+/** Bytes that are hashed without a pause. */
+const stretchBytesMax = 8 * blobBlockBytes;
+
+/**
+ * The same bytes in pieces of one or more full blocks, the last piece shorter. Only blocks that span
+ * chunks are copied. Each piece is valid until the next is asked for.
+ */
 async function* blocksOf(
   chunks: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  const block = new Uint8Array(blobBlockBytes);
+  let block: Uint8Array | undefined;
   let filled = 0;
   for await (const chunk of chunks) {
     for (let at = 0; at < chunk.length; ) {
+      const left = chunk.length - at;
+      if (filled === 0 && left >= blobBlockBytes) {
+        const bytes = Math.min(left - (left % blobBlockBytes), stretchBytesMax);
+        yield chunk.subarray(at, at + bytes);
+        at += bytes;
+        continue;
+      }
       const piece = chunk.subarray(at, at + blobBlockBytes - filled);
+      block ??= new Uint8Array(blobBlockBytes);
       block.set(piece, filled);
       filled += piece.length;
       at += piece.length;
@@ -241,7 +275,7 @@ async function* blocksOf(
       filled = 0;
     }
   }
-  if (filled > 0) yield block.subarray(0, filled);
+  if (filled > 0) yield block!.subarray(0, filled);
 }
 
 type ReadBlobFile = <T>(

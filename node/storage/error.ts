@@ -101,9 +101,10 @@ function describe(detail: StorageErrorDetail, said: string): string {
     case 'BLOB_QUOTA':
       return (
         `${detail.bytes} bytes more do not fit: of the quota of ${detail.quotaBytes} bytes ` +
-        `${detail.pinnedBytes} are in use by open jobs, and of the rest uploads that no job names ` +
-        `yet have ${detail.uploadedBytes}, at most half of it; submit the job, wait, or raise ` +
-        'the quota'
+        `${detail.pinnedBytes} are in use by open jobs, and ${detail.uploadedBytes} by uploads that ` +
+        'no job names yet. An input must fit whole: on a node, set blobs.quota_bytes to more than ' +
+        'twice its size; for an embedded network, set TMPDIR to a folder with more room; or run ' +
+        'it as several smaller jobs. Unused uploads make room after an hour'
       );
     case 'BLOB_NO_SPACE':
       return `no space left for ${detail.bytes} bytes in ${detail.directory}; free some`;

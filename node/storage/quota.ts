@@ -44,9 +44,14 @@ export type Quota = {
  * the last hour and not used by a job; all others. Uploads may use half of the unpinned space, so
  * that clients can neither evict what jobs need nor leave the node's own lanes without space.
  * @param now - A monotonic clock, in milliseconds.
+ * @param uploadShare - Another share than half, for a node with a single client.
  * @see spec/protocol/storage.md B15
  */
-export function openQuota(quotaBytes: number, now: () => number = () => performance.now()): Quota {
+export function openQuota(
+  quotaBytes: number,
+  now: () => number = () => performance.now(),
+  uploadShare = 1 / 2,
+): Quota {
   const sizes = new Map<string, number>();
   const pins = new Map<string, number>();
   // Since when, in that order.
@@ -90,7 +95,7 @@ export function openQuota(quotaBytes: number, now: () => number = () => performa
     throw new StorageError({ code: 'BLOB_QUOTA', ...detail });
   };
   const checkShare = (bytes: number): void => {
-    if (loose + bytes <= Math.floor((quotaBytes - pinned) / 2)) return;
+    if (loose + bytes <= Math.floor((quotaBytes - pinned) * uploadShare)) return;
     mark('B15');
     refuse(bytes);
   };

@@ -1,7 +1,13 @@
 /** Stores many small blobs at once in shared files, and finds them there. */
 import { open, readFile } from 'node:fs/promises';
 import { assert } from '../../protocol/assert.ts';
-import { type Cid, formatCid, isCid, rawCid } from '../../protocol/merkle/blob.ts';
+import {
+  type Cid,
+  type FinishedBlob,
+  formatCid,
+  isCid,
+  rawCid,
+} from '../../protocol/merkle/blob.ts';
 import { smallBlobBytesMax } from '../../protocol/params.ts';
 import { nativeSha256 } from '../crypto.ts';
 import type { BlobStore, FileSource } from '../ports.ts';
@@ -25,8 +31,14 @@ export type Blobs = BlobsOfFiles & SmallBlobs;
 export type BlobsOfFiles = BlobStore & {
   /**
    * Stores the bytes of a blob or list with a known id. @throws BLOB_MISMATCH if they are others.
+   * @param verified - From a caller that has checked each block against the id: they are not hashed
+   * again.
    */
-  readonly putAs: (cid: Uint8Array, bytes: Uint8Array) => Promise<void>;
+  readonly putAs: (
+    cid: Uint8Array,
+    bytes: Uint8Array,
+    verified?: Pick<FinishedBlob, 'manifest'>,
+  ) => Promise<void>;
   /**
    * Stores an upload as a stream, with one block in memory; removes it if the source fails.
    * @throws BlobError `BLOB_TOO_LONG`, {@link StorageError} `BLOB_QUOTA`, the source's own errors
@@ -80,7 +92,12 @@ export type CheckedFile = <T>(
 type FileParts = {
   readonly quota: Quota;
   readonly packs: PackIndex;
-  readonly store: (name: string, bytes: Uint8Array, isUpload?: boolean) => Promise<void>;
+  readonly store: (
+    name: string,
+    bytes: Uint8Array,
+    manifest: Uint8Array | null,
+    isUpload?: boolean,
+  ) => Promise<void>;
   readonly checked: CheckedFile;
 };
 
@@ -127,8 +144,9 @@ export function withPacks(files: BlobsOfFiles, { quota, packs, store, checked }:
 
   const putPack = async (blobs: readonly NamedBytes[], isUpload: boolean): Promise<void> => {
     const bytes = encodePack(blobs);
-    const name = packName(nameBlob(bytes).cid);
-    await store(name, bytes, isUpload);
+    const { cid, manifest } = nameBlob(bytes);
+    const name = packName(cid);
+    await store(name, bytes, manifest, isUpload);
     packs.add(decodePack(name, bytes, bytes.length)!);
     for (const { digest } of blobs) {
       const blob = formatCid(rawCid(digest));

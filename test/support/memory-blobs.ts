@@ -1,5 +1,5 @@
 /** Keep blobs in memory: for tests and simulations, with the disk's quota and checks. */
-import { isList, isNamed, nameBlob, nameText, pinName } from '../../node/storage/blob-files.ts';
+import { isList, nameAs, nameBlob, nameText, pinName } from '../../node/storage/blob-files.ts';
 import type { Blobs } from '../../node/storage/blobs.ts';
 import { StorageError } from '../../node/storage/error.ts';
 import { openQuota } from '../../node/storage/quota.ts';
@@ -40,7 +40,7 @@ export function openMemoryBlobs({ quotaBytes, now }: MemoryBlobOptions): MemoryB
     const name = nameText(cid);
     const bytes = name === null ? undefined : held.get(name);
     if (name === null || bytes === undefined) return null;
-    if (!isNamed(cid as Cid, bytes)) {
+    if ((await nameAs(cid as Cid, bytes)) === null) {
       held.delete(name);
       quota.drop(name);
       throw new StorageError({ code: 'BLOB_CORRUPT', cid: name, path: 'memory' });
@@ -65,7 +65,7 @@ export function openMemoryBlobs({ quotaBytes, now }: MemoryBlobOptions): MemoryB
     },
     putAs: async (cid, bytes) => {
       const name = nameText(cid);
-      if (name === null || !isNamed(cid as Cid, bytes))
+      if (name === null || (await nameAs(cid as Cid, bytes)) === null)
         throw new StorageError({ code: 'BLOB_MISMATCH', cid: name ?? 'without a name' });
       store(cid as Cid, bytes);
     },

@@ -60,7 +60,7 @@ export async function startNetwork(wish: EmbeddedJobOptions, context: Context): 
   const { output, onExit } = context;
   const nonce = wish.seed === null ? randomBytes(32) : sha256(utf8(wish.seed));
   const { seats, faulty, fault, looking, rules = usualRules } = wish;
-  const common = { nonce, readable: [], unchecked: !looking, rules };
+  const common = { nonce, readable: [], unchecked: !looking, rules, sharesItems: true };
   const starting = startEmbedded({ seats, faulty, fault, ...common });
   // Also one that is still starting when somebody has enough; one that fails stops itself.
   onExit(async () => (await starting.catch(() => null))?.stop());

@@ -32,7 +32,8 @@ function scene(limits: Partial<DutiesParts>) {
           holds.set(key, { key, letGo: () => reject(new Error('nobody has it')) });
           signal.addEventListener('abort', () => reject(signal.reason), { once: true });
         });
-      const lane: Partial<LaneParts> = { fetch };
+      const blobs: Partial<LaneParts['blobs']> = { pin: () => undefined, release: () => undefined };
+      const lane: Partial<LaneParts> = { fetch, blobs: blobs as LaneParts['blobs'] };
       return lane as LaneParts;
     },
     finished: (key, outcome) => outcomes.push([key, outcome]),

@@ -1,6 +1,6 @@
 // Goal: a lane keeps few fetches and few values in hand, and comes to what the plain rules say.
 // Method: a real blob store, an executor in this process that adds numbers; every call is counted.
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -8,8 +8,10 @@ import { immediate, wait } from '../../../node/async.ts';
 import type { Executor, FoldFuel, SubtaskRun } from '../../../node/ports.ts';
 import { type LaneParts, laneFetchCountMax, runLane } from '../../../node/runtime/execute.ts';
 import { type Blobs, openBlobStore } from '../../../node/storage/blobs.ts';
+import { journalPauseMs, openJournals } from '../../../node/storage/lane-journal.ts';
 import { type LaneLeaf, laneFoldFailure, laneRoot } from '../../../protocol/algebra/result.ts';
 import { openItem, verifyOpening } from '../../../protocol/algebra/transcript.ts';
+import { observeMarks } from '../../../protocol/assert.ts';
 import { hex } from '../../../protocol/brand.ts';
 import { hash, sha256, uint64 } from '../../../protocol/crypto/hash.ts';
 import { evaluatePlan, type Step } from '../../../protocol/execution/evaluate.ts';
@@ -32,7 +34,8 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-const read = (value: Uint8Array): number => Number(new DataView(value.buffer).getBigUint64(0));
+const read = (value: Uint8Array): number =>
+  Number(new DataView(value.buffer, value.byteOffset).getBigUint64(0));
 const add = (a: Uint8Array, b: Uint8Array): Step => ({
   ok: true,
   value: uint64(read(a) + read(b)),
@@ -289,7 +292,7 @@ describe('a lane', () => {
       },
     };
     expect(await runLane(duty, partsOf(together), never)).toEqual(alone);
-    expect(groups.slice(0, 5)).toEqual([1, 1, 2, 4, 8]);
+    expect(groups.slice(0, 5)).toEqual([1, 2, 4, 8, 16]);
     expect(groups.length).toBeLessThan(40);
   });
 
@@ -300,5 +303,123 @@ describe('a lane', () => {
     const lane = runLane(duty, partsOf(executor), stop.signal);
     setImmediate(() => stop.abort());
     expect(await lane).toEqual({ kind: 'local', class: 'killed' });
+  });
+});
+
+describe('the items of a lane', () => {
+  const items = Array.from({ length: 40 }, (_, index) => padded(uint64(index), 10_000));
+  const cids = items.map((bytes) => blobCid(bytes));
+  const storeOf = (quotaBytes: number) =>
+    openBlobStore({
+      directory: mkdtempSync(join(directory, 'own-')),
+      quotaBytes,
+      isTemporary: true,
+    });
+
+  /** Runs the lane on a store that has none of its items. */
+  async function run(quotaBytes: number, subtasks: number, neighbours: readonly Blobs[] = []) {
+    const own = await storeOf(quotaBytes);
+    await own.put(program());
+    const list = await own.putList(cids);
+    const fetched: number[] = [];
+    const fetch: LaneParts['fetch'] = async (cid) => {
+      const at = cids.findIndex((one) => hex(one) === hex(cid));
+      if (at < 0) return;
+      fetched.push(at);
+      await own.put(items[at]!);
+    };
+    const duty = dutyOf({ kind: 'list', root: list.slice(4), items: 40 }, subtasks);
+    const parts = { ...partsOf(adder().executor, fetch), blobs: own, neighbours };
+    return { outcome: await runLane(duty, parts, never), fetched };
+  }
+
+  test('make room once their subtask is done, so that a lane may be larger than the quota', async () => {
+    expect((await run(100_000, 40)).outcome).toMatchObject({ kind: 'done' });
+    expect((await run(100_000, 1)).outcome).toEqual({ kind: 'local', class: 'unavailable' });
+  });
+
+  test('are read where a neighbour has them, and fetched where its file is damaged', async () => {
+    const neighbour = await storeOf(400_000);
+    for (const bytes of items) await neighbour.put(bytes);
+    expect(await run(1_000_000, 40, [neighbour])).toMatchObject({
+      outcome: { kind: 'done' },
+      fetched: [],
+    });
+    writeFileSync((await neighbour.path(cids[7]!))!, items[8]!);
+    expect(await run(1_000_000, 40, [neighbour])).toMatchObject({
+      outcome: { kind: 'done' },
+      fetched: [7],
+    });
+    // No pin is left: all of them can make room.
+    await neighbour.put(new Uint8Array(400_000));
+  });
+});
+
+describe('a lane after a restart', () => {
+  const dutyOfTwenty = () => dutyOf({ kind: 'generated', items: 60 }, 20);
+
+  /** Runs a lane whose subtasks each seem to take `stepMs`, on a machine that fails after some. */
+  async function run(
+    folder: string,
+    { until = Infinity, duty = dutyOfTwenty(), stepMs = journalPauseMs, bytesMax = 1e9 } = {},
+  ) {
+    const { executor } = adder();
+    let [ran, ms] = [0, 0];
+    const journals = await openJournals({ directory: folder, bytesMax, now: () => (ms += stepMs) });
+    const runSubtask: Executor['runSubtask'] = async (...given) =>
+      ++ran > until
+        ? { kind: 'local', class: 'killed', reason: '' }
+        : executor.runSubtask(...given);
+    const parts = { ...partsOf({ ...executor, runSubtask }), journal: journals.of(duty) };
+    const outcome = await runLane(duty, parts, never);
+    return { outcome, ran, journals };
+  }
+  const fresh = (): string => mkdtempSync(join(directory, 'lanes-'));
+  const plainly = () => runLane(dutyOfTwenty(), partsOf(adder().executor), never);
+
+  test('runs only what was left, and comes to the same', async () => {
+    const folder = fresh();
+    const reached = new Set<string>();
+    observeMarks((line) => reached.add(line));
+    await run(folder, { until: 7 });
+    await run(folder, { until: 5 });
+    expect(await run(folder)).toMatchObject({ ran: 8, outcome: await plainly() });
+    observeMarks(null);
+    expect(reached).toContain('B20');
+  });
+
+  test.each([
+    ['a flipped bit', (bytes: Buffer, at: number) => bytes.fill(bytes[at]! ^ 1, at, at + 1)],
+    ['a cut', (bytes: Buffer, at: number) => bytes.subarray(0, at)],
+  ])('runs again what follows %s in its journal', async (_, damage) => {
+    const folder = fresh();
+    await run(folder);
+    const path = join(folder, readdirSync(folder)[0]!);
+    const bytes = readFileSync(path);
+    writeFileSync(path, damage(bytes, Math.floor(bytes.length * 0.525)));
+    expect(await run(folder)).toMatchObject({ ran: 10, outcome: await plainly() });
+    expect(await run(folder), 'and mends it').toMatchObject({ ran: 0, outcome: await plainly() });
+  });
+
+  test('takes nothing from another duty, or from a job that has ended', async () => {
+    const folder = fresh();
+    const { journals } = await run(folder);
+    expect(await run(folder, { duty: { ...dutyOfTwenty(), wave: 1 }, stepMs: 0 })).toMatchObject({
+      ran: 20,
+    });
+    await journals.remove((job) => job !== hex(dutyOfTwenty().job));
+    expect(readdirSync(folder)).toHaveLength(1);
+    await journals.remove((job) => job === hex(dutyOfTwenty().job));
+    expect(readdirSync(folder)).toEqual([]);
+  });
+
+  test('has kept nothing if it was short, had no room, or could not write', async () => {
+    const folder = fresh();
+    for (const wish of [{ stepMs: 0 }, { bytesMax: 10 }]) {
+      expect((await run(folder, wish)).outcome).toEqual(await plainly());
+      expect(readdirSync(folder)).toEqual([]);
+    }
+    writeFileSync(join(folder, 'file'), '');
+    expect((await run(join(folder, 'file'))).outcome).toEqual(await plainly());
   });
 });

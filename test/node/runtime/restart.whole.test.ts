@@ -29,6 +29,7 @@ reachEveryLine('storage', {
   B17: 'test/node/runtime/node-failure.whole.test.ts',
   B18: 'test/integration/rules-2.whole.test.ts',
   B19: 'test/node/storage/handovers.test.ts',
+  B20: 'test/node/runtime/execute.test.ts',
 });
 
 const seats = [0, 1, 2, 3];

@@ -1,21 +1,24 @@
 // Goal: however many ask for a blob at once, its file is read and hashed once; a file that changed
 // is read again, and believed only if it is what its name says.
 // Method: real files; the hash function counts.
-import { mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test, vi } from 'vitest';
 
-const counted = vi.hoisted(() => ({ blocks: 0 }));
+const counted = vi.hoisted(() => ({ blocks: 0, bytes: 0 }));
 vi.mock('../../../node/crypto.ts', async (original) => {
   const real = await original<typeof import('../../../node/crypto.ts')>();
   const nativeSha256: typeof real.nativeSha256 = (...given) => {
     counted.blocks += 1;
+    counted.bytes += given[0].length;
     return real.nativeSha256(...given);
   };
   return { ...real, nativeSha256 };
 });
-const { openChecks } = await import('../../../node/storage/blob-files.ts');
+const { openChecks, writtenMsMax } = await import('../../../node/storage/blob-files.ts');
+const { openBlobStore } = await import('../../../node/storage/blobs.ts');
+const { answerBlob, fetchBlob } = await import('../../../node/network/blob-fetch.ts');
 const { installSha256 } = await import('../../../protocol/crypto/hash.ts');
 const { blobCid, parseCid, formatCid } = await import('../../../protocol/merkle/blob.ts');
 const { blobBlockBytes } = await import('../../../protocol/params.ts');
@@ -57,4 +60,51 @@ test('a blob that many ask for is read once for all of them', async () => {
   writeFileSync(path, bytes);
   utimesSync(path, 2, 2);
   expect(await checks.holds(cid, path)).toBe(true);
+});
+
+const item = new Uint8Array(4 * blobBlockBytes).fill(5);
+
+/** How often `work` hashes as many bytes as the item has. */
+async function passes(work: () => Promise<unknown>): Promise<number> {
+  counted.bytes = 0;
+  await work();
+  return Math.round(counted.bytes / item.length);
+}
+
+const storeOf = (now = (): number => 0) =>
+  openBlobStore({ directory: mkdtempSync(join(folder, 'store-')), quotaBytes: 1e8, now });
+
+test('an item is hashed once by the node that it is uploaded to, and once by one that fetches it', async () => {
+  const [origin, seat] = [await storeOf(), await storeOf()];
+  const cid = blobCid(item);
+  expect(await passes(() => origin.putStream(ReadableStream.from([item])))).toBe(1);
+  const network = {
+    request: (_: string, __: string, body: Uint8Array) => answerBlob(origin, body),
+  };
+  const { signal } = new AbortController();
+  const fetch = { network, store: seat, cid, bytesMax: item.length, peers: () => ['a'], signal };
+  expect(await passes(() => fetchBlob(fetch))).toBe(1);
+  for (const store of [origin, seat])
+    expect(await passes(() => Promise.all([store.places([cid]), store.manifest(cid)]))).toBe(0);
+  expect(await seat.manifest(cid)).toEqual(await origin.manifest(cid));
+});
+
+test('a file that changes right after it was written is not believed', async () => {
+  const store = await storeOf();
+  const cid = await store.put(item);
+  const path = (await store.path(cid))!;
+  expect(statSync(path).mtimeMs, 'also where times are coarse').toBeLessThan(Date.now() - 1_900);
+  writeFileSync(path, item.with(9, 6));
+  await expect(store.path(cid)).rejects.toMatchObject({ code: 'BLOB_CORRUPT' });
+});
+
+test('a file that was written long ago is read before its first use', async () => {
+  let ms = 0;
+  const store = await storeOf(() => ms);
+  const cid = await store.put(item);
+  ms = writtenMsMax - 1;
+  expect(await passes(() => store.path(cid))).toBe(0);
+  ms = writtenMsMax;
+  expect(await passes(() => store.path(cid))).toBe(1);
+  expect(await passes(() => store.path(cid))).toBe(0);
 });

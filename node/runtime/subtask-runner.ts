@@ -1,0 +1,129 @@
+/** Runs the subtasks of a lane on all cores of its executor, and yields their outcomes in order. */
+import { valueBytesMax } from '../../protocol/params.ts';
+import type { Executor, SubtaskOutcome, SubtaskRun } from '../ports.ts';
+import { outcomeBytes } from '../storage/lane-journal.ts';
+
+/** Items that are looked for together, and that small subtasks have that are run together. */
+export const groupItemCount = 4_096;
+/** Subtasks that are run together. */
+const groupSubtaskCount = 64;
+/** Bytes of outcomes that wait for an earlier one, or are expected from running subtasks. */
+export const outcomeBytesMax = 256 * 1024 * 1024;
+/** Milliseconds for which a lane keeps to one core: a further sandbox takes as long to start. */
+const aloneMsUsual = 100;
+
+export type LaneSubtasks = {
+  /** Places from `first` on, and below `count`, are run. */
+  readonly first: number;
+  readonly count: number;
+  /** Called for one place after the other. */
+  readonly prepare: (at: number) => Promise<SubtaskRun>;
+  readonly aloneMs?: number;
+};
+
+export type RanSubtask = {
+  /** Place among the subtasks of the lane. */
+  readonly at: number;
+  readonly plan: SubtaskRun['plan'];
+  readonly outcome: SubtaskOutcome;
+};
+
+type PreparedSubtask = { readonly at: number; readonly run: SubtaskRun };
+
+/**
+ * While some subtasks are executed, the next ones are prepared and the outcomes of the last ones are
+ * used. A *group* is as many as the executor can do quickly in one task. Twice as many groups are
+ * under way as it has cores, so that none of them waits for this process.
+ * @param signal - Must fire once the caller has left: it ends the groups that are still under way.
+ * @throws what `prepare` throws
+ */
+export async function* runSubtasks(
+  executor: Executor,
+  { first, count, prepare, aloneMs = aloneMsUsual }: LaneSubtasks,
+  signal: AbortSignal,
+): AsyncGenerator<RanSubtask, void, undefined> {
+  /** In the order of their places. */
+  const ready: PreparedSubtask[] = [];
+  const done = new Map<number, RanSubtask>();
+  const failures: unknown[] = [];
+  let [next, prepared, readyItems, running, doneBytes] = [first, first, 0, 0, 0];
+  let [groupSize, runningMax] = [1, 1];
+  /** Most bytes that a group has returned; null before the first. */
+  let groupBytes: number | null = null;
+  let [isPreparing, isOver] = [false, false];
+  let wake = (): void => undefined;
+
+  const isFull = (): boolean =>
+    prepared === count || ready.length >= groupSize || readyItems >= groupItemCount;
+  // The subtask that all others wait for may always run. Others keep near it: their items stay
+  // pinned until it is done.
+  const hasRoom = (): boolean =>
+    ready[0]!.at === next ||
+    (ready[0]!.at - next < (runningMax + 1) * groupSize * 2 &&
+      doneBytes + (running + 1) * (groupBytes ?? valueBytesMax) <= outcomeBytesMax);
+  const enqueue = (subtasks: readonly PreparedSubtask[]): void => {
+    ready.push(...subtasks);
+    ready.sort((a, b) => a.at - b.at);
+    for (const { run } of subtasks) readyItems += run.items.length;
+  };
+  const prepareNext = async (): Promise<void> => {
+    isPreparing = true;
+    enqueue([{ at: prepared, run: await prepare(prepared) }]);
+    prepared += 1;
+    isPreparing = false;
+  };
+  const runGroup = async (): Promise<void> => {
+    const group = ready.splice(0, groupSize);
+    const runs = group.map(({ run }) => run);
+    for (const { items } of runs) readyItems -= items.length;
+    running += 1;
+    const outcomes = await (executor.runSubtasks?.(runs, signal) ??
+      Promise.all([executor.runSubtask(runs[0]!, signal)]));
+    running -= 1;
+    for (const [place, outcome] of outcomes.entries()) {
+      const { at, run } = group[place]!;
+      done.set(at, { at, plan: run.plan, outcome });
+    }
+    const bytes = outcomes.reduce((sum, outcome) => sum + bytesOf(outcome), 0);
+    doneBytes += bytes;
+    groupBytes = Math.max(groupBytes ?? 0, bytes);
+    enqueue(group.slice(outcomes.length));
+    if (outcomes.length < group.length) groupSize = outcomes.length;
+    else if (executor.runSubtasks !== undefined && group.length >= groupSize)
+      groupSize = Math.min(2 * groupSize, groupSubtaskCount);
+  };
+  const start = (work: Promise<void>): void =>
+    void work.catch((error: unknown) => void failures.push(error)).then(advance);
+  const advance = (): void => {
+    wake();
+    if (isOver || failures.length > 0) return;
+    while (running < runningMax && ready.length > 0 && isFull() && hasRoom()) start(runGroup());
+    if (!isPreparing && !isFull()) start(prepareNext());
+  };
+
+  const widening = setTimeout(() => {
+    runningMax = executor.width === undefined ? 1 : 2 * executor.width();
+    advance();
+  }, aloneMs);
+  try {
+    for (; next < count; next++) {
+      advance();
+      while (!done.has(next) && failures.length === 0)
+        await new Promise<void>((resolve) => {
+          wake = resolve;
+        });
+      const ran = done.get(next);
+      if (ran === undefined) throw failures[0];
+      done.delete(next);
+      doneBytes -= bytesOf(ran.outcome);
+      yield ran;
+    }
+  } finally {
+    isOver = true;
+    clearTimeout(widening);
+  }
+}
+
+function bytesOf(outcome: SubtaskOutcome): number {
+  return outcome.kind === 'local' ? 0 : outcomeBytes(outcome);
+}

@@ -1,0 +1,148 @@
+/**
+ * Keeps the outcomes of a long lane's subtasks on disk, so that a restart does not run them again.
+ *
+ * A journal is a file of records: a length, a hash, and the outcomes of the next subtasks. Each hash
+ * covers the one before it, the first one the file's name. Nothing is flushed, and no failure is an
+ * error: whatever cannot be read back is executed again.
+ */
+import { createHash } from 'node:crypto';
+import { appendFile, type FileHandle, open, readdir, rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { deserialize, serialize } from 'node:v8';
+import { mark } from '../../protocol/assert.ts';
+import { type Hex, hex } from '../../protocol/brand.ts';
+import type { Duty } from '../../protocol/replica/effect.ts';
+import { makeFolder } from '../folders.ts';
+import type { SubtaskOutcome } from '../ports.ts';
+
+/** Bytes of all journals of a node. Lanes go on beyond it, and keep no more. */
+const journalBytesUsual = 512 * 1024 * 1024;
+/** Milliseconds of work that a restart may lose. Shorter lanes write nothing. */
+export const journalPauseMs = 2_000;
+/** Bytes of outcomes that are written without that pause. */
+const heldBytesMax = 16 * 1024 * 1024;
+/** Part of the first hash, so that records of another layout count as damaged. */
+const layout = 'lane journal 1';
+const headBytes = 4 + 32;
+
+export type DoneOutcome = Extract<SubtaskOutcome, { readonly kind: 'done' }>;
+
+export type LaneJournal = {
+  /** The outcomes of the first subtasks. Read it to its end before anything is added. */
+  readonly replay: () => AsyncIterable<DoneOutcome>;
+  /** Adds the outcome of the next subtask. */
+  readonly add: (outcome: DoneOutcome) => Promise<void>;
+};
+
+export type LaneJournals = {
+  readonly of: (duty: Pick<Duty, 'job' | 'key' | 'seat' | 'wave' | 'beacon'>) => LaneJournal;
+  /** Removes the journals of the jobs that `isOver` chooses. */
+  readonly remove: (isOver: (job: Hex) => boolean) => Promise<void>;
+};
+
+export type JournalOptions = {
+  /** Created with the first record. */
+  readonly directory: string;
+  readonly bytesMax?: number;
+  /** A monotonic clock, in milliseconds. */
+  readonly now?: () => number;
+};
+
+/** Bytes of an outcome in memory. */
+export function outcomeBytes({ value, hashes, folds }: DoneOutcome): number {
+  return (value?.length ?? 0) + hashes.length + (folds?.length ?? 0);
+}
+
+/** @see spec/protocol/storage.md B20 */
+export async function openJournals(options: JournalOptions): Promise<LaneJournals> {
+  const { directory, bytesMax = journalBytesUsual, now = () => performance.now() } = options;
+  /** Bytes of each file, by name. */
+  const sizes = new Map<string, number>();
+  for (const name of await readdir(directory).catch(() => []))
+    sizes.set(name, (await stat(join(directory, name)).catch(() => null))?.size ?? 0);
+  const hasRoom = (bytes: number): boolean =>
+    [...sizes.values()].reduce((sum, size) => sum + size, bytes) <= bytesMax;
+
+  const of: LaneJournals['of'] = ({ job, key, seat, wave, beacon }) => {
+    // The order in which a seat folds its items follows from these.
+    const name = `${hex(job)}-${hex(chained(beacon, `${key} ${seat} ${wave}`))}`;
+    const path = join(directory, name);
+    let last = chained(layout, name);
+    let held: DoneOutcome[] = [];
+    let [heldBytes, writtenAt, isClosed] = [0, now(), false];
+
+    async function* replay(): AsyncGenerator<DoneOutcome, void, undefined> {
+      const size = sizes.get(name);
+      if (size === undefined) return;
+      let file: FileHandle | undefined;
+      try {
+        file = await open(path, 'r+');
+        let at = 0;
+        for (;;) {
+          const record = await readRecord(file, at, size, last);
+          if (record === null) break;
+          mark('B20');
+          yield* deserialize(record.body) as readonly DoneOutcome[];
+          at += headBytes + record.body.length;
+          last = record.hash;
+        }
+        await file.truncate(at);
+        sizes.set(name, at);
+      } catch {
+        isClosed = true;
+      } finally {
+        await file?.close().catch(() => undefined);
+      }
+    }
+    const add: LaneJournal['add'] = async (outcome) => {
+      if (isClosed) return;
+      held.push(outcome);
+      heldBytes += outcomeBytes(outcome);
+      if (now() - writtenAt < journalPauseMs && heldBytes < heldBytesMax) return;
+      const body = serialize(held);
+      [held, heldBytes, writtenAt] = [[], 0, now()];
+      isClosed = !hasRoom(headBytes + body.length);
+      if (isClosed) return;
+      sizes.set(name, (sizes.get(name) ?? 0) + headBytes + body.length);
+      last = chained(last, body);
+      const length = Buffer.alloc(4);
+      length.writeUint32BE(body.length);
+      try {
+        await makeFolder(directory, 0o700);
+        await appendFile(path, Buffer.concat([length, last, body]), { mode: 0o600 });
+      } catch {
+        isClosed = true;
+      }
+    };
+    return { replay, add };
+  };
+  const remove: LaneJournals['remove'] = async (isOver) => {
+    const names = [...sizes.keys()].filter((name) => isOver(name.split('-')[0] as Hex));
+    for (const name of names) {
+      sizes.delete(name);
+      await rm(join(directory, name), { force: true }).catch(() => undefined);
+    }
+  };
+  return { of, remove };
+}
+
+function chained(before: Uint8Array | string, bytes: Uint8Array | string): Buffer {
+  return createHash('sha256').update(before).update(bytes).digest();
+}
+
+/** The record at an offset of a file of `size` bytes; null if it is cut off or damaged. */
+async function readRecord(
+  file: FileHandle,
+  at: number,
+  size: number,
+  before: Uint8Array,
+): Promise<{ readonly hash: Buffer; readonly body: Buffer } | null> {
+  const head = Buffer.alloc(headBytes);
+  await file.read(head, 0, headBytes, at);
+  const length = head.readUint32BE();
+  if (at + headBytes + length > size) return null;
+  const body = Buffer.alloc(length);
+  await file.read(body, 0, length, at + headBytes);
+  const hash = chained(before, body);
+  return hash.equals(head.subarray(4)) ? { hash, body } : null;
+}
