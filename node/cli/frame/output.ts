@@ -1,5 +1,6 @@
 /** The output of a command: its result on standard output, everything else on standard error. */
 import { styleText } from 'node:util';
+import { spanText } from '../../text.ts';
 import { asCalled } from './command-name.ts';
 
 /** An output stream: `process.stdout`, or one of a test. */
@@ -201,6 +202,18 @@ export type LaneView = {
   readonly needed: number;
 };
 
+/** So many of a total, which may be unknown. */
+export type WorkCount = { readonly done: number; readonly total: number | null };
+
+/** How far long work on an input is. */
+export type WorkView = {
+  /** 0 to 1; null if unknown. */
+  readonly share: number | null;
+  readonly bytes: WorkCount | null;
+  readonly items: WorkCount;
+  readonly leftMs: number | null;
+};
+
 /** The state of a running job. Every text is one line. */
 export type ProgressView = {
   /** The state in a word or two: `ordered`, `running`, `revealing`. */
@@ -211,6 +224,8 @@ export type ProgressView = {
   readonly subtasks: { readonly done: number; readonly total: number; readonly name?: string };
   /** Number of executed items, if the command itself runs some. */
   readonly items?: { readonly done: number; readonly total: number };
+  /** Shown instead of the subtasks. */
+  readonly work?: WorkView | undefined;
   /** The current and the wished error bound, as text; null before there is one. */
   readonly bound: { readonly soFar: string; readonly asked: string } | null;
   /** How much of the job the provisional result covers; null if unknown. */
@@ -229,6 +244,9 @@ export type Progress = {
 
 /** Milliseconds between two updates. */
 const redrawMs = 100;
+/** Milliseconds between plain lines about the same work: as long as it has taken, within these. */
+const lineMsMin = 5_000;
+const lineMsMax = 600_000;
 /** Default width of a terminal. */
 const defaultWidth = 80;
 const barWidth = 24;
@@ -241,15 +259,18 @@ export function startProgress(stream: TextStream | null, terminal: boolean): Pro
 
 /** The display's lines, none longer than `width` columns. */
 export function renderProgress(view: ProgressView, width: number): readonly string[] {
-  const { state, elapsedMs, lanes, subtasks, items, bound, guess, awaited } = view;
-  const lines = [`${state}  ${(elapsedMs / 1_000).toFixed(1)} s`];
+  const { state, elapsedMs, lanes, subtasks, items, work, bound, guess, awaited } = view;
+  const lines = [[`${state}  ${(elapsedMs / 1_000).toFixed(1)} s`, ...leftTexts(work)].join(', ')];
   if (lanes.length > 0) {
     const accepted = lanes.filter((lane) => lane.accepted).length;
     lines.push(row('lanes', bar(accepted, lanes.length), `${accepted} of ${lanes.length}`));
     const open = lanes.flatMap((lane, index) => (lane.accepted ? [] : [laneText(lane, index)]));
     if (open.length > 0) lines.push(row('', open.join(', ')));
   }
-  if (subtasks.total > 0) {
+  if (work !== undefined) {
+    const drawn = work.share === null ? [] : [bar(work.share, 1)];
+    lines.push(row('input', ...drawn, workText(work)));
+  } else if (subtasks.total > 0) {
     const { done, total, name = 'subtasks' } = subtasks;
     lines.push(row(name, bar(done, total), `${done} of ${total}`));
   }
@@ -265,12 +286,13 @@ export function renderProgress(view: ProgressView, width: number): readonly stri
 
 /** The display as one plain line. */
 export function progressLine(view: ProgressView): string {
-  const { state, lanes, subtasks, bound, guess, awaited } = view;
+  const { state, lanes, subtasks, work, bound, guess, awaited } = view;
   const accepted = lanes.filter((lane) => lane.accepted).length;
   return [
     state,
     ...(lanes.length > 0 ? [`${accepted} of ${lanes.length} lanes`] : []),
-    ...(subtasks.total > 0 ? [partsText(subtasks)] : []),
+    ...(work === undefined && subtasks.total > 0 ? [partsText(subtasks)] : []),
+    ...(work === undefined ? [] : [workText(work), ...leftTexts(work)]),
     ...(bound === null ? [] : [`bound ${bound.soFar}`]),
     ...(guess === null ? [] : [`provisional guess for ${guess}`]),
     ...(awaited === null ? [] : [`waiting for ${awaited}`]),
@@ -279,6 +301,24 @@ export function progressLine(view: ProgressView): string {
 
 function partsText({ done, total, name = 'subtasks' }: ProgressView['subtasks']): string {
   return `${done} of ${total} ${name}`;
+}
+
+function workText({ bytes, items }: WorkView): string {
+  const count = ({ done, total }: WorkCount, text: (amount: number) => string): string =>
+    total === null ? text(done) : `${text(done)} of ${text(total)}`;
+  const itemsText = `${count(items, String)} ${(items.total ?? items.done) === 1 ? 'item' : 'items'}`;
+  if (bytes === null) return itemsText;
+  const most = bytes.total ?? bytes.done;
+  const power = Math.min(Math.floor(Math.log10(Math.max(most, 1)) / 3), byteUnits.length - 1);
+  const unit = 1_000 ** power;
+  const amount = (all: number) => String(Number((all / unit).toFixed(most < 10 * unit ? 1 : 0)));
+  return `${count(bytes, amount)} ${byteUnits[power]}, ${itemsText}`;
+}
+
+const byteUnits = ['B', 'kB', 'MB', 'GB', 'TB'] as const;
+
+function leftTexts(work: WorkView | undefined): readonly string[] {
+  return work?.leftMs == null ? [] : [`about ${spanText(Math.max(work.leftMs, 1_000))} left`];
 }
 
 function drawing(stream: TextStream): Progress {
@@ -318,11 +358,14 @@ function drawing(stream: TextStream): Progress {
 
 function listing(stream: TextStream): Progress {
   let last = '';
+  let dueMs = 0;
   const show = (view: ProgressView): void => {
     const accepted = view.lanes.filter((lane) => lane.accepted).length;
     const stage = `${view.state} ${accepted} ${view.guess}`;
-    if (stage === last) return;
+    const { work, elapsedMs } = view;
+    if (stage === last && (work === undefined || elapsedMs < dueMs)) return;
     last = stage;
+    dueMs = elapsedMs + Math.min(Math.max(elapsedMs, lineMsMin), lineMsMax);
     stream.write(`${progressLine(view)}\n`);
   };
   return { show, clear: () => {}, end: () => {} };

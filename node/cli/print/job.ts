@@ -48,7 +48,8 @@ export function progressView(
   };
 }
 
-function acceptedShare(job: JobSnapshot): number {
+/** The share of a job's lanes that have their result. */
+export function acceptedShare(job: JobSnapshot): number {
   if (job.state === 'settled') return 1;
   const accepted = job.lanes.filter((lane) => lane.accepted).length;
   return job.lanes.length === 0 ? 0 : accepted / job.lanes.length;

@@ -26,7 +26,8 @@ import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 import { measureWarnings } from '../print/forecast.ts';
 import { limitsText } from '../print/fuel.ts';
-import { badEnd, type JobTerms, progressView } from '../print/job.ts';
+import { acceptedShare, badEnd, type JobTerms, progressView } from '../print/job.ts';
+import { executionWork, shownInput } from '../print/work.ts';
 
 /** A network to run on, and what is wrong with it on purpose. */
 export type EmbeddedJobOptions = {
@@ -127,7 +128,8 @@ export async function submitAndPrint(
   const startedAt = Date.now();
   let prepareMs = 0;
   const submitter = { ...ground, executor: refusing(ground.executor, wish) };
-  const prepared = await submitJob(wish, submitter, ground.signal, (step) => {
+  const input = wish.input && shownInput(wish.input, output);
+  const prepared = await submitJob({ ...wish, input }, submitter, ground.signal, (step) => {
     if (step.kind !== 'prepared' && step.kind !== 'submitting') return;
     const { id, items, signed, notes, reading, cutFault, measured } = step.prepared;
     if (step.kind === 'prepared') {
@@ -169,6 +171,8 @@ export async function finishAndPrint(
   const progress = output.progress();
   let latest = first;
   let followedAt = 0;
+  /** The elapsed time at which the latest job was first seen running. */
+  let drawnMs: number | null = null;
   const renewed = ({ reason, before, prepared: next }: Renewal): void => {
     const job = `job ${hex(before.id)}`;
     const lost =
@@ -177,6 +181,7 @@ export async function finishAndPrint(
         : `seats were late to fetch what ${job} needs, and gave it up`;
     output.warn(`${lost}: it is submitted again as ${hex(next.id)}`);
     latest = next;
+    drawnMs = null;
     following(next.id);
   };
   const ended = await finishJob(first, ground, signal, (step) => {
@@ -184,7 +189,14 @@ export async function finishAndPrint(
     if (step.kind === 'seen') {
       const { prepared: seen, sighting } = step;
       const share = executed?.(seen.id).share ?? null;
-      progress.show(progressView(sighting, jobTerms(seen), share));
+      const { job, elapsedMs } = sighting;
+      const view = progressView(sighting, jobTerms(seen), share);
+      if (job?.state !== 'running') return progress.show(view);
+      drawnMs ??= elapsedMs;
+      const { items, inputBytes } = seen;
+      const done = { share: share ?? acceptedShare(job), isSteady: share !== null };
+      const work = executionWork({ items, inputBytes, ...done, elapsedMs: elapsedMs - drawnMs });
+      progress.show({ ...view, work });
     }
     if (step.kind !== 'followed') return;
     progress.end();

@@ -1,0 +1,88 @@
+// Goal: long work shows its bytes, items and the time left; short work shows nothing.
+// Method: an input that takes its time on a faked clock; the real display on a stream of the test.
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { openOutput, progressLine, renderProgress } from '../../../node/cli/frame/output.ts';
+import { executionWork, shortWorkMs, shownInput } from '../../../node/cli/print/work.ts';
+import { type JobInput, memoryFile, type ReadInput } from '../../../node/program/input.ts';
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+const none = new Uint8Array(0);
+
+/** What is written while 100 pieces of 3 MB are read, each of which is an item. */
+async function reading(pieceMs: number, { isTTY = false, isSized = true, fails = false } = {}) {
+  let written = '';
+  const stderr = { write: (text: unknown) => (written += text), isTTY };
+  const options = { json: false, quiet: false, verbosity: 0, color: false, environment: {} };
+  const output = openOutput({ ...options, stdout: { write: () => {} }, stderr });
+  const input: JobInput = {
+    files: [{ ...memoryFile('big.csv', none), bytes: isSized ? 300e6 : null }],
+    read: async ({ onRead }, keep) => {
+      for (let piece = 0; piece < 100; piece++) {
+        onRead?.(3e6);
+        await keep({ bytes: none, line: 1, start: 0 });
+        vi.advanceTimersByTime(pieceMs);
+      }
+      if (fails) throw new Error('unreadable');
+      return {} as ReadInput;
+    },
+  };
+  const read = shownInput(input, output).read({ program: none, parameters: none }, async () => {});
+  expect(
+    await read.then(
+      () => false,
+      () => true,
+    ),
+  ).toBe(fails);
+  expect(vi.getTimerCount()).toBe(0);
+  return written;
+}
+
+test('short reading shows nothing', async () => {
+  expect(await reading(10)).toBe('');
+  expect(await reading(10, { isTTY: true })).toBe('');
+});
+
+test('long reading is a few plain lines without a terminal', async () => {
+  expect((await reading(250)).split('\n')).toEqual([
+    'reading, 24 of 300 MB, 8 items, about 23 s left',
+    'reading, 84 of 300 MB, 28 items, about 18 s left',
+    'reading, 168 of 300 MB, 56 items, about 11 s left',
+    '',
+  ]);
+  expect(await reading(250, { isSized: false })).toMatch(/^reading, 24 MB, 8 items\n/);
+});
+
+test.each([false, true])('on a terminal it is a bar that goes again (fails: %s)', async (fails) => {
+  const written = await reading(250, { isTTY: true, fails });
+  expect(written).toContain(
+    'reading  12.5 s, about 13 s left\n' +
+      '  input     ████████████░░░░░░░░░░░░  150 of 300 MB, 50 items\n\x1b[2A\x1b[0J',
+  );
+  expect(written.endsWith('\x1b[2A\x1b[0J')).toBe(true);
+});
+
+test('an execution tells the time left only where its items are counted', () => {
+  const execution = {
+    items: 2_000,
+    inputBytes: 2.1e9,
+    share: 0.25,
+    isSteady: true,
+    elapsedMs: 60_000,
+  };
+  const viewOf = (changes: Partial<typeof execution>) => ({
+    ...{ state: 'running', elapsedMs: 61_000, lanes: [], subtasks: { done: 64, total: 256 } },
+    ...{ bound: null, guess: null, awaited: null },
+    work: executionWork({ ...execution, ...changes }),
+  });
+  expect(renderProgress(viewOf({}), 79)).toEqual([
+    'running  61.0 s, about 3 min left',
+    '  input     ██████░░░░░░░░░░░░░░░░░░  0.5 of 2.1 GB, 500 of 2000 items',
+  ]);
+  expect(progressLine(viewOf({ isSteady: false, inputBytes: 0 }))).toBe(
+    'running, 500 of 2000 items',
+  );
+  expect(progressLine(viewOf({ share: 0 }))).toBe('running, 0 of 2.1 GB, 0 of 2000 items');
+  expect(progressLine(viewOf({ elapsedMs: shortWorkMs - 1 }))).toBe('running, 64 of 256 subtasks');
+});
