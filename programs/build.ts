@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type BuildSettings, buildProgram as build } from '../node/authoring/build.ts';
 import { hasClang } from '../node/authoring/languages/c.ts';
+import { buildSqlSide, sqlSidePath } from './sql/build.ts';
 
 export { hasClang };
 
@@ -56,18 +57,21 @@ export function buildProgram(name: ProgramName): Promise<Uint8Array> {
   return build({ name, language, version, cut, input, sources, entry: `${name}.ts` });
 }
 
+/** Our part of the SQL engine, which is no program until it is linked. */
+const sql = 'sql';
+
 async function main(names: readonly string[]): Promise<void> {
-  const all = Object.keys(builds) as ProgramName[];
-  const unknown = names.filter((name) => !all.includes(name as ProgramName));
+  const all = [...Object.keys(builds), sql];
+  const unknown = names.filter((name) => !all.includes(name));
   if (unknown.length > 0)
     throw new Error(`no program ${unknown.join(', ')}; have ${all.join(', ')}`);
-  for (const name of names.length > 0 ? (names as ProgramName[]) : all) {
-    if (builds[name]!.language === 'c' && !hasClang()) {
+  for (const name of names.length > 0 ? names : all) {
+    if (builds[name]?.language !== 'as' && !hasClang()) {
       console.log(`${name}: not built, /usr/bin/clang or /usr/bin/wasm-ld is missing`);
       continue;
     }
-    const bytes = await buildProgram(name);
-    await writeFile(programPath(name), bytes);
+    const bytes = await (name === sql ? buildSqlSide() : buildProgram(name as ProgramName));
+    await writeFile(name === sql ? sqlSidePath : programPath(name as ProgramName), bytes);
     console.log(`${name}: ${bytes.length} bytes`);
   }
 }

@@ -1,0 +1,25 @@
+/** The SQL engine as a program: SQLite from its npm package, linked to programs/sql/side.wasm. */
+import { packForm } from '../../protocol/input/form.ts';
+import { packProgram } from '../../protocol/wasm/manifest.ts';
+import { linkEngine } from './link-engine.ts';
+
+let made: Promise<Uint8Array> | undefined;
+
+/** The same bytes on every machine; they are made once in a process. It needs Node. */
+export function sqlEngine(): Promise<Uint8Array> {
+  return (made ??= makeEngine());
+}
+
+async function makeEngine(): Promise<Uint8Array> {
+  // No import, so that a bundler for pages passes over them.
+  const { readFile } = process.getBuiltinModule('node:fs/promises');
+  const { createRequire } = process.getBuiltinModule('node:module');
+  const { resolve } = createRequire(import.meta.url);
+  const [sqlite, side] = await Promise.all([
+    readFile(resolve('@sqlite.org/sqlite-wasm/sqlite3.wasm')),
+    readFile(resolve('../../programs/sql/side.wasm')),
+  ]);
+  const linked = linkEngine(new Uint8Array(sqlite), new Uint8Array(side));
+  const manifest = { abi: 1, name: 'sql', version: '1.0.0', cut: { kind: 'lines' } } as const;
+  return packForm(packProgram(linked, manifest), { kind: 'sql' });
+}

@@ -1,0 +1,56 @@
+/** The functions that a query may call: those of SQLite that give every validator the same value. */
+import { argumentsOf, folded, type SqlCall } from './syntax.ts';
+
+const words = (text: string): readonly string[] => text.trim().split(/\s+/);
+
+/** Aggregates whose partial results can be merged, with the letter that the engine has for each. */
+export const mergeableAggregates: ReadonlyMap<string, string> = new Map([
+  ['count', 'c'],
+  ['sum', 's'],
+  ['avg', 'a'],
+  ['total', 't'],
+  ['min', 'l'],
+  ['max', 'g'],
+]);
+
+const percentiles = words('median percentile percentile_cont percentile_disc');
+const wholeAggregates = [
+  ...words('group_concat string_agg json_group_array json_group_object'),
+  ...percentiles,
+];
+const windowFunctions = words(`
+  row_number rank dense_rank percent_rank cume_dist ntile lag lead first_value last_value nth_value`);
+const mathFunctions = words(`
+  abs acos acosh asin asinh atan atan2 atanh ceil ceiling cos cosh degrees exp floor ln log log10
+  log2 mod pi pow power radians round sign sin sinh sqrt tan tanh trunc`);
+const textFunctions = words(`
+  char concat concat_ws format glob hex instr length like lower ltrim octet_length printf quote
+  replace rtrim substr substring trim typeof unhex unicode unistr upper`);
+const jsonFunctions = words(`
+  json json_array json_array_length json_error_position json_extract json_insert json_object
+  json_patch json_pretty json_quote json_remove json_replace json_set json_type json_valid`);
+const choices = words('coalesce if ifnull iif nullif');
+
+export const dateFunctions = words('date datetime julianday strftime time timediff unixepoch');
+
+export const allowedFunctions: readonly string[] = [
+  ...[...mergeableAggregates.keys(), ...wholeAggregates, ...windowFunctions],
+  ...[...mathFunctions, ...textFunctions, ...jsonFunctions, ...dateFunctions, ...choices],
+];
+
+/** Functions that stand in FROM. Their columns are those of SQLite's JSON extension. */
+export const tableFunctions = words('json_each json_tree');
+export const tableFunctionColumns = words('key value type atom id parent fullkey path');
+
+/** Functions that compute with their arguments, and those whose value is one of their arguments. */
+export const computing = [...mathFunctions, ...percentiles, 'sum', 'avg', 'total'];
+export const choosing = [...choices, ...words('min max lag lead first_value last_value nth_value')];
+
+export const functionName = (call: SqlCall): string => folded(call.name.name);
+
+/** `min` and `max` of several arguments are no aggregates. */
+export function isAggregate(call: SqlCall): boolean {
+  const name = functionName(call);
+  if (name === 'min' || name === 'max') return argumentsOf(call).length < 2;
+  return mergeableAggregates.has(name) || wholeAggregates.includes(name);
+}

@@ -1,0 +1,140 @@
+/**
+ * Links small tables into the engine, and takes them out again.
+ *
+ * They are one more data segment, in a memory that is larger by their size. The segment holds its
+ * length, then for each table its name and columns as JSON, and its rows, each behind its length.
+ */
+import { joinBytes, sameBytes, utf8 } from '../../protocol/brand.ts';
+import { programBytesMax } from '../../protocol/params.ts';
+import { memoryPagesMax } from '../../protocol/wasm/admit.ts';
+import { Reader } from '../../protocol/wasm/reader.ts';
+import { Writer } from '../../protocol/wasm/writer.ts';
+import { SqlError } from './error.ts';
+import { type LinkedTable, type SqlTable, sqlTypes } from './table.ts';
+
+/** Pages of the engine's memory: with more, the executor would not reuse its instances. */
+export const enginePages = 32;
+/** The address of the segment, behind all that the engine has at its start. */
+export const tablesAddress = 2 ** 20;
+
+const [memorySection, dataSection] = [5, 11];
+
+/** The order of tables in a program and in its parameters. */
+export function byName<Table extends SqlTable>(tables: readonly Table[]): Table[] {
+  return tables.toSorted((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0));
+}
+
+function word(value: number): Uint8Array {
+  return Uint8Array.of(value, value >> 8, value >> 16, value >> 24);
+}
+
+/** @throws SqlError SQL_TOO_LARGE */
+export function withTables(engine: Uint8Array, tables: readonly LinkedTable[]): Uint8Array {
+  if (tables.length === 0) return engine;
+  const parts = byName(tables).flatMap(({ name, columns, rows }) => {
+    const head = utf8(JSON.stringify([name, columns.map((column) => [column.name, column.type])]));
+    return [word(head.length), head, word(rows.length), rows];
+  });
+  const length = parts.reduce((sum, part) => sum + part.length, 4);
+  // The head of the segment, and longer counts in front of it.
+  const room = programBytesMax - engine.length - 16;
+  if (length > room) {
+    const names = tables.map(({ name }) => name).join(', ');
+    const reason = `the rows of ${names} take ${length} bytes, and a program has room for ${room}`;
+    throw new SqlError('SQL_TOO_LARGE', `${reason}; only one table of a query may be larger`);
+  }
+  const segment = new Writer(length + 16);
+  segment.op(0, 0x41);
+  segment.signed(tablesAddress);
+  segment.byte(0x0b);
+  segment.sized(joinBytes([word(length), ...parts]));
+  const pages = enginePages + Math.ceil(length / 65_536);
+  return rewritten(engine, pages, (segments) => [...segments, segment.written]);
+}
+
+/** The engine and the tables from which `withTables` made the program; null if it did not. */
+export function withoutTables(
+  program: Uint8Array,
+): { engine: Uint8Array; tables: LinkedTable[] } | null {
+  try {
+    let block: Uint8Array | undefined;
+    const engine = rewritten(program, enginePages, (segments) => {
+      const last = readSegment(new Reader(segments.at(-1)!));
+      if (last.address !== tablesAddress) return segments;
+      block = last.content;
+      return segments.slice(0, -1);
+    });
+    const tables = block === undefined ? [] : readTables(block);
+    return sameBytes(withTables(engine, tables), program) ? { engine, tables } : null;
+  } catch {
+    // Whatever is malformed is not ours.
+    return null;
+  }
+}
+
+function readTables(block: Uint8Array): LinkedTable[] {
+  const view = new DataView(block.buffer, block.byteOffset, block.length);
+  let at = 4;
+  const next = (): Uint8Array => {
+    const start = at + 4;
+    at = start + view.getUint32(at, true);
+    return block.subarray(start, at);
+  };
+  const tables: LinkedTable[] = [];
+  while (at < block.length) {
+    const [name, pairs]: [unknown, unknown[][]] = JSON.parse(new TextDecoder().decode(next()));
+    // What has another type comes out differently, and fails the comparison of the programs.
+    const columns = pairs.map(([title, type]) => ({
+      name: String(title),
+      type: sqlTypes.find((known) => known === type) ?? 'text',
+    }));
+    tables.push({ name: String(name), columns, rows: next() });
+  }
+  return tables;
+}
+
+function readSegment(reader: Reader): { address: number; content: Uint8Array } {
+  reader.skip(2);
+  const address = reader.u32();
+  reader.skip(1);
+  const { bytes, at, end } = reader.part(reader.u32());
+  return { address, content: bytes.subarray(at, end) };
+}
+
+/** A module with another size of memory, and other data segments. */
+function rewritten(
+  module: Uint8Array,
+  pages: number,
+  change: (segments: Uint8Array[]) => Uint8Array[],
+): Uint8Array {
+  const out = new Writer(module.length + 64);
+  out.copy(module, 0, 8);
+  for (const reader = new Reader(module, 8); !reader.done; ) {
+    const start = reader.at;
+    const id = reader.byte();
+    const section = reader.part(reader.u32());
+    if (id !== memorySection && id !== dataSection) {
+      out.copy(module, start, reader.at);
+      continue;
+    }
+    const content = new Writer(16);
+    if (id === memorySection) {
+      content.op(1, 1);
+      content.unsigned(pages);
+      content.unsigned(memoryPagesMax);
+    } else {
+      const segments = change(
+        section.list((entry) => {
+          const from = entry.at;
+          readSegment(entry);
+          return module.subarray(from, entry.at);
+        }),
+      );
+      content.unsigned(segments.length);
+      for (const segment of segments) content.copy(segment);
+    }
+    out.byte(id);
+    out.sized(content.written);
+  }
+  return out.written.slice();
+}

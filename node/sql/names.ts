@@ -1,0 +1,579 @@
+/**
+ * Finds what each name of a query means, by SQLite's rules.
+ *
+ * SQLite does the same when the query runs. The planner needs it before: to name an unknown column,
+ * to learn which columns are read and how, and to compare expressions with those of GROUP BY.
+ */
+import type {
+  AstNode,
+  CommonTableExpr,
+  Expr,
+  FromClause,
+  Id,
+  JoinedSelectTable,
+  OneSelect,
+  QualifiedExpr,
+  QualifiedName,
+  Select,
+  SelectFrom,
+  SelectTable,
+  Span,
+} from 'sqlite3-parser';
+import { cutText, nearestWord } from '../text.ts';
+import type { SqlError } from './error.ts';
+import { choosing, computing, functionName, tableFunctionColumns } from './functions.ts';
+import {
+  argumentsOf,
+  bare,
+  childrenOf,
+  errorAt,
+  findNode,
+  folded,
+  integerOf,
+  isCall,
+  isExpr,
+  isInside,
+  numberText,
+  quoted,
+  type SqlEdit,
+  textOf,
+} from './syntax.ts';
+import type { SqlColumn, SqlTable } from './table.ts';
+
+/** From the weakest to the strongest. */
+const columnUses = ['plain', 'order', 'arithmetic'] as const;
+export type SqlColumnUse = (typeof columnUses)[number];
+
+/** A column of a file: the places of its table in the plan, and of it in its table. */
+export type SqlOrigin = SqlColumn & { readonly table: number; readonly index: number };
+
+/** A column of something in FROM, or of a result. */
+export type SqlField = {
+  readonly name: string;
+  /** The columns of files whose cells it may pass on unchanged. */
+  readonly origins: readonly SqlOrigin[];
+  /** Set if it is the column of a file itself. */
+  readonly column?: SqlOrigin;
+};
+
+/** A column of a result: an expression, or a field that `*` stands for. */
+export type SqlOutput = SqlField & { readonly expr?: Expr; readonly alias?: string | undefined };
+
+/** `isOpen` says that there are more, since the columns of a file are not known yet. */
+export type SqlFields<Field = SqlField> = {
+  readonly all: readonly Field[];
+  readonly isOpen: boolean;
+};
+
+export type SqlNames = {
+  /** The name of a file for each time that the query refers to one. */
+  readonly references: string[];
+  readonly fields: Map<AstNode, SqlField>;
+  /** The expressions that names of result columns stand for. */
+  readonly aliases: Map<AstNode, Expr>;
+  /** Whether a subquery uses the name of a result column of the query around it. */
+  usesOuterAlias: boolean;
+  /** What makes the text fit the engine, whose tables are `t0`, `t1` and so on. */
+  readonly edits: SqlEdit[];
+  readonly uses: Map<SqlOrigin, SqlColumnUse>;
+  outputs: SqlFields<SqlOutput>;
+};
+
+/** The bits of the parser's `JoinType`. */
+export const joinBits = { natural: 4, left: 8, right: 16 } as const;
+
+export function joinType({ operator }: JoinedSelectTable): number {
+  return operator.type === 'TypedJoinJoinOperator' ? (operator.joinType ?? 0) : 0;
+}
+
+/** `flights.csv` without quotes looks like a table in a schema. */
+export function fileName({ dbName, objName }: QualifiedName): string {
+  return dbName === undefined ? objName.text : `${dbName.text}.${objName.text}`;
+}
+
+/** SQLite's limit. */
+const columnCountMax = 2_000;
+/** Of expressions and queries inside each other, through WITH too; bounds the stack of this code. */
+export const depthMax = 500;
+
+type FromSource = SqlFields & {
+  readonly qualifiers: readonly string[];
+  /** The name that the engine has for it, if that may differ from what is written. */
+  readonly renamed?: string;
+  readonly byName: ReadonlyMap<string, SqlField>;
+  /** For each column of USING or NATURAL, what its name means without a qualifier. */
+  readonly merged: Map<string, SqlField>;
+};
+
+type CommonTable = { readonly node: CommonTableExpr; scope: NameScope; fields?: SqlFields | null };
+
+type NameScope = {
+  readonly outer?: NameScope;
+  readonly sources?: readonly FromSource[];
+  readonly aliases?: ReadonlyMap<string, SqlOutput>;
+  readonly common?: ReadonlyMap<string, CommonTable>;
+};
+
+type Resolver = SqlNames & {
+  readonly text: string;
+  readonly tables: readonly SqlTable[] | null;
+  readonly origins: readonly (readonly SqlOrigin[])[];
+  /** Fields of files whose columns are not known: one for each name. */
+  readonly guessed: Map<string, SqlField>;
+  depth: number;
+};
+
+/**
+ * @param tables - In the order of the plan; null if the files have not been read.
+ * @throws SqlError SQL_UNKNOWN_NAME, SQL_TOO_LARGE
+ */
+export function resolveNames(
+  text: string,
+  select: Select,
+  tables: readonly SqlTable[] | null,
+): SqlNames {
+  const origins = (tables ?? []).map(({ columns }, table) =>
+    columns.map(({ name, type }, index) => ({ name, type, table, index })),
+  );
+  const names: Resolver = {
+    ...{ text, tables, origins, guessed: new Map(), depth: 0, usesOuterAlias: false },
+    ...{ references: [], fields: new Map(), aliases: new Map(), edits: [], uses: new Map() },
+    outputs: { all: [], isOpen: false },
+  };
+  names.outputs = resolveSelect(names, select, {});
+  return names;
+}
+
+function use(names: Resolver, origins: readonly SqlOrigin[], how: SqlColumnUse): void {
+  for (const origin of origins)
+    if (columnUses.indexOf(how) >= columnUses.indexOf(names.uses.get(origin) ?? 'plain'))
+      names.uses.set(origin, how);
+}
+
+function union(lists: readonly (readonly SqlOrigin[])[]): SqlOrigin[] {
+  return [...new Set(lists.flat())];
+}
+
+function deeper<T>(names: Resolver, span: Span, work: () => T): T {
+  if (++names.depth > depthMax) throw tooDeep(span);
+  const result = work();
+  names.depth--;
+  return result;
+}
+
+export function tooDeep(span: Span): SqlError {
+  return errorAt('SQL_TOO_LARGE', span, `the query is nested more than ${depthMax} levels deep`);
+}
+
+/** @param own - The table of WITH that the query defines, which its later parts may read. */
+function resolveSelect(
+  names: Resolver,
+  select: Select,
+  outer: NameScope,
+  own?: CommonTable,
+): SqlFields<SqlOutput> {
+  const common = new Map<string, CommonTable>();
+  const scope = { outer, common };
+  for (const node of select.with?.ctes ?? [])
+    common.set(folded(node.tblName.text), { node, scope });
+  for (const table of common.values()) commonFields(names, table, table.node.tblName.span);
+  const first = resolveCore(names, select.select, scope);
+  if (own !== undefined) own.fields = titled(own.node, first.outputs);
+  let { all } = first.outputs;
+  for (const { select: next } of select.compounds ?? []) {
+    const more = resolveCore(names, next, scope).outputs.all;
+    all = all.map((one, at) => ({
+      ...one,
+      origins: union([one.origins, more[at]?.origins ?? []]),
+    }));
+  }
+  for (const { expr } of select.orderBy ?? []) {
+    const term = bare(expr.type === 'CollateExpr' ? expr.expr : expr);
+    const name = term.type === 'Id' ? folded(term.name) : null;
+    const named = all.find(({ alias }) => alias !== undefined && folded(alias) === name);
+    const output = named ?? outputAt({ ...first.outputs, all }, term, 'ORDER BY');
+    if (named?.expr !== undefined) names.aliases.set(term, named.expr);
+    if (output !== undefined) use(names, output.origins, 'order');
+    // After UNION, a term may be an expression of any of its parts; SQLite looks for it.
+    else if (select.compounds === undefined || term.type === 'QualifiedExpr')
+      use(names, resolveExpr(names, expr, first.scope), 'order');
+    else use(names, all.find((one) => folded(one.name) === name)?.origins ?? [], 'order');
+  }
+  if (select.limit !== undefined) resolveBelow(names, select.limit, scope);
+  return { all, isOpen: first.outputs.isOpen };
+}
+
+/** The position, from 1, that a term of ORDER BY or GROUP BY names; null for an expression. */
+export function positionOf(term: Expr): number | null {
+  const position = integerOf(term);
+  return position !== null && Math.abs(position) < 2 ** 31 ? position : null;
+}
+
+function outputAt({ all, isOpen }: SqlFields, term: Expr, clause: string): SqlField | undefined {
+  const position = positionOf(term);
+  if (position === null) return undefined;
+  if (position >= 1 && (isOpen || position <= all.length)) return all[position - 1];
+  const reason = `${clause} ${position} names no column of the result; they count from 1`;
+  throw errorAt('SQL_UNKNOWN_NAME', term.span, isOpen ? reason : `${reason} to ${all.length}`);
+}
+
+function titled({ columns }: CommonTableExpr, fields: SqlFields): SqlFields {
+  if (columns === undefined) return derived(fields);
+  const all = columns.map(({ colName }, at) => ({
+    name: colName.text,
+    origins: fields.all[at]?.origins ?? [],
+  }));
+  return { all, isOpen: false };
+}
+
+/** The result of a subquery as a table. SQLite numbers names that repeat. */
+function derived({ all, isOpen }: SqlFields): SqlFields {
+  const seen = new Map<string, number>();
+  const fields = all.map(({ name, origins }) => {
+    const count = seen.get(folded(name)) ?? 0;
+    seen.set(folded(name), count + 1);
+    return { name: count === 0 ? name : `${name}:${count}`, origins };
+  });
+  return { all: fields, isOpen };
+}
+
+function commonFields(names: Resolver, table: CommonTable, span: Span): SqlFields {
+  if (table.fields === null)
+    throw errorAt('SQL_UNKNOWN_NAME', span, `${table.node.tblName.text} is defined by itself`);
+  if (table.fields !== undefined) return table.fields;
+  table.fields = null;
+  const { node, scope } = table;
+  const fields = deeper(names, span, () => resolveSelect(names, node.select, scope, table));
+  table.fields = titled(node, fields);
+  return table.fields;
+}
+
+function resolveCore(
+  names: Resolver,
+  core: OneSelect,
+  outer: NameScope,
+): { outputs: SqlFields<SqlOutput>; scope: NameScope } {
+  if (core.type === 'SelectValues') {
+    resolveBelow(names, core, outer);
+    const all = core.values[0]!.values.map((_, at) => ({ name: `column${at + 1}`, origins: [] }));
+    return { outputs: { all, isOpen: false }, scope: outer };
+  }
+  const sources: FromSource[] = [];
+  const conditions: Expr[] = [];
+  if (core.from !== undefined) resolveFrom(names, core.from, { outer, sources, conditions });
+  const outputs = resolveOutputs(names, core, { outer, sources });
+  const aliases = new Map<string, SqlOutput>();
+  for (const output of outputs.all.toReversed())
+    if (output.alias !== undefined) aliases.set(folded(output.alias), output);
+  const scope = { outer, sources, aliases };
+  for (const term of core.groupBy ?? []) outputAt(outputs, term, 'GROUP BY');
+  for (const expr of [...conditions, core.whereClause, ...(core.groupBy ?? []), core.having])
+    if (expr !== undefined) resolveExpr(names, expr, scope);
+  for (const window of core.windowClause ?? []) resolveBelow(names, window, scope);
+  return { outputs, scope };
+}
+
+function resolveOutputs(names: Resolver, core: SelectFrom, scope: NameScope): SqlFields<SqlOutput> {
+  const all: SqlOutput[] = [];
+  let isOpen = false;
+  for (const column of core.columns) {
+    if (column.type === 'ExprResultColumn') {
+      all.push(resolveOutput(names, column.expr, column.alias?.name.text, scope));
+      continue;
+    }
+    let sources = scope.sources ?? [];
+    if (column.type === 'TableStarResultColumn') {
+      const { text, span } = column.table;
+      sources = qualified(sources, text).slice(0, 1);
+      if (sources.length === 0) throw unknownTable(scope, text, span);
+      const { renamed } = sources[0]!;
+      if (renamed !== undefined) names.edits.push({ span, text: quoted(renamed) });
+    } else if (sources.length === 0)
+      throw errorAt('SQL_UNKNOWN_NAME', core.span, '* needs a table in FROM');
+    for (const source of sources) {
+      isOpen ||= source.isOpen;
+      for (const field of source.all) {
+        if (column.type === 'StarResultColumn' && source.merged.has(folded(field.name))) continue;
+        use(names, field.origins, 'plain');
+        all.push(field);
+      }
+    }
+    if (all.length > columnCountMax)
+      throw errorAt('SQL_TOO_LARGE', core.span, `a result has at most ${columnCountMax} columns`);
+  }
+  return { all, isOpen };
+}
+
+function resolveOutput(
+  names: Resolver,
+  expr: Expr,
+  alias: string | undefined,
+  scope: NameScope,
+): SqlOutput {
+  const editsBefore = names.edits.length;
+  const origins = resolveExpr(names, expr, scope);
+  const field = names.fields.get(bare(expr));
+  const name = alias ?? field?.name ?? textOf(names.text, expr.span);
+  const isEdited = names.edits.slice(editsBefore).some(({ span }) => isInside(span, expr.span));
+  // SQLite names a column by the text of its expression, which must be the text that was written.
+  if (alias === undefined && field === undefined && isEdited) {
+    const span = { offset: expr.span.offset + expr.span.length, length: 0 };
+    names.edits.push({ span, text: ` as ${quoted(name)}` });
+  }
+  return { name, origins, expr, alias, ...(field?.column && { column: field.column }) };
+}
+
+type FromDraft = { readonly outer: NameScope; sources: FromSource[]; conditions: Expr[] };
+
+function resolveFrom(names: Resolver, from: FromClause, draft: FromDraft): void {
+  const start = draft.sources.length;
+  if (from.select !== undefined) resolveTable(names, from.select, draft);
+  for (const join of from.joins ?? []) {
+    const left = draft.sources.slice(start);
+    resolveTable(names, join.table, draft);
+    const right = draft.sources.slice(start + left.length);
+    const { constraint } = join;
+    if (constraint?.type === 'OnJoinConstraint') draft.conditions.push(constraint.expr);
+    if (constraint?.type === 'UsingJoinConstraint')
+      for (const { text, span } of constraint.columns) {
+        const lacking = [left, right].find((side) => !side.some((one) => mayHave(one, text)));
+        if (lacking !== undefined) throw unknownColumn(lacking, text, span);
+        mergeColumn(names, { left, right }, folded(text), joinType(join));
+      }
+    if (joinType(join) & joinBits.natural)
+      for (const name of right.flatMap(({ byName }) => [...byName.keys()]))
+        mergeColumn(names, { left, right }, name, joinType(join));
+  }
+}
+
+const mayHave = ({ isOpen, byName }: FromSource, name: string): boolean =>
+  isOpen || byName.has(folded(name));
+
+function mergeColumn(
+  names: Resolver,
+  sides: Readonly<Record<'left' | 'right', readonly FromSource[]>>,
+  name: string,
+  type: number,
+): void {
+  const source = sides.right.find(({ byName }) => byName.has(name));
+  const [left, right] = [fieldsNamed(sides.left, name)[0], source?.byName.get(name)];
+  if (source === undefined || left === undefined || right === undefined) return;
+  const origins = union([left.origins, right.origins]);
+  use(names, origins, 'plain');
+  const preserved = type & joinBits.left ? { name: left.name, origins } : right;
+  source.merged.set(name, type & joinBits.right ? preserved : left);
+}
+
+function resolveTable(names: Resolver, table: SelectTable, draft: FromDraft): void {
+  const alias = table.alias?.name.text;
+  const add = (fields: SqlFields, qualifiers: readonly string[], renamed?: string): void => {
+    const byName = new Map(fields.all.toReversed().map((field) => [folded(field.name), field]));
+    draft.sources.push({
+      ...{ ...fields, byName, merged: new Map(), ...(renamed !== undefined && { renamed }) },
+      qualifiers: alias === undefined ? qualifiers : [alias],
+    });
+    if (draft.sources.length > 64)
+      throw errorAt('SQL_TOO_LARGE', table.span, 'a query joins at most 64 tables');
+  };
+  if (table.type === 'SubSelectTable') {
+    if (alias !== undefined) {
+      const reason = 'a join in parentheses cannot have a name; write (SELECT * FROM …)';
+      throw errorAt('SQL_UNSUPPORTED', table.alias!.span, reason);
+    }
+    resolveFrom(names, table.from, draft);
+  } else if (table.type === 'SelectSelectTable') {
+    const { select } = table;
+    add(derived(deeper(names, select.span, () => resolveSelect(names, select, draft.outer))), []);
+  } else if (table.type === 'TableCallSelectTable') {
+    draft.conditions.push(...(table.args ?? []));
+    const all = tableFunctionColumns.map((name) => ({ name, origins: [] }));
+    add({ all, isOpen: false }, [table.tblName.objName.text]);
+  } else {
+    const name = fileName(table.tblName);
+    const { fields, engineName } = findTable(names, table.tblName, draft.outer);
+    if (engineName === undefined) add(fields, [name]);
+    else {
+      const text = alias === undefined ? `${engineName} as ${quoted(name)}` : engineName;
+      names.edits.push({ span: table.tblName.span, text: ` ${text} ` });
+      const stem = name.replace(/^.*[/\\]/s, '').replace(/(?<=.)\..*/s, '');
+      add(fields, [name, stem], alias === undefined ? name : undefined);
+    }
+  }
+}
+
+function findTable(
+  names: Resolver,
+  written: QualifiedName,
+  scope: NameScope,
+): { fields: SqlFields; engineName?: string } {
+  const name = fileName(written);
+  for (let at: NameScope | undefined = scope; at && !written.dbName; at = at.outer) {
+    const common = at.common?.get(folded(name));
+    if (common !== undefined) return { fields: commonFields(names, common, written.span) };
+  }
+  names.references.push(name);
+  if (names.tables === null) return { fields: { all: [], isOpen: true }, engineName: '' };
+  const place = names.tables.findIndex((table) => table.name === name);
+  if (place < 0) throw errorAt('SQL_UNKNOWN_NAME', written.span, `no table ${name} was given`);
+  const all = names.origins[place]!.map((column) => ({
+    ...{ name: column.name, column },
+    origins: [column],
+  }));
+  // With its schema, the name cannot mean a table of WITH.
+  return { fields: { all, isOpen: false }, engineName: `main.t${place}` };
+}
+
+/** The sources that a qualifier may mean; a whole name wins over the stem of another. */
+function qualified(sources: readonly FromSource[], qualifier: string): FromSource[] {
+  const by = (at: number): FromSource[] =>
+    sources.filter(({ qualifiers }) => folded(qualifiers[at] ?? '\0') === folded(qualifier));
+  return by(0).length > 0 ? by(0) : by(1);
+}
+
+function fieldsNamed(sources: readonly FromSource[], name: string): SqlField[] {
+  let found: SqlField[] = [];
+  for (const { byName, merged } of sources) {
+    const field = byName.get(name);
+    if (field === undefined) continue;
+    found = found.length === 1 && merged.has(name) ? [merged.get(name)!] : [...found, field];
+  }
+  return found;
+}
+
+function resolveColumn(names: Resolver, node: Id | QualifiedExpr, from: NameScope): SqlField {
+  const written = node.type === 'Id' ? node.name : node.column.text;
+  const name = folded(written);
+  const parts = node.type === 'Id' ? [] : [node.schema ?? [], node.table].flat();
+  const qualifier = parts.length === 0 ? null : parts.map(({ text }) => text).join('.');
+  const isTruth = /^(true|false)$/i.test(textOf(names.text, node.span));
+  const searched: FromSource[] = [];
+  for (let scope: NameScope | undefined = from; scope; scope = scope.outer) {
+    const all = scope.sources ?? [];
+    const sources = qualifier === null ? all : qualified(all, qualifier);
+    searched.push(...sources);
+    const isOpen = sources.some((source) => source.isOpen) && !isTruth;
+    const [known, second] = fieldsNamed(sources, name);
+    if (second !== undefined && !isOpen) {
+      const reason = `several tables have a column ${written}; write the table's name before it`;
+      throw errorAt('SQL_UNKNOWN_NAME', node.span, reason);
+    }
+    const output = qualifier === null ? scope.aliases?.get(name) : undefined;
+    if (known === undefined && output !== undefined && !(isOpen && mentions(output.expr!, name))) {
+      names.aliases.set(node, output.expr!);
+      names.usesOuterAlias ||= scope !== from;
+      return output;
+    }
+    if (known === undefined && !isOpen) continue;
+    if (!names.guessed.has(name)) names.guessed.set(name, { name: written, origins: [] });
+    const field = known ?? names.guessed.get(name)!;
+    const { renamed } = sources.find((source) => mayHave(source, name))!;
+    if (qualifier !== null && renamed !== undefined) {
+      const [{ offset }, last] = [parts[0]!.span, parts.at(-1)!.span];
+      const span = { offset, length: last.offset + last.length - offset };
+      names.edits.push({ span, text: quoted(renamed) });
+    }
+    names.fields.set(node, field);
+    use(names, field.origins, 'plain');
+    return field;
+  }
+  if (isTruth) return { name, origins: [] };
+  if (qualifier !== null && searched.length === 0) throw unknownTable(from, qualifier, node.span);
+  const hint = names.text[node.span.offset] === '"' ? '; a text is written in single quotes' : '';
+  throw unknownColumn(searched, written, node.span, hint);
+}
+
+/** In `lower(name) as name`, the name must also be that of a column, which then takes precedence. */
+function mentions(expr: Expr, name: string): boolean {
+  const isIt = (node: AstNode): boolean =>
+    (node.type === 'Id' && folded(node.name) === name) ||
+    (node.type === 'QualifiedExpr' && folded(node.column.text) === name);
+  return findNode(expr, isIt) !== undefined;
+}
+
+function unknownColumn(
+  sources: readonly FromSource[],
+  written: string,
+  span: Span,
+  hint = '',
+): SqlError {
+  const shownMax = 30;
+  const all = sources.flatMap((source) => source.all.map(({ name }) => cutText(name, 64)));
+  const known = [...new Set(all)];
+  const nearest = nearestWord(cutText(written, 64), known);
+  const shown = (name: string): string => (/^[a-z_]\w*$/i.test(name) ? name : quoted(name));
+  const more = known.length > shownMax ? ` and ${known.length - shownMax} more` : '';
+  const list = `; the columns are ${known.slice(0, shownMax).map(shown).join(', ')}${more}`;
+  const advice = nearest !== null ? `; did you mean ${shown(nearest)}?` : known.length ? list : '';
+  return errorAt('SQL_UNKNOWN_NAME', span, `there is no column ${shown(written)}${hint}${advice}`);
+}
+
+function unknownTable(scope: NameScope, qualifier: string, span: Span): SqlError {
+  const known = (scope.sources ?? []).flatMap(({ qualifiers }) => qualifiers.slice(-1));
+  const advice = known.length > 0 ? `, only ${known.join(', ')}` : '';
+  return errorAt('SQL_UNKNOWN_NAME', span, `FROM has no table ${qualifier}${advice}`);
+}
+
+const arithmetic = ['Add', 'Subtract', 'Multiply', 'Divide', 'Modulus'];
+const comparisons = /^(Less|Greater)?(Equals)?$|^NotEquals$/;
+
+/** Resolves all below a node; returns the origins of its children. */
+function resolveBelow(names: Resolver, node: AstNode, scope: NameScope): Map<AstNode, SqlOrigin[]> {
+  const found = new Map<AstNode, SqlOrigin[]>();
+  for (const child of childrenOf(node)) {
+    if (isExpr(child)) found.set(child, resolveExpr(names, child, scope));
+    else if (child.type === 'Select')
+      found.set(child, union(resolveSelect(names, child, scope).all.map(({ origins }) => origins)));
+    else
+      for (const [below, origins] of resolveBelow(names, child, scope)) found.set(below, origins);
+  }
+  if (node.type === 'SortedColumn') use(names, found.get(node.expr)!, 'order');
+  return found;
+}
+
+/** Returns the columns of files whose cells the expression may pass on unchanged. */
+function resolveExpr(names: Resolver, expr: Expr, scope: NameScope): SqlOrigin[] {
+  if (expr.type === 'Id' || expr.type === 'QualifiedExpr')
+    return [...resolveColumn(names, expr, scope).origins];
+  const below = deeper(names, expr.span, () => resolveBelow(names, expr, scope));
+  const of = (nodes: readonly (AstNode | undefined)[]): SqlOrigin[] =>
+    union(nodes.map((node) => (node && below.get(node)) ?? []));
+  const compared = (operands: readonly Expr[]): void => {
+    if (operands.some((one) => numberText(one) !== null)) use(names, of(operands), 'order');
+  };
+  if (isCall(expr)) {
+    const [name, origins] = [functionName(expr), of(argumentsOf(expr))];
+    if (computing.includes(name)) use(names, origins, 'arithmetic');
+    if (name === 'min' || name === 'max') use(names, origins, 'order');
+    // `nullif(x, 'NA')` is how a query says that it knows about such cells.
+    return choosing.includes(name) && name !== 'nullif' ? origins : [];
+  }
+  switch (expr.type) {
+    case 'ParenthesizedExpr':
+    case 'CollateExpr':
+    case 'SubqueryExpr':
+      return of([...below.keys()]);
+    case 'CaseExpr':
+      return of([...expr.whenThenPairs.map((pair) => pair.then), expr.elseExpr]);
+    case 'UnaryExpr':
+      if (expr.op === 'Negative') use(names, of([expr.expr]), 'arithmetic');
+      return expr.op === 'Positive' ? of([expr.expr]) : [];
+    case 'BinaryExpr':
+      if (arithmetic.includes(expr.op)) use(names, of([expr.left, expr.right]), 'arithmetic');
+      if (comparisons.test(expr.op)) compared([expr.left, expr.right]);
+      return [];
+    case 'BetweenExpr':
+      compared([expr.lhs, expr.start, expr.end]);
+      return [];
+    case 'InListExpr':
+      compared([expr.lhs, ...(expr.rhs ?? [])]);
+      return [];
+    case 'InTableExpr': {
+      const { fields, engineName } = findTable(names, expr.rhs, scope);
+      for (const { origins } of fields.all) use(names, origins, 'plain');
+      if (engineName) names.edits.push({ span: expr.rhs.span, text: ` ${engineName} ` });
+      return [];
+    }
+    default:
+      return [];
+  }
+}

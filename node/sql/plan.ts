@@ -1,0 +1,115 @@
+/**
+ * Plans an SQL query as a job: the parameters with which the engine answers it.
+ *
+ * The *engine* is one program for all queries: SQLite, linked to programs/sql/ (`engine.ts`). The
+ * *input* is the table whose rows are the items of the job; other tables are small, and *linked*
+ * into the program (`linked-tables.ts`). `table.ts` has the format of rows.
+ *
+ * `query.ts` parses the text, `names.ts` resolves its names, and `split.ts` chooses one of three ways:
+ *
+ * - *rows*: each item gives its sorted rows, up to the limit; values merge like sorted lists.
+ * - *groups*: each item gives its groups, with counts, exact sums, extremes and sets; at the end,
+ *   a statement turns each group into a row.
+ * - *whole*: a query that cannot be split runs as it is, on an input of one item.
+ *
+ * A value does not depend on how the rows were divided or ordered. Rendered, it is JSON (`result.ts`).
+ *
+ * The parameters (`parameters.ts`) also hold the text of the query, but the engine never runs it. So
+ * a verifier plans it again, and shows it only if the bytes are the same (`question.ts`). That is why
+ * the output of this planner is frozen: a change needs a new version beside it.
+ */
+import { parameterBytesMax } from '../../protocol/params.ts';
+import { SqlError } from './error.ts';
+import { byName } from './linked-tables.ts';
+import { resolveNames, type SqlColumnUse, type SqlNames } from './names.ts';
+import { type SqlPlannedTable, wholeSteps, writeParameters } from './parameters.ts';
+import { type SqlQuery, whyUnsplittable } from './query.ts';
+import { type SqlSplit, splitQuery } from './split.ts';
+import { folded, textOf } from './syntax.ts';
+import type { SqlTable } from './table.ts';
+
+export type SqlPlan = {
+  readonly parameters: Uint8Array;
+  /** The steps, in words. */
+  readonly explanation: readonly string[];
+  /** Each column that the query reads, with its strongest use. */
+  readonly uses: readonly {
+    readonly table: string;
+    readonly column: string;
+    readonly use: SqlColumnUse;
+  }[];
+};
+
+export type SqlPlanSettings = {
+  readonly input: SqlTable;
+  readonly linked: readonly SqlTable[];
+  /** A JSON value that is only carried in the parameters. */
+  readonly options: unknown;
+};
+
+/** @throws SqlError SQL_UNKNOWN_NAME, SQL_UNSUPPORTED, SQL_TOO_LARGE */
+export function planQuery(query: SqlQuery, { input, linked, options }: SqlPlanSettings): SqlPlan {
+  const tables = [input, ...byName(linked)];
+  const names = resolveNames(query.text, query.select, tables);
+  const { steps, explanation } = stepsOf(query, names, input.name);
+  const read = [...names.uses].sort(([a], [b]) => a.table - b.table || a.index - b.index);
+  const places = tables.map(() => new Set<number>());
+  for (const [{ table, index }] of read) places[table]!.add(index);
+  const write = (hasAllNames: boolean): Uint8Array => {
+    const planned = tables.map((one, at) =>
+      plannedTable(one, places[at]!, hasAllNames && at === 0),
+    );
+    return writeParameters({ ...steps, tables: planned, query: query.text, options });
+  };
+  let parameters = write(true);
+  if (parameters.length > parameterBytesMax) parameters = write(false);
+  if (parameters.length > parameterBytesMax) {
+    const size = `${parameters.length} bytes, and a job has room for ${parameterBytesMax}`;
+    const reason = `the query and the names of its columns take ${size}; select fewer columns`;
+    throw new SqlError('SQL_TOO_LARGE', `${reason}, or shorten the query`);
+  }
+  const uses = read.map(([{ table, name }, use]) => ({
+    table: tables[table]!.name,
+    column: name,
+    use,
+  }));
+  const legend = tables.map(({ name }, at) => `t${at} is ${name}${at > 0 ? ', linked' : ''}`);
+  const told =
+    steps.partial === '' ? explanation : [...explanation, `tables: ${legend.join('; ')}`];
+  return { parameters, explanation: told, uses };
+}
+
+function stepsOf(query: SqlQuery, names: SqlNames, input: string): SqlSplit {
+  const { text, select } = query;
+  const reason = whyUnsplittable(query, input);
+  if (reason !== null) {
+    const statement = textOf(text, { offset: 0, length: text.length }, names.edits);
+    const explanation = [`the query runs whole, since ${reason}`, `one item: ${statement}`];
+    return { steps: wholeSteps(statement), explanation };
+  }
+  const split = splitQuery(text, select, names, input);
+  if (typeof split !== 'string') return split;
+  // Without the columns, it was taken for splittable, so its input may be in many items by now.
+  const advice = 'mind that a name means a column of a file before it means an alias';
+  throw new SqlError('SQL_UNSUPPORTED', `the query cannot be split, since ${split}; ${advice}`);
+}
+
+/** Names that the query does not read may be left empty, so that wide tables fit. */
+function plannedTable(
+  { name, columns }: SqlTable,
+  read: ReadonlySet<number>,
+  hasAllNames: boolean,
+): SqlPlannedTable {
+  const seen = new Set<string>();
+  for (const at of read) {
+    const title = columns[at]!.name;
+    if (seen.has(folded(title)) || title.includes('\0') || !title.isWellFormed()) {
+      const reason = `${name} has a second column ${JSON.stringify(title)}, or the name is no text`;
+      throw new SqlError('SQL_UNSUPPORTED', reason);
+    }
+    seen.add(folded(title));
+  }
+  const letters = columns.map(({ type }, at) => (read.has(at) ? type[0]!.toUpperCase() : type[0]));
+  const titles = columns.map((column, at) => (hasAllNames || read.has(at) ? column.name : ''));
+  return { name, types: letters.join(''), columns: titles };
+}

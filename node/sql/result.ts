@@ -1,0 +1,59 @@
+/** Reads the rendered result of the SQL engine: JSON with one row on each line. */
+import { utf8Text } from '../text.ts';
+import { SqlError } from './error.ts';
+
+/** Integers are `bigint`, reals are `number`. In the JSON, a real has a point or an exponent. */
+export type SqlValue = null | bigint | number | string;
+
+export type SqlResult = {
+  readonly columns: readonly string[];
+  readonly rows: readonly (readonly SqlValue[])[];
+};
+
+const scalar = /null|-?(?:0|[1-9]\d{0,18})(\.\d+)?(e[+-]?\d+)?/y;
+
+function malformed(): never {
+  throw new SqlError('SQL_RESULT', 'the result is not a table of the SQL engine');
+}
+
+/** @throws SqlError SQL_RESULT */
+export function readSqlResult(bytes: Uint8Array): SqlResult {
+  const text = utf8Text(bytes) ?? malformed();
+  let at = 0;
+  const takes = (expected: string): boolean => {
+    const isThere = text.startsWith(expected, at);
+    if (isThere) at += expected.length;
+    return isThere;
+  };
+  const string = (): string => {
+    const start = at++;
+    while (at < text.length && text[at] !== '"') at += text[at] === '\\' ? 2 : 1;
+    try {
+      return JSON.parse(text.slice(start, ++at));
+    } catch {
+      return malformed();
+    }
+  };
+  const value = (): SqlValue => {
+    if (text[at] === '"') return string();
+    scalar.lastIndex = at;
+    const [found, fraction, exponent] = scalar.exec(text) ?? malformed();
+    at += found.length;
+    if (found === 'null') return null;
+    return fraction === undefined && exponent === undefined ? BigInt(found) : Number(found);
+  };
+  const list = (before: string): SqlValue[] => {
+    if (!takes(before)) malformed();
+    const values = [value()];
+    while (takes(',')) values.push(value());
+    return takes(']') ? values : malformed();
+  };
+  const columns = list('{"columns":[');
+  if (!columns.every((name) => typeof name === 'string') || !takes(',"rows":[')) malformed();
+  const rows: SqlValue[][] = [];
+  while (!takes('\n]}\n')) {
+    rows.push(list(rows.length === 0 ? '\n[' : ',\n['));
+    if (rows.at(-1)!.length !== columns.length) malformed();
+  }
+  return at === text.length ? { columns, rows } : malformed();
+}

@@ -1,0 +1,86 @@
+/* Compares, stores and sorts cells. */
+#include "cell.h"
+
+static int compareNumbers(i64 integer, double real) {
+  if (real >= 0x1p63) return -1;
+  if (real < -0x1p63) return 1;
+  i64 whole = real;
+  if (integer != whole) return integer < whole ? -1 : 1;
+  return (whole > real) - (whole < real);
+}
+
+int compareTypes(const Cell *a, const Cell *b) {
+  if (a->type == INTEGER && b->type == REAL) return compareNumbers(a->integer, b->real);
+  if (a->type == REAL && b->type == INTEGER) return -compareNumbers(b->integer, a->real);
+  return a->type - b->type;
+}
+
+u64 rankOf(const Cell *cell) {
+  if (cell->type == NONE) return 0;
+  if (cell->type == BLOB) return ~0ull;
+  if (cell->type == TEXT)
+    return 1ull << 63 | __builtin_bswap64(firstBytes(cell->bytes, cell->length)) >> 1;
+  u64 bits = bitsOf(cell->type == REAL ? cell->real + 0.0 : (double)cell->integer);
+  return (bits >> 63 ? ~bits : bits | 1ull << 63) >> 1;
+}
+
+void putCell(Bytes *out, const Cell *cell) {
+  putByte(out, cell->type);
+  if (cell->type >= TEXT) {
+    putCount(out, cell->length);
+    put(out, cell->bytes, cell->length);
+  } else if (cell->type == INTEGER) putCount(out, (u64)cell->integer << 1 ^ cell->integer >> 63);
+  else if (cell->type == REAL) {
+    // -0.0 equals 0.0, so it must not matter which of them came first.
+    *(Eight *)roomFor(out, 8) = bitsOf(cell->real + 0.0);
+    out->length += 8;
+  }
+}
+
+Cell keptCell(const Cell *cell) {
+  Cell kept = *cell;
+  if (cell->type < TEXT) return kept;
+  u8 *bytes = lasting(cell->length + 1);
+  for (u32 at = 0; at < cell->length; at += 8)
+    *(Eight *)(bytes + at) = *(const Eight *)(cell->bytes + at);
+  kept.bytes = bytes;
+  return kept;
+}
+
+Cell cellOf(sqlite3_value *value) {
+  int type = sqlite3_value_type(value);
+  if (type == SQLITE_NULL) return (Cell){0};
+  if (type == SQLITE_INTEGER) return integerCell(sqlite3_value_int64(value));
+  if (type == SQLITE_FLOAT) return realCell(sqlite3_value_double(value));
+  const u8 *bytes = sqlite3_value_blob(value);
+  u32 length = sqlite3_value_bytes(value);
+  if (!bytes && length > 0) failForMemory();
+  return (Cell){type == SQLITE_TEXT ? TEXT : BLOB, length, .bytes = bytes ? bytes : (u8 *)""};
+}
+
+/* A merge sort: no input makes it slow. */
+void sortRanked(Ranked *list, u32 count, int (*compare)(const void *, const void *)) {
+  if (count < 2) return;
+  Ranked *spare = allocate((u64)count * sizeof(Ranked)), *from = list, *to = spare;
+  for (u32 width = 1; width < count; width *= 2) {
+    Ranked *out = to;
+    for (u32 start = 0; start < count; start += 2 * width) {
+      Ranked *a = from + start, *middle = start + width < count ? a + width : from + count;
+      Ranked *b = middle, *end = start + 2 * width < count ? b + width : from + count;
+      while (a < middle && b < end) {
+        u32 isB = b->rank < a->rank;
+        if (RARE(a->rank == b->rank)) isB = compare(b->thing, a->thing) < 0;
+        *(Sixteen *)out++ = *(Sixteen *)(isB ? b : a);
+        b += isB;
+        a += 1 - isB;
+      }
+      while (a < middle) *out++ = *a++;
+      while (b < end) *out++ = *b++;
+    }
+    Ranked *sorted = to;
+    to = from;
+    from = sorted;
+  }
+  if (from != list) memcpy(list, from, count * sizeof(Ranked));
+  free(spare);
+}

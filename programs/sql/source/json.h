@@ -1,0 +1,7 @@
+/* Writes the result as the JSON that node/sql/result.ts reads. */
+#pragma once
+#include "cell.h"
+
+/* The names are those of `statement`; the stored rows have `width` cells, of which `shown` appear. */
+Bytes resultText(sqlite3_stmt *statement, const u8 *rows, const u8 *end, u32 width, u32 shown,
+                 u32 skipped);

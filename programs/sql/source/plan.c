@@ -1,0 +1,152 @@
+/* Reads the parameters: JSON as `JSON.stringify` writes it, with fields in a fixed order. */
+#include "plan.h"
+#include "number.h"
+
+Plan plan;
+Shape shape;
+
+static const u8 *at, *end;
+
+static void require(bool condition) {
+  if (!condition) fail("the parameters are not a plan of this engine; use `anwansi sql`");
+}
+
+static bool takes(u8 byte) { return at < end && *at == byte && ++at; }
+
+static void expect(const char *text) {
+  while (*text) require(takes(*text++));
+}
+
+static int integer(const char *before) {
+  expect(before);
+  const u8 *start = at;
+  while (at < end && (*at == '-' || (*at >= '0' && *at <= '9'))) at++;
+  Cell number = parseNumber(start, at);
+  require(number.type == INTEGER && number.integer >= -1 && number.integer <= 1 << 30);
+  return number.integer;
+}
+
+static u8 escaped(void) {
+  require(at < end);
+  u8 letter = *at++;
+  for (const char *pair = "\"\"\\\\b\bf\fn\nr\rt\t"; *pair; pair += 2)
+    if (*pair == letter) return pair[1];
+  // Only control characters are written with their number.
+  require(letter == 'u' && end - at >= 4);
+  at += 4;
+  return (at[-2] - '0') * 16 + (at[-1] <= '9' ? at[-1] - '0' : at[-1] - 'a' + 10);
+}
+
+static const char *text(const char *before) {
+  expect(before);
+  expect("\"");
+  const u8 *close = at;
+  while (close < end && *close != '"') close += *close == '\\' ? 2 : 1;
+  require(close < end);
+  char *start = lasting(close - at + 1), *to = start;
+  while (at < close) *to++ = takes('\\') ? escaped() : *at++;
+  expect("\"");
+  return start;
+}
+
+/* Reads a list, each element by `read` into `size` bytes. */
+static void *list(const char *before, u32 *count, u32 size, void (*read)(void *)) {
+  Bytes all = {0};
+  expect(before);
+  expect("[");
+  for (*count = 0; !takes(']'); ++*count, all.length += size) {
+    if (*count > 0) expect(",");
+    read(memset(roomFor(&all, size), 0, size));
+  }
+  return all.at;
+}
+
+static void readName(void *to) { *(const char **)to = text(""); }
+
+static void readTable(void *to) {
+  Table *table = to;
+  text("{\"name\":");
+  table->types = text(",\"types\":");
+  table->names = list(",\"columns\":", &table->columnCount, sizeof(char *), readName);
+  expect("}");
+  require(lengthOf(table->types) == table->columnCount);
+  table->read = lasting(table->columnCount * sizeof(u32));
+  for (u32 column = 0; column < table->columnCount; column++)
+    if (table->types[column] < 'a') table->read[table->readCount++] = column;
+}
+
+/* A column of the input that the query reads, or -1. */
+static int inputColumn(const char *before) {
+  int column = integer(before);
+  const Table *input = plan.tables;
+  require(column < 0 || ((u32)column < input->columnCount && input->types[column] < 'a'));
+  return column;
+}
+
+static void readSource(void *to) { *(int *)to = inputColumn(""); }
+
+static void readConstant(void *to) {
+  const char *constant = text("");
+  *(Cell *)to = (Cell){TEXT, lengthOf(constant), .bytes = (const u8 *)constant};
+}
+
+static void readFilter(void *to) {
+  Filter *filter = to;
+  filter->column = inputColumn("[");
+  require((int)filter->column >= 0);
+  filter->accepted = integer(",");
+  filter->constants = list(",", &filter->count, sizeof(Cell), readConstant);
+  expect("]");
+  char type = plan.tables->types[filter->column];
+  for (Cell *one = filter->constants; type != 'T' && one < filter->constants + filter->count; one++)
+    *one = parseNumber(one->bytes, one->bytes + one->length);
+}
+
+static void readSortKey(void *to) {
+  SortKey *key = to;
+  key->column = integer("[");
+  key->isDescending = integer(",");
+  key->areNullsLast = integer(",");
+  expect("]");
+  require(key->column < shape.width);
+}
+
+static void shapeFields(void) {
+  shape.text = at;
+  shape.mode = *text("{\"mode\":");
+  shape.keyCount = integer(",\"keys\":");
+  shape.states = text(",\"states\":");
+  shape.stateCount = lengthOf(shape.states);
+  shape.width = integer(",\"width\":");
+  shape.shown = integer(",\"shown\":");
+  shape.sort = list(",\"sort\":", &shape.sortCount, sizeof(SortKey), readSortKey);
+  shape.isDistinct = integer(",\"distinct\":");
+  shape.offset = integer(",\"offset\":");
+  shape.limit = integer(",\"limit\":");
+  expect("}");
+  shape.textLength = at - shape.text;
+  require(shape.shown <= shape.width && shape.width < 1 << 15 && shape.keyCount < 1 << 15);
+}
+
+void readPlan(const u8 *parameters, u32 length) {
+  at = parameters;
+  end = at + length;
+  plan.tables = list("{\"version\":1,\"tables\":", &plan.tableCount, sizeof(Table), readTable);
+  require(plan.tableCount > 0);
+  Table *input = plan.tables;
+  input->filters = list(",\"filters\":", &input->filterCount, sizeof(Filter), readFilter);
+  plan.sources = list(",\"sources\":", &plan.sourceCount, sizeof(int), readSource);
+  plan.bound = inputColumn(",\"bound\":");
+  plan.partial = text(",\"partial\":");
+  expect(",\"shape\":");
+  shapeFields();
+  plan.final = text(",\"final\":");
+  require(shape.mode != GROUPS || plan.sourceCount == shape.keyCount + shape.stateCount);
+}
+
+const u8 *readShape(const u8 *value, u32 length) {
+  at = value;
+  end = at + length;
+  shapeFields();
+  return at;
+}
