@@ -1,7 +1,9 @@
 /** Finds a program by its name, its project or its file, and checks that it can be executed. */
 
+import { createReadStream } from 'node:fs';
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { limitBytes } from '../../protocol/wasm/admit.ts';
 import { ProgramError } from '../../protocol/wasm/error.ts';
@@ -30,7 +32,10 @@ export async function loadProgram(
     limitBytes(size);
     bytes = new Uint8Array(await readFile(file));
   } catch (cause) {
-    if (cause instanceof ProgramError) throw rejected(program, cause.detail);
+    if (cause instanceof ProgramError) {
+      const hint = (await importsWasi(file)) ? '; run a WASI command with `anwansi exec`' : '';
+      throw rejected(program, { ...cause.detail, reason: `${cause.detail.reason}${hint}` });
+    }
     const reason = `it cannot be read: ${systemReason(cause)}`;
     throw new ClientError({ code: 'PROGRAM_NOT_FOUND', program, reason, meant: null }, { cause });
   }
@@ -39,6 +44,12 @@ export async function loadProgram(
   if (judgement.kind === 'rejected') throw rejected(program, judgement);
   const { exports, manifest } = judgement;
   return { name, bundled: file === bundledProgram(name), bytes, exports, manifest };
+}
+
+/** For a module that is too large to be read, as commands are with their debugging information. */
+async function importsWasi(file: string): Promise<boolean> {
+  const head = await buffer(createReadStream(file, { end: 65_535 })).catch(() => null);
+  return head?.includes('wasi_snapshot_preview1') === true;
 }
 
 /** Whether the file starts like a WebAssembly module; source files start with letters. */

@@ -31,7 +31,7 @@ const namePattern = /^[a-z][a-z0-9-]*$/;
 const parameterName = z.string().regex(/^[A-Za-z]\w{0,31}$/);
 /** The form of the input; by default, items are the bytes of the file. */
 const inputSchema = z.discriminatedUnion('kind', [
-  z.strictObject({ kind: z.enum(['bytes', 'text', 'lines', 'table', 'numbers']) }),
+  z.strictObject({ kind: z.enum(['bytes', 'text', 'lines', 'table', 'numbers', 'files']) }),
   z.strictObject({
     kind: z.literal('rows'),
     columns: z

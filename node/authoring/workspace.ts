@@ -19,7 +19,8 @@ import {
   type Measured,
   measureJob,
 } from '../program/measure.ts';
-import type { SandboxedProgram } from '../program/program.ts';
+import { takesFiles } from '../program/output.ts';
+import type { Program, SandboxedProgram } from '../program/program.ts';
 import { itemParts } from '../program/smaller-cut.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../temporary.ts';
 import { loadProgram } from './load-program.ts';
@@ -36,11 +37,18 @@ type Place = {
  * @throws ClientError as `anwansi run` does, ExecutorError
  */
 export async function sandboxProgram(
-  { signal, resolvePath, onExit }: Place,
+  place: Place,
   programName: string,
   parameters: string,
 ): Promise<SandboxedProgram> {
-  const program = await loadProgram(programName, resolvePath);
+  return sandboxLoaded(place, await loadProgram(programName, place.resolvePath), parameters);
+}
+
+export async function sandboxLoaded(
+  { signal, onExit }: Place,
+  program: Program,
+  parameters: string,
+): Promise<SandboxedProgram> {
   const checked = checkParameters(parameters);
   const scratch = temporaryFolder('program');
   onExit(() => removeTemporaryFolder(scratch));
@@ -82,7 +90,7 @@ export async function openItems(
     return { sandboxed, items: { ...noItems, count: await countItems(sandboxed) }, notes: [] };
   }
   if (named.length === 0) return { sandboxed, items: noItems, notes: [] };
-  const input = filesInput(await findFiles(named));
+  const input = filesInput(await findFiles(named, { mayBeEmpty: takesFiles(program.bytes) }));
   const origins: (string | undefined)[] = [];
   const paths: string[] = [];
   const lines: number[] = [];

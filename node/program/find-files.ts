@@ -15,9 +15,13 @@ const patternSigns = /[*?[{]/;
  * The files in the order of the paths; those of one folder or pattern in the order of their names,
  * which is the same on every machine. Folders are read without hidden files, and without receipts,
  * which commands leave there.
+ * @param mayBeEmpty - Whether empty files count, as where each file is an item.
  * @throws ClientError if a path names nothing that can be read, or all files are empty
  */
-export async function findFiles(paths: readonly string[]): Promise<readonly InputFile[]> {
+export async function findFiles(
+  paths: readonly string[],
+  { mayBeEmpty = false } = {},
+): Promise<readonly InputFile[]> {
   const files: InputFile[] = [];
   for (const path of paths) {
     const found = await stat(path).catch((cause: unknown) =>
@@ -32,7 +36,7 @@ export async function findFiles(paths: readonly string[]): Promise<readonly Inpu
       throw new ClientError({ code: found ? 'INPUT_IS_DIRECTORY' : 'INPUT_NOT_FOUND', path });
     for (const file of own.sort((a, b) => (a.name < b.name ? -1 : 1))) files.push(file);
   }
-  if (files.every(({ bytes }) => bytes === 0))
+  if (!mayBeEmpty && files.every(({ bytes }) => bytes === 0))
     throw new ClientError({ code: 'INPUT_EMPTY', path: pathsOf(files) });
   return files;
 }
@@ -81,8 +85,10 @@ function bounded(count: number): void {
 
 async function diskFile(path: string, name: string, found: Stats): Promise<InputFile> {
   await access(path, constants.R_OK).catch((cause: unknown) => refuse(path, cause));
+  // Each read allocates as much, also of a small file.
+  const highWaterMark = found.isFile() ? Math.min(pieceBytes, found.size + 4096) : pieceBytes;
   const stream: InputFile['open'] = (signal) =>
-    createReadStream(path, { highWaterMark: pieceBytes, ...(signal && { signal }) });
+    createReadStream(path, { highWaterMark, ...(signal && { signal }) });
   if (!found.isFile()) return { path, name, bytes: null, open: stream };
   const slice = async (start: number, end: number): Promise<Uint8Array> => {
     const file = await open(path);

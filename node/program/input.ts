@@ -1,8 +1,13 @@
 /** The input of a job: files, read one after the other and cut into items for its program. */
+import { concatBytes } from '../../protocol/brand.ts';
+import { Cutter } from '../../protocol/input/cut.ts';
 import { InputError } from '../../protocol/input/error.ts';
-import { isColumnForm, programForm } from '../../protocol/input/form.ts';
+import { isColumnForm, isNumberedForm, programForm } from '../../protocol/input/form.ts';
 import { InputReader, linesOfFile } from '../../protocol/input/input.ts';
-import { itemCountMax, parameterBytesMax } from '../../protocol/params.ts';
+import { numberedItem } from '../../protocol/input/numbered.ts';
+import { lineEnds } from '../../protocol/input/text.ts';
+import { itemBytesMax, itemCountMax, parameterBytesMax } from '../../protocol/params.ts';
+import { programManifest } from '../../protocol/wasm/manifest.ts';
 import { ClientError } from './error.ts';
 import { unpacked } from './unpack.ts';
 
@@ -32,6 +37,7 @@ export type InputOf = {
 /** An item, and where it begins: its line in its file, from 1, and its byte in all that was read. */
 export type ReadItem = {
   readonly bytes: Uint8Array;
+  /** 0 for an item that is a whole file. */
   readonly line: number;
   readonly start: number;
   /** The path of its file, where there are several. */
@@ -73,6 +79,7 @@ async function readFiles(
   keep: (item: ReadItem) => Promise<unknown>,
 ): Promise<ReadInput> {
   const form = programForm(job.program);
+  if (isNumberedForm(form)) return readNumbered(files, job, keep, form.kind === 'files');
   const isReformed = form.kind !== 'bytes';
   const notes: string[] = [];
   let [count, start, bytes] = [0, 0, 0];
@@ -118,6 +125,51 @@ async function readFiles(
   }
   if (parameters === null) throw new ClientError({ code: 'INPUT_EMPTY', path: pathsOf(files) });
   return { parameters, notes: fewNotes(notes), reading, isReformed, bytes };
+}
+
+/** Bytes as they are, not even unpacked: a command may be the one that unpacks them. */
+async function readNumbered(
+  files: readonly InputFile[],
+  job: InputOf,
+  keep: (item: ReadItem) => Promise<unknown>,
+  hasPaths: boolean,
+): Promise<ReadInput> {
+  const { cut } = programManifest(job.program);
+  const isWhole = hasPaths || cut.kind === 'whole';
+  let [count, start, bytes] = [0, 0, 0];
+  async function* partsOf(one: InputFile): AsyncGenerator<Uint8Array, void, undefined> {
+    const cutter = new Cutter(isWhole ? { kind: 'whole' } : cut, true);
+    const tell = (length: number): void => {
+      bytes += length;
+      job.onRead?.(length);
+    };
+    for await (const piece of counted(one.open(job.signal), tell)) yield* cutter.push(piece);
+    const last = cutter.finish();
+    yield* hasPaths ? [concatBytes(...last)] : last;
+  }
+  const keepAll = async (one: InputFile): Promise<boolean> => {
+    const file = isWhole || files.length > 1 ? one.path : undefined;
+    let line = isWhole ? 0 : 1;
+    for await (const part of partsOf(one)) {
+      if (count === itemCountMax)
+        throw new InputError({ code: 'INPUT_TOO_MANY_ITEMS', itemCountMax });
+      const item = numberedItem(count++, part, hasPaths ? one.name : undefined);
+      if ((await keep({ bytes: item, line, start, file })) === false) return false;
+      if (!isWhole) line += lineEnds(part);
+      start += item.length;
+    }
+    return true;
+  };
+  for (const one of files) {
+    const goesOn = await keepAll(one).catch((error: unknown) => {
+      if (error instanceof InputError && error.code === 'INPUT_UNSPLITTABLE')
+        error.message = `${isWhole ? '' : 'a line of '}${one.path} does not fit into an item of ${itemBytesMax / 2 ** 20} MiB`;
+      throw error;
+    });
+    if (!goesOn) break;
+  }
+  if (count === 0) throw new ClientError({ code: 'INPUT_EMPTY', path: pathsOf(files) });
+  return { parameters: job.parameters, notes: [], reading: null, isReformed: true, bytes };
 }
 
 export async function* counted(

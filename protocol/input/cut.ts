@@ -72,7 +72,7 @@ export class Cutter {
     const held = this.#buffer.subarray(this.#start, this.#end);
     const needed = held.length + part.length;
     if (needed > this.#buffer.length) {
-      const grown = new Uint8Array(Math.max(2 * itemBytesTarget, this.#buffer.length * 2, needed));
+      const grown = new Uint8Array(Math.max(this.#buffer.length * 2, needed));
       grown.set(held);
       this.#buffer = grown;
     } else this.#buffer.set(held);

@@ -22,12 +22,16 @@ export type DeclaredColumns = Readonly<Record<string, 'text' | 'number'>>;
  * The others pass on every record: `table` keeps cells as they are, `numbers` converts all numbers to
  * plain decimals, `column` only those in the selected column.
  *
+ * `numbered` and `files` are unchanged bytes behind a line with the item's index (`numbered.ts`); an
+ * item of `files` is one file, and that line has its path, too.
+ *
  * `sql` is that of the SQL engine. Its rows depend on the query, and `node/sql/input/` makes them.
  *
  * What a form makes of a file never changes, because receipts are compared with files.
  */
 export type InputForm =
   | { readonly kind: 'bytes' | 'text' | 'lines' | 'table' | 'numbers' | 'sql' }
+  | { readonly kind: 'numbered' | 'files' }
   | { readonly kind: 'rows'; readonly columns?: DeclaredColumns | undefined }
   | ColumnForm;
 
@@ -42,7 +46,12 @@ export type ColumnForm = {
 
 /** Whether items consist of records with tabs between their cells. */
 export function isTableForm({ kind }: InputForm): boolean {
-  return kind !== 'bytes' && kind !== 'text' && kind !== 'lines';
+  return !['bytes', 'text', 'lines', 'numbered', 'files'].includes(kind);
+}
+
+/** Whether items begin with a line that has their index. */
+export function isNumberedForm({ kind }: InputForm): boolean {
+  return kind === 'numbered' || kind === 'files';
 }
 
 /** Whether a parameter of the job selects a column. */
@@ -53,7 +62,16 @@ export function isColumnForm(form: InputForm): form is ColumnForm {
 /** Columns that a program may declare; each is searched for in the first records. */
 export const declaredCountMax = 256;
 
-const plainKinds = ['text', 'lines', 'table', 'numbers', 'rows', 'sql'] as const;
+const plainKinds = [
+  'text',
+  'lines',
+  'table',
+  'numbers',
+  'rows',
+  'sql',
+  'numbered',
+  'files',
+] as const;
 const columnPattern = /^(column|series) ([A-Za-z]\w{0,31}) ([A-Za-z]\w{0,31}) (\d|1\d)$/;
 
 function formText(form: InputForm): string {

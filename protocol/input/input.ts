@@ -9,6 +9,8 @@
  *    `totals.ts` leave out what is not data, and `decimal.ts` writes numbers in one way.
  * 3. `cut.ts` cuts the result into *items* by the rule in the program's manifest.
  *
+ * Commands get bytes as they are, in the items of `numbered.ts`.
+ *
  * The rules are in spec/protocol/execution.md.
  */
 import { mark } from '../assert.ts';
@@ -18,7 +20,14 @@ import { ProgramError } from '../wasm/error.ts';
 import { programManifest } from '../wasm/manifest.ts';
 import { Cutter } from './cut.ts';
 import { InputError } from './error.ts';
-import { type ColumnForm, type InputForm, isColumnForm, isTableForm, programForm } from './form.ts';
+import {
+  type ColumnForm,
+  type InputForm,
+  isColumnForm,
+  isNumberedForm,
+  isTableForm,
+  programForm,
+} from './form.ts';
 import { RecordFilter } from './records.ts';
 import { type RowTitles, rowTitles } from './rows.ts';
 import {
@@ -72,6 +81,8 @@ export class InputReader {
         0,
         'this is the engine of `anwansi sql`: use that command',
       );
+    if (isNumberedForm(form))
+      throw new ProgramError('PROGRAM_MANIFEST', 0, 'this program takes files, not a stream');
     if (kind === 'rows' && cut.kind === 'fixed')
       throw new ProgramError('PROGRAM_MANIFEST', 0, 'rows cannot be cut by size');
     this.#form = form;
@@ -352,9 +363,9 @@ function withMember(parameters: string, name: string, value: number): string {
   return `${open}${open.endsWith('{') ? '' : ','}"${name}":${value}}`;
 }
 
-/** Bytes at the start of an item that are column titles: every part of it needs them, too. */
+/** Bytes at the start of an item that are column titles or its index: every part of it needs them, too. */
 export function titleBytes(item: Uint8Array, form: InputForm): number {
-  return form.kind === 'rows' ? item.indexOf(0x0a) + 1 : 0;
+  return form.kind === 'rows' || isNumberedForm(form) ? item.indexOf(0x0a) + 1 : 0;
 }
 
 /** Number of lines in the file for an item or its beginning; a newline in a cell is written as `\n`. */

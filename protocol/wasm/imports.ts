@@ -34,8 +34,8 @@ const remedies: readonly (readonly [import: RegExp, remedy: string])[] = [
   [/^function env\.(trace$|\w+\.)/, 'a program sees no clock and no terminal: leave the call out'],
   [
     /^\w+ wasi_/,
-    'it was built for WASI: build for bare WebAssembly, clang with --target=wasm32 -nostdlib, Rust ' +
-      'for wasm32-unknown-unknown',
+    'it was built for WASI: run a command with `anwansi exec`; for a program, build for bare ' +
+      'WebAssembly, clang with --target=wasm32 -nostdlib, Rust for wasm32-unknown-unknown',
   ],
   [
     /^\w+ (wbg\.|__wbindgen|\.\/.*_bg\.js\.)/,

@@ -51,7 +51,7 @@ function startOf(contents: string, folder: string): BundleStart {
  */
 export async function valueBundle(whole: Bundle, entry: string): Promise<Bundle | null> {
   const { folder, exports } = whole;
-  if (whole.start.stdin !== undefined) return null;
+  if (whole.start.stdin !== undefined || !exports.includes('combine')) return null;
   const names = ['combine', 'combine as map', ...exports.filter((name) => name === 'render')];
   const start = startOf(`export { ${names.join()} } from './${entry}';`, folder);
   const made = await rebundle({ folder, start }, { plugins: [ownFiles({ sideEffects: false })] });

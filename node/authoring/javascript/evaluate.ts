@@ -18,6 +18,8 @@ export type ScriptSetting = {
   readonly entry: string;
   /** Whether `map` gets rows with named cells. */
   readonly takesRows: boolean;
+  /** Whether an item is a file with its path. */
+  readonly takesFiles: boolean;
   readonly polyfills: string;
   /** Globals that the script uses, and those of them whose absence no `catch` may hide. */
   readonly used: readonly string[];
@@ -61,6 +63,7 @@ const intrinsics = [
 const [nowTitle, laterTitle] = ['program.js', 'later.js'];
 
 const prelude = new URL('../../../programs/javascript/prelude.js', import.meta.url);
+const filesPrelude = new URL('../../../programs/javascript/files.js', import.meta.url);
 
 type EngineFunction = (...values: number[]) => number;
 
@@ -68,7 +71,7 @@ type EngineFunction = (...values: number[]) => number;
 export async function evaluate(
   { linkable, functions, heapAt }: OpenedEngine,
   { now, later }: Scripts,
-  { entry, takesRows, polyfills, used, needed }: ScriptSetting,
+  { entry, takesRows, takesFiles, polyfills, used, needed }: ScriptSetting,
 ): Promise<Evaluated> {
   const pages = Math.ceil(heapAt / pageBytes) + sparePages;
   const linked = instrument(link(linkable, { pages, exported: functions }));
@@ -130,8 +133,11 @@ export async function evaluate(
 
   // Before the prelude takes away `Math.random`, by which polyfills name their own keys.
   assert(run('polyfills.js', polyfills, false)[1] === 0, 'the polyfills are right');
-  const [kit, broken] = run('prelude.js', await readFile(prelude, 'utf8'), false);
+  const [plainKit, broken] = run('prelude.js', await readFile(prelude, 'utf8'), false);
   assert(broken === 0, 'the prelude is right');
+  const extended = async (file: URL) =>
+    call(run('files.js', await readFile(file, 'utf8'), false)[0], plainKit)[0];
+  const kit = takesFiles ? await extended(filesPrelude) : plainKit;
   const failed = (reason: string) => buildFailed(`the evaluation of ${entry}`, reason);
   const textOf = (name: string, ...given: readonly number[]): string =>
     readText(c.QTS_GetString!(context, call(property(kit, name), ...given)[0]));

@@ -16,11 +16,15 @@
  * `module.ts` takes steps 2 to 4. Before the script, it adds the web APIs (`polyfills.ts`) that the
  * script mentions (`names.ts`).
  *
+ * A script with a `map` alone turns files into files; `programs/javascript/files.js` adds the rest.
+ *
  * The module also carries the script as text, for the readers of its receipts. The same sources and
  * versions give the same bytes.
  */
 import { writeFile } from 'node:fs/promises';
+import { isTableForm } from '../../../protocol/input/form.ts';
 import { packSource } from '../../../protocol/wasm/source.ts';
+import { packOutput } from '../../program/output.ts';
 import type { Compiler } from '../languages/compiler.ts';
 import { bundle } from './bundle.ts';
 import { scriptModule } from './module.ts';
@@ -28,7 +32,15 @@ import { scriptModule } from './module.ts';
 export const javaScript: Compiler = {
   compile: async (recipe, target, options) => {
     const bundled = await bundle(recipe.sources[0], recipe.entry);
-    const module = await scriptModule(bundled, recipe, options);
+    const { input = { kind: 'bytes' } } = recipe;
+    const { exports } = bundled;
+    const makesFiles =
+      input.kind === 'files'
+        ? !exports.includes('combine')
+        : exports.join() === 'map' && !isTableForm(input);
+    const read = makesFiles ? { ...recipe, input: { kind: 'files' } as const } : recipe;
+    const linked = await scriptModule(bundled, read, options);
+    const module = makesFiles ? packOutput(linked, 'files') : linked;
     await writeFile(target, packSource(module, bundled.code));
   },
 };

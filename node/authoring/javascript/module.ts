@@ -27,6 +27,7 @@ export async function scriptModule(
   const setting = {
     entry,
     takesRows: input?.kind === 'rows',
+    takesFiles: input?.kind === 'files',
     polyfills: await polyfillScript(used.mentioned),
     used: used.unguarded.map(({ name }) => name),
     needed: neededNames(used, bundled),

@@ -1,7 +1,9 @@
 /** The command `run`: runs a program as a job on a network and keeps its receipt. */
 import { loadProgram } from '../../authoring/load-program.ts';
 import { ClientError } from '../../program/error.ts';
+import { programOutput, takesFiles } from '../../program/output.ts';
 import { type Command, defineCommand } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
 import { programArgument } from '../frame/options.ts';
 
 import {
@@ -26,6 +28,7 @@ export function runOn(
       ],
       ['anwansi run wordcount --input README.md --out words.json', 'Count the words of a file.'],
       ['anwansi run wordcount --input - < book.txt', 'Count the words of standard input.'],
+      ['anwansi run ./render --each docs/ --out html/', 'Your own program, from files to files.'],
       [
         'anwansi run my.wasm --input data.csv --loss 1e-6',
         'Your own program, with a higher accepted loss.',
@@ -48,28 +51,52 @@ export function runOn(
         placeholder: 'PATH',
         describe: 'Input files, folders or patterns; the program defines their items.',
       },
+      each: {
+        kind: 'inputs',
+        placeholder: 'PATH',
+        describe: 'The same, for a program that takes one whole file at a time.',
+      },
       params: {
         kind: 'text',
         placeholder: 'JSON',
         describe: 'Parameters, passed to the program unchanged.',
       },
       ...jobOptions,
+      out: {
+        ...jobOptions.out,
+        describe:
+          'File for the result; a folder if it consists of files. Default: standard output.',
+      },
     },
     misnamed: {
       '--seats': 'Use --nodes N for the number of validators of an embedded network.',
     },
-    run: (context, values) => {
+    run: async (context, values) => {
+      const { each, params } = values;
+      if (each.length > 0 && values.input.length > 0)
+        throw usageError('--input and --each exclude each other', 'Give one of them.');
+      const paths = [...values.input, ...each];
+      const program = await loadProgram(values.program, context.resolvePath);
+      const { outputOptions } = await import('../shared/result-folder.ts');
+      const { values: outputs, ...shown } = await outputOptions(program.bytes, values);
       const work = async () => {
         const { findFiles } = await import('../../program/find-files.ts');
         const { filesInput } = await import('../../program/input.ts');
-        const program = await loadProgram(values.program, context.resolvePath);
-        const hasInput = values.input.length > 0;
+        const mayBeEmpty = takesFiles(program.bytes);
+        if (each.length > 0 && !mayBeEmpty)
+          throw usageError(
+            `--each: ${program.name} does not take whole files`,
+            'Use --input. For --each, a program has a `map` alone, or "input": {"kind":"files"}.',
+          );
+        const hasInput = paths.length > 0;
         if (hasInput && program.exports.generates)
           throw new ClientError({ code: 'INPUT_NEEDLESS', program: program.name });
-        const input = hasInput ? filesInput(await findFiles(values.input)) : null;
-        return { program, parameters: values.params ?? '', input, named: values };
+        const input = hasInput ? filesInput(await findFiles(paths, { mayBeEmpty })) : null;
+        const named = { program: values.program, input: paths, params };
+        const isLawful = programOutput(program.bytes) !== null;
+        return { program, parameters: params ?? '', input, named, isLawful, ...shown };
       };
-      return runJobCommand(context, values, work, { start, find });
+      return runJobCommand(context, { ...values, ...outputs }, work, { start, find });
     },
   });
 }

@@ -21,6 +21,7 @@ import { folderFiles } from '../../program/files.ts';
 import { findFiles } from '../../program/find-files.ts';
 import type { InputFile } from '../../program/input.ts';
 import { readInputCopy } from '../../program/input-copy.ts';
+import { programOutput, takesFiles } from '../../program/output.ts';
 import { foldWork } from '../../program/result.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
@@ -34,6 +35,7 @@ import {
   writeProved,
 } from '../shared/audit-files.ts';
 import { scratchFolder } from '../shared/connect.ts';
+import { checkFolder, writeFolder } from '../shared/result-folder.ts';
 
 export const verify = defineCommand({
   name: 'verify',
@@ -91,15 +93,21 @@ export const verify = defineCommand({
     program: {
       kind: 'text',
       placeholder: 'FOLDER|FILE',
-      describe: 'Your copy of the program, or the name of an example; the job must have run it.',
+      describe:
+        'Your copy of the program or WASI command, or the name of an example; the job must have run it.',
     },
     source: {
       kind: 'target',
       placeholder: 'FILE',
       describe: 'Output file for the source inside a JavaScript program.',
     },
-    out: { kind: 'target', placeholder: 'FILE', describe: 'Output file for the verified result.' },
+    out: {
+      kind: 'target',
+      placeholder: 'FILE',
+      describe: 'Output file for the verified result; a folder if it consists of files.',
+    },
   },
+  misnamed: { '--each': 'Give the same files with --input.' },
   run: async (context, values) => {
     const { file, trust: trustName = null, renew, reexecute: count = 0 } = values;
     const { out = null, source = null } = values;
@@ -107,8 +115,11 @@ export const verify = defineCommand({
     const { output } = context;
     if (renew && (trustName === null || trustName === 'dev'))
       throw usageError('--renew needs a trust file', 'Name one with --trust FILE.');
-    for (const target of [out, source]) if (target !== null) await checkTarget(target);
     const bytes = await readProof(file);
+    const ran = tryDecode(receiptCodec, bytes)?.program;
+    const hasFiles = ran !== undefined && programOutput(ran) === 'files';
+    if (out !== null) await (hasFiles ? checkFolder(out) : checkTarget(out));
+    if (source !== null) await checkTarget(source);
     const readProgram = async (ran: Uint8Array | undefined): Promise<ProgramCopy | null> => {
       if (values.program === undefined) return null;
       const { programCopy } = await import('../shared/program-copy.ts');
@@ -140,16 +151,22 @@ export const verify = defineCommand({
       if (audit.verdict === 'verified') await remember(trust, audit.proof!);
       return tellStateProof(audit, output);
     }
-    const files = input === null ? null : await findFiles(values.input);
+    const mayBeEmpty = ran !== undefined && takesFiles(ran);
+    const files = input === null ? null : await findFiles(values.input, { mayBeEmpty });
     const trust = await readTrust(trustName, context);
-    const program = await readProgram(tryDecode(receiptCodec, bytes)?.program);
+    const program = await readProgram(ran);
     const audited = await verifyReceipt(bytes, trust, context, {
       count,
       input: files,
       program,
     });
     if (audited.conclusion.verdict === 'verified') await remember(trust, audited.audit.receipt!);
-    await writeProved(audited, { out, source }, writeTarget, output);
+    const write = async (target: string, content: Uint8Array): Promise<void> => {
+      // The names are a stranger's choice, so they replace nothing of the reader's.
+      if (hasFiles && target === out) await writeFolder(target, content, false);
+      else await writeTarget(target, content);
+    };
+    await writeProved(audited, { out, source }, write, output);
     return tellReceipt(audited, { out, input, program: program?.name ?? null }, output);
   },
 });

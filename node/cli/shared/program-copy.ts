@@ -1,4 +1,4 @@
-/** Finds the program that `verify --program` names: an example, a module, or the source in a folder. */
+/** Finds the program that `verify --program` names: an example, a module, a command, or the source in a folder. */
 import { existsSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { sameBytes } from '../../../protocol/brand.ts';
@@ -6,8 +6,10 @@ import { compareProgram, isSameExample } from '../../../protocol/receipt/questio
 import { buildProgram } from '../../authoring/build.ts';
 import { loadProgram } from '../../authoring/load-program.ts';
 import { openProject } from '../../authoring/project.ts';
-import { projectFile } from '../../authoring/project-folder.ts';
+import { isFile, projectFile } from '../../authoring/project-folder.ts';
 import { KitError } from '../../program/error.ts';
+import { linkedAgain, readCommand } from '../../wasi/command.ts';
+import { programOrigin } from '../../wasi/origin.ts';
 import type { Context } from '../frame/command.ts';
 import type { ProgramCopy } from './audit-files.ts';
 
@@ -22,6 +24,9 @@ export async function programCopy(
   { resolvePath, output, signal }: Context,
 ): Promise<ProgramCopy> {
   const folder = resolvePath(name);
+  const origin = programOrigin(ran);
+  if (origin !== null && (await isFile(folder)))
+    return { name, bytes: await linkedAgain(await readCommand(folder, name), ran, origin) };
   if (!existsSync(join(folder, projectFile))) {
     const { bytes, bundled } = await loadProgram(name, resolvePath);
     return { name, bytes: bundled && isSameExample(bytes, ran) ? ran : bytes };

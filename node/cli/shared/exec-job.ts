@@ -1,0 +1,206 @@
+/** Makes the options of `exec` into a job, and tells why a command failed. */
+import { readFile, stat } from 'node:fs/promises';
+import { basename } from 'node:path';
+import { utf8 } from '../../../protocol/brand.ts';
+import { parameterBytesMax, programBytesMax } from '../../../protocol/params.ts';
+import type { JobFailure } from '../../../protocol/receipt/audit.ts';
+import { programNameMax } from '../../../protocol/wasm/manifest.ts';
+import { sandboxLoaded } from '../../authoring/workspace.ts';
+import { ClientError } from '../../program/error.ts';
+import { findFiles } from '../../program/find-files.ts';
+import { filesInput, type InputFile, type JobInput } from '../../program/input.ts';
+import { measureFuel } from '../../program/measure.ts';
+import type { Program } from '../../program/program.ts';
+import { commandProgram, readCommand } from '../../wasi/command.ts';
+import { tooLarge } from '../../wasi/error.ts';
+import {
+  type CommandSetting,
+  commandParameters,
+  memoryMiBRange,
+  type SideFile,
+} from '../../wasi/origin.ts';
+import type { Context, Values } from '../frame/command.ts';
+import { CliError, usageError } from '../frame/error.ts';
+import type { execOptions } from './exec-options.ts';
+import { type JobNetworks, runJobCommand } from './job-command.ts';
+import { outputOptions } from './result-folder.ts';
+
+type ExecValues = Values<object, typeof execOptions> & {
+  readonly module: string;
+  readonly args: readonly string[];
+};
+
+/** Runs the command as a job; returns the exit code. */
+export async function runCommandJob(
+  context: Context,
+  given: ExecValues,
+  networks: JobNetworks,
+): Promise<number> {
+  const values = withModuleFirst(given);
+  const setting = settingOf(values);
+  const parameters = parametersOf(setting.name, values);
+  const module = await readCommand(context.resolvePath(values.module), values.module);
+  const program = await commandProgram(module, setting, await sideFiles(values.file));
+  const isEach = setting.cut === 'each';
+  const paths = isEach ? values.each : values.input;
+  const files = await findFiles(paths, { mayBeEmpty: isEach });
+  if (isEach && setting.combine === 'files') checkNamesDiffer(files, '--each');
+  const { values: outputs, ...shown } = await outputOptions(program.bytes, values);
+  const input = filesInput(files);
+  const work = async () => {
+    context.output.note(
+      setting.cut === 'lines'
+        ? `${setting.name} runs once per item of about 1 MiB of whole lines, and sees no other, as under \`parallel --pipe\``
+        : `${setting.name} runs once per file, and sees no other`,
+    );
+    const named = { program: values.module, input: paths, params: undefined };
+    return { program, parameters, input, isLawful: true, named, ...shown };
+  };
+  return runJobCommand(context, { ...values, ...outputs }, work, networks).catch(async (error) => {
+    throw await toldFailure(error, { program, parameters, input }, context);
+  });
+}
+
+/** In `exec --input a tool.wasm -- -x`, the parser takes the module for an input, and -x for it. */
+function withModuleFirst(values: ExecValues): ExecValues {
+  if (values.module.endsWith('.wasm')) return values;
+  for (const name of ['input', 'each', 'file', 'env'] as const) {
+    const [last, others] = [values[name].at(-1), values[name].slice(0, -1)];
+    if (others.length > 0 && last!.endsWith('.wasm'))
+      return { ...values, [name]: others, module: last!, args: [values.module, ...values.args] };
+  }
+  return values;
+}
+
+function settingOf(values: ExecValues): CommandSetting {
+  const { input, each, out, extension = '' } = values;
+  const isEach = each.length > 0;
+  if (isEach === input.length > 0)
+    throw usageError(
+      isEach ? '--input and --each exclude each other' : 'the command has no input',
+      'Give --input PATH to run it on parts of files, or --each PATH to run it on each file.',
+    );
+  if (isEach && values.cut === 'lines')
+    throw usageError('--each takes whole files', 'Leave out --cut, or use --input.');
+  const { combine = isEach && out !== undefined ? 'files' : 'concat' } = values;
+  if (extension !== '' && !(isEach && combine === 'files'))
+    throw usageError('--extension names the files of --each', 'Add --each PATH --out FOLDER.');
+  if (!/^(\.?\w[\w.+-]{0,31})?$/.test(extension))
+    throw usageError(`--extension ${extension} is no extension`, 'Write it like html.');
+  const stem = basename(values.module, '.wasm').slice(0, programNameMax).toWellFormed();
+  return {
+    name: stem,
+    combine,
+    cut: isEach ? 'each' : (values.cut ?? 'lines'),
+    memoryMiB: memoryOf(values.memory),
+    okStatuses: statusesOf(values.okStatus),
+    extension: extension.replace(/^\./, ''),
+  };
+}
+
+function memoryOf(text: string): number {
+  const { min, max } = memoryMiBRange;
+  const size = Number(/^(\d{1,4})(?:M|MB|MiB)$/i.exec(text)?.[1]);
+  if (size >= min && size <= max) return size;
+  throw usageError(`--memory ${text} is not possible`, `Expected ${min}M to ${max}M.`);
+}
+
+function statusesOf(text: string): number[] {
+  const statuses = text.split(',').map((word) => (/^ *\d{1,3} *$/.test(word) ? Number(word) : 256));
+  if (statuses.every((status) => status < 256)) return [...new Set(statuses)].sort((a, b) => a - b);
+  throw usageError(`--ok-status ${text} is no list of statuses`, 'Write it like 0,1; at most 255.');
+}
+
+function parametersOf(name: string, { args, env }: ExecValues): string {
+  const odd = env.find((one) => !/^[^=]+=/.test(one));
+  if (odd !== undefined)
+    throw usageError(
+      `--env ${odd} has no value`,
+      'Write it like --env NAME=VALUE. Validators and readers of the receipt see it.',
+    );
+  const byName = new Map(env.map((one) => [one.split('=', 1)[0], one]));
+  const text = commandParameters({ args: [name, ...args], env: [...byName.values()] });
+  const bytes = utf8(text).length;
+  if (bytes <= parameterBytesMax) return text;
+  throw usageError(
+    `the arguments and variables have ${bytes} bytes; at most ${parameterBytesMax} are allowed`,
+    'Put long texts into a file, and give it with --file.',
+  );
+}
+
+async function sideFiles(paths: readonly string[]): Promise<SideFile[]> {
+  const found: InputFile[] = [];
+  for (const path of paths) {
+    const files = await findFiles([path], { mayBeEmpty: true });
+    const isFolder = (await stat(path).catch(() => null))?.isDirectory() === true;
+    const above = isFolder && basename(path) !== '' ? `${basename(path)}/` : '';
+    for (const file of files) found.push({ ...file, name: `${above}${file.name}` });
+  }
+  checkNamesDiffer(found, '--file');
+  const bytes = found.reduce((sum, file) => sum + (file.bytes ?? 0), 0);
+  if (bytes > programBytesMax)
+    throw tooLarge(
+      `the files of --file have ${bytes} bytes; a program may have ${programBytesMax}`,
+    );
+  const files: SideFile[] = [];
+  for (const { name, path } of found) files.push({ name, bytes: await readFile(path) });
+  return files.sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+function checkNamesDiffer(files: readonly InputFile[], option: string): void {
+  const paths = new Map<string, string>();
+  for (const { name, path } of files) {
+    if (paths.has(name))
+      throw usageError(
+        `${option}: ${paths.get(name)} and ${path} are both called ${name}`,
+        'Name the folder above them, or put a pattern in quotes.',
+      );
+    paths.set(name, path);
+  }
+}
+
+type CommandJob = {
+  readonly program: Program;
+  readonly parameters: string;
+  readonly input: JobInput;
+};
+
+/** The hints of a program's failure speak of parameters and `program bench`; a command has neither. */
+async function toldFailure(error: unknown, job: CommandJob, context: Context): Promise<unknown> {
+  if (!(error instanceof CliError)) return error;
+  const { cause, code, detail } = error;
+  const isForeseen = cause instanceof ClientError && 'failure' in cause.detail;
+  if (!isForeseen && code !== 'JOB_ITEM_FAILED') return error;
+  const failure = isForeseen ? undefined : (cause as JobFailure | undefined);
+  const item = failure === undefined || failure.subtask === null ? null : failure.item;
+  const said = item === null ? '' : await failureAgain(item, job, context);
+  const message = `${error.message}${said}`;
+  const status = /\(exit status (\d+)/.exec(message)?.[1];
+  const hint = [
+    ...detail.hint.split('\n').filter((line) => !/^Look |--params|anwansi program /.test(line)),
+    ...(status === undefined ? [] : [`If that status is no failure: --ok-status 0,${status}.`]),
+  ].sort((a, b) => Number(a.startsWith('More:')) - Number(b.startsWith('More:')));
+  return new CliError({ ...detail, message, hint: hint.join('\n') }, { cause });
+}
+
+/** Validators report only that an item failed. Running it here gives its standard error. */
+async function failureAgain(index: number, job: CommandJob, context: Context): Promise<string> {
+  const sandboxed = await sandboxLoaded(context, job.program, job.parameters);
+  const { program, programPath, parameters, executor, files, signal } = sandboxed;
+  let [count, told] = [0, ''];
+  await job.input.read({ program: program.bytes, parameters, signal }, async (item) => {
+    if (count++ < index) return true;
+    const items = [{ kind: 'file', path: await files.write(item.bytes) } as const];
+    const fuel = { item: measureFuel, combine: measureFuel };
+    const run = { programPath, parameters, items, plan: [0], fuel };
+    const outcome = await executor.runSubtask(run, signal);
+    const said = outcome.kind === 'local' ? null : outcome.said;
+    told = `; it is ${placeText(item)}${said == null ? '' : ` (${said})`}`;
+    return false;
+  });
+  return told;
+}
+
+function placeText({ line, file }: { readonly line: number; readonly file?: string | undefined }) {
+  return line === 0 ? `the file ${file}` : `from line ${line} of ${file ?? 'the input'}`;
+}

@@ -1,0 +1,62 @@
+/** The options of `exec`. */
+import { combiners, memoryMiBRange } from '../../wasi/origin.ts';
+import { jobOptions } from './job-command.ts';
+
+export const execOptions = {
+  input: {
+    kind: 'inputs',
+    placeholder: 'PATH',
+    describe: 'Files, folders or patterns. The command reads one part of them at a time.',
+  },
+  each: {
+    kind: 'inputs',
+    placeholder: 'PATH',
+    describe:
+      'The same, one whole file at a time. In arguments, {} is its path, {.} that less its extension.',
+  },
+  combine: {
+    kind: 'text',
+    placeholder: 'HOW',
+    describe: 'How outputs become one result. Default: files with --each and --out, else concat.',
+    choices: combiners,
+  },
+  cut: {
+    kind: 'text',
+    placeholder: 'RULE',
+    describe: 'Parts of --input: about 1 MiB of lines (default), or whole files.',
+    choices: ['lines', 'whole'],
+  },
+  extension: {
+    kind: 'text',
+    placeholder: 'EXT',
+    describe: 'With --each, the extension of the files that hold the standard output.',
+  },
+  file: {
+    kind: 'sources',
+    placeholder: 'PATH',
+    describe: 'Files or folders that the command finds in its own folder, by their base names.',
+  },
+  env: { kind: 'texts', placeholder: 'NAME=VALUE', describe: 'Variables of the command.' },
+  memory: {
+    kind: 'text',
+    placeholder: 'SIZE',
+    describe: `Memory of the command with its files, ${memoryMiBRange.min}M to ${memoryMiBRange.max}M.`,
+    default: `${memoryMiBRange.usual}M`,
+  },
+  okStatus: {
+    kind: 'text',
+    placeholder: 'N,N',
+    describe: 'Exit statuses that are no failure.',
+    default: '0',
+  },
+  ...jobOptions,
+  subtasks: {
+    ...jobOptions.subtasks,
+    describe: 'Number of subtasks. Default: one per item, at most 256; 64 for concat and files.',
+  },
+  out: {
+    ...jobOptions.out,
+    placeholder: 'PATH',
+    describe: 'File for the result; a folder for --combine files. Default: standard output.',
+  },
+} as const;

@@ -1,0 +1,87 @@
+/** What a program says of its result, and the listing in which a result holds files. */
+import { concatBytes, utf8 } from '../../protocol/brand.ts';
+import { formSection } from '../../protocol/input/form.ts';
+import { ProgramError } from '../../protocol/wasm/error.ts';
+import { readModule } from '../../protocol/wasm/outline.ts';
+import { Writer } from '../../protocol/wasm/writer.ts';
+
+/**
+ * In both kinds the result holds all that the items have put out, so it grows with the input.
+ * `joined` is their outputs one after the other, `files` a listing.
+ */
+export type OutputKind = 'joined' | 'files';
+
+const outputSection = 'anwansi.output';
+
+/** A module with a custom section appended. */
+export function withSection(module: Uint8Array, name: string, text: string): Uint8Array {
+  const [body, section] = [new Writer(), new Writer()];
+  body.sized(utf8(name));
+  body.copy(utf8(text));
+  section.byte(0);
+  section.sized(body.written);
+  return concatBytes(module, section.written);
+}
+
+/** The text of a custom section; null if there is not exactly one, or the bytes are no module. */
+export function sectionText(module: Uint8Array, name: string): string | null {
+  try {
+    const [section, second] = readModule(module).customs.filter((one) => one.name === name);
+    if (section === undefined || second !== undefined) return null;
+    return new TextDecoder().decode(module.subarray(section.start, section.end));
+  } catch (error) {
+    if (error instanceof ProgramError) return null;
+    throw error;
+  }
+}
+
+export function packOutput(program: Uint8Array, kind: OutputKind): Uint8Array {
+  return withSection(program, outputSection, kind);
+}
+
+export function programOutput(program: Uint8Array): OutputKind | null {
+  const text = sectionText(program, outputSection);
+  return text === 'joined' || text === 'files' ? text : null;
+}
+
+/** Whether each item is a file, be it empty. Any bytes give an answer. */
+export function takesFiles(program: Uint8Array): boolean {
+  return sectionText(program, formSection) === 'files';
+}
+
+/** A file of a result. Its path is a stranger's text. */
+export type ResultFile = { readonly path: string; readonly bytes: Uint8Array };
+
+const lineFeed = 0x0a;
+const headPattern = /^==> (.+) \((\d{1,9}) bytes(, base64)?\) <==$/s;
+
+/**
+ * The files of a listing; null if it is malformed. Each is a line `==> PATH (N bytes) <==`, N bytes
+ * and a line end, so a listing of texts reads as a text. With `, base64` the N bytes are in that code.
+ */
+export function listedFiles(listing: Uint8Array): ResultFile[] | null {
+  const decoder = new TextDecoder('utf-8', { fatal: true });
+  const files: ResultFile[] = [];
+  for (let at = 0; at < listing.length; ) {
+    const start = listing.indexOf(lineFeed, at) + 1;
+    if (start === 0) return null;
+    try {
+      const [, path, length, isCoded] =
+        headPattern.exec(decoder.decode(listing.subarray(at, start - 1))) ?? [];
+      const end = start + Number(length);
+      if (path === undefined || listing[end] !== lineFeed) return null;
+      const bytes = listing.subarray(start, end);
+      files.push({ path, bytes: isCoded ? fromBase64(decoder.decode(bytes)) : bytes });
+      at = end + 1;
+    } catch {
+      // Not UTF-8, or not Base64.
+      return null;
+    }
+  }
+  return files;
+}
+
+function fromBase64(text: string): Uint8Array {
+  const letters = atob(text);
+  return new Uint8Array(letters.length).map((_, at) => letters.charCodeAt(at));
+}

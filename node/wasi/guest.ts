@@ -1,0 +1,120 @@
+/** Checks a command, and changes its functions so that they can end early and see less memory. */
+import { concatBytes } from '../../protocol/brand.ts';
+import { shownName } from '../../protocol/wasm/imports.ts';
+import { form } from '../../protocol/wasm/opcodes.ts';
+import { readLimits } from '../../protocol/wasm/outline.ts';
+import { notWasi } from './error.ts';
+import {
+  bodyOf,
+  call,
+  edited,
+  type Instructions,
+  type OpenedModule,
+  openModule,
+  sectionOf,
+  shallowBody,
+  unsigned,
+} from './module.ts';
+
+const wasiModule = 'wasi_snapshot_preview1';
+
+export type Guest = OpenedModule & { readonly pages: number; readonly entry: number };
+
+/** @throws CommandError, ProgramError */
+export function openGuest(bytes: Uint8Array): Guest {
+  const head = String.fromCharCode(...bytes.subarray(0, 8));
+  if (!head.startsWith('\0asm')) throw notWasi('it is not WebAssembly');
+  if (head.endsWith('\x01\0')) throw notWasi('it is a component, as for WASI preview 2');
+  const module = openModule(bytes);
+  if (module.exported.has('anw_map')) throw notWasi('it is a program: use `anwansi run`');
+  const foreign = module.imports.find((one) => one.module !== wasiModule || !one.isFunction);
+  if (foreign !== undefined)
+    throw notWasi(
+      `it imports ${shownName(foreign.module)}.${shownName(foreign.name)}, which is not of WASI preview 1`,
+    );
+  const entry = module.exported.get('_start');
+  if (entry === undefined) throw notWasi('it exports no function _start, as a library does not');
+  const [memory] = sectionOf(module, 5).list(readLimits);
+  return { ...module, pages: memory?.min ?? 0, entry };
+}
+
+/** A function by its index, or all that an indirect call of a type can reach, by its key. */
+type Callee = number | string;
+
+function calleeOf(guest: Guest, kind: number, index: number): Callee | null {
+  if (kind === form.callIndirect) return guest.types[index]?.key ?? null;
+  return kind === form.call ? index : null;
+}
+
+/** What can come to `proc_exit`. */
+function exiting(guest: Guest): ReadonlySet<Callee | null> {
+  const callers = new Map<Callee, Callee[]>();
+  const add = (callee: Callee, caller: Callee) =>
+    callers.get(callee)?.push(caller) ?? callers.set(callee, [caller]);
+  // Being exported counts as escaping, though only a table or `ref.func` leads to indirect calls.
+  for (const [at, type] of guest.functions.entries()) {
+    if (guest.escaping[at] && at !== guest.entry) add(at, guest.types[type]!.key);
+    if (at < guest.importedFunctions) continue;
+    edited(bodyOf(guest, at), ({ kind, index }) => {
+      const callee = calleeOf(guest, kind, index);
+      if (callee !== null) add(callee, at);
+      return undefined;
+    });
+  }
+  const found = new Set<Callee>(
+    guest.imports.flatMap(({ name }, index) => (name === 'proc_exit' ? [index] : [])),
+  );
+  for (const callee of found) for (const caller of callers.get(callee) ?? []) found.add(caller);
+  return found;
+}
+
+/** A value of each type. */
+const zeros: Readonly<Record<number, Instructions>> = {
+  127: [0x41, 0],
+  126: [0x42, 0],
+  125: [0x43, ...new Uint8Array(4)],
+  124: [0x44, ...new Uint8Array(8)],
+  123: [0xfd, 12, ...new Uint8Array(16)],
+  112: [0xd0, 112],
+  111: [0xd0, 111],
+};
+const op = { block: 0x02, empty: 0x40, end: 0x0b, brIf: 0x0d, return: 0x0f, drop: 0x1a } as const;
+
+export type GuestLinks = {
+  /** The global that is set once the command has called `proc_exit`. */
+  readonly left: number;
+  /** The functions that take the places of `memory.size` and `memory.grow`. */
+  readonly size: number;
+  readonly grow: number;
+};
+
+/**
+ * Programs have no exceptions to leave by. So behind each call that can come to `proc_exit`, the
+ * caller tests a flag and returns. Go has tens of thousands of such calls, so the test is short: a
+ * branch out of a block around the body, behind which the function returns a zero.
+ */
+export function guestBodies(guest: Guest, { left, size, grow }: GuestLinks): Uint8Array[] {
+  const exits = exiting(guest);
+  const flag = [0x23, ...unsigned(left)];
+  return guest.bodies.map((_, at) => {
+    const own = guest.importedFunctions + at;
+    const results = [...guest.types[guest.functions[own]!]!.results];
+    const nothing = results.flatMap((type) => zeros[type]!);
+    const isWrapped = exits.has(own) && results.length === 1;
+    const leave = (depth: number): Instructions =>
+      isWrapped
+        ? [...flag, op.brIf, ...unsigned(depth + 1)]
+        : [...nothing, ...flag, op.brIf, ...unsigned(depth), ...results.map(() => op.drop)];
+    const body = shallowBody(guest, own, isWrapped ? 2 : 0);
+    const { locals, code } = edited(body, ({ kind, index, code: old, depth }) => {
+      if (kind === form.memorySize) return call(size);
+      if (kind === form.memoryGrow) return call(grow);
+      if (!exits.has(calleeOf(guest, kind, index))) return undefined;
+      return [...(kind === form.call ? call(index) : old), ...leave(depth)];
+    });
+    if (!isWrapped) return concatBytes(locals, code);
+    // The inner block takes the place of the function for its branches, and is closed by its `end`.
+    const before = Uint8Array.of(op.block, op.empty, op.block, ...results);
+    return concatBytes(locals, before, code, Uint8Array.of(op.return, op.end, ...nothing, op.end));
+  });
+}

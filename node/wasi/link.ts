@@ -1,0 +1,220 @@
+/**
+ * Makes a program of an unchanged command: a module for WASI preview 1.
+ *
+ * A program has no imports, so the *shim* (`programs/wasi/`) is linked into the command, the *guest*.
+ * It has the calls of WASI, over files in memory, and the functions of the ABI: `anw_map` runs the
+ * guest on one item, and `anw_combine` is the *combiner* that the user chose.
+ *
+ * - `guest.ts` checks the guest and changes its functions; `module.ts` has the means for that.
+ * - This file lays out the memory and writes the module. The guest keeps all its indexes: stubs take
+ *   the places of its imports, and the shim's functions come last.
+ * - `origin.ts` records what was linked, so that a reader can link the same module again and compare.
+ * - `rows.ts` words that record for the reader of a receipt.
+ *
+ * Receipts are tied to modules by these bytes, so they never change: not here, not in the shim, and
+ * not in `../linker/`. Other bytes need another `linkerVersion`, beside this one.
+ */
+import { concatBytes, utf8 } from '../../protocol/brand.ts';
+import { packForm } from '../../protocol/input/form.ts';
+import { shownName } from '../../protocol/wasm/imports.ts';
+import { packProgram } from '../../protocol/wasm/manifest.ts';
+import { form } from '../../protocol/wasm/opcodes.ts';
+import { moduleMagic } from '../../protocol/wasm/outline.ts';
+import { Writer } from '../../protocol/wasm/writer.ts';
+import { packOutput } from '../program/output.ts';
+import { notWasi, tooLarge } from './error.ts';
+import { type Guest, guestBodies, openGuest } from './guest.ts';
+import {
+  bodyOf,
+  call,
+  constant,
+  edited,
+  type Instructions,
+  type OpenedModule,
+  openModule,
+  sectionOf,
+  unsigned,
+} from './module.ts';
+import {
+  type CommandOrigin,
+  type CommandSetting,
+  combiners,
+  packOrigin,
+  type SideFile,
+} from './origin.ts';
+
+const pageBytes = 65_536;
+const shimStackBytes = 65_536;
+/** The errno of a call that the shim lacks. */
+const notImplemented = 52;
+const i32 = 0x7f;
+const end = 0x0b;
+
+export type CommandParts = {
+  readonly module: Uint8Array;
+  readonly shim: Uint8Array;
+  readonly setting: CommandSetting;
+  readonly files: readonly SideFile[];
+};
+
+/**
+ * The result may still exceed a limit of programs, or be invalid if the module is: admission tells.
+ * @throws CommandError, ProgramError
+ */
+export function linkCommand({ module, shim, setting, files }: CommandParts): Uint8Array {
+  const guest = openGuest(module);
+  const { name, cut, combine, memoryMiB } = setting;
+  const pages = memoryMiB * 16;
+  const linked = assemble(guest, openModule(shim), pages, settingBytes(guest, setting, files));
+  const rule = { kind: cut === 'lines' ? cut : 'whole' } as const;
+  const named = packProgram(linked, { abi: 1, name, version: '', cut: rule });
+  const formed = packForm(named, { kind: cut === 'each' ? 'files' : 'numbered' });
+  const program =
+    combine === 'sum' || combine === 'json'
+      ? formed
+      : packOutput(formed, combine === 'files' ? 'files' : 'joined');
+  return packOrigin(program, module, setting, files);
+}
+
+/** The files in a program, where its origin says that they are: at the end of its data. */
+export function linkedFiles(program: Uint8Array, { files }: CommandOrigin): SideFile[] {
+  let at = openModule(program).sections.get(11)?.end ?? 0;
+  const backwards = files.toReversed().map(({ name, bytes }) => {
+    const content = program.subarray(at - bytes, at);
+    at -= bytes + 4;
+    return { name, bytes: content };
+  });
+  return backwards.reverse();
+}
+
+/** The `Setting` of programs/wasi/source/shim.h. */
+function settingBytes(guest: Guest, setting: CommandSetting, files: readonly SideFile[]) {
+  const out = new Writer();
+  const word = (value: number): void => out.op(value, value >> 8, value >> 16, value >> 24);
+  const { combine, cut, okStatuses, extension } = setting;
+  [guest.pages, combiners.indexOf(combine), +(cut === 'each'), files.length].forEach(word);
+  const statuses = new Uint8Array(32);
+  for (const status of okStatuses) statuses[status >> 3]! |= 1 << (status & 7);
+  out.copy(statuses);
+  const names = [extension, ...files.map(({ name }) => name)].map(utf8);
+  for (const part of [...names, ...files.map(({ bytes }) => bytes)]) {
+    word(part.length);
+    out.copy(part);
+  }
+  return out.written;
+}
+
+/** The one data segment of the shim, which includes its zeros. */
+function shimData(shim: OpenedModule): Uint8Array {
+  const section = sectionOf(shim, 11);
+  // Its count and kind, and `global.get __memory_base`.
+  section.skip(5);
+  const length = section.u32();
+  return shim.bytes.subarray(section.at, section.at + length);
+}
+
+function stub(code: Instructions): Uint8Array {
+  return Uint8Array.of(0, ...code, end);
+}
+
+/** The bodies that take the places of the guest's imports. */
+function importStubs(guest: Guest, shim: OpenedModule): Uint8Array[] {
+  return guest.imports.map(({ name }, index) => {
+    const { parameters, results, key } = guest.types[guest.functions[index]!]!;
+    const own = /^(anw_|guest_|explain_|__)/.test(name) ? undefined : shim.exported.get(name);
+    if (own === undefined && results.length === 1 && results[0] === i32)
+      return stub(constant(notImplemented));
+    if (own === undefined || shim.types[shim.functions[own]!]!.key !== key)
+      throw notWasi(`it imports ${shownName(name)} with a type that WASI preview 1 does not have`);
+    const passed = [...parameters].flatMap((_, at) => [0x20, at]);
+    return stub([...passed, ...call(guest.functions.length + own)]);
+  });
+}
+
+function assemble(guest: Guest, shim: OpenedModule, pages: number, setting: Uint8Array) {
+  const data = shimData(shim);
+  const dataAt = (pages * pageBytes - data.length) & ~15;
+  const settingAt = (dataAt - shimStackBytes - setting.length) & ~15;
+  if (guest.pages > settingAt / pageBytes - 1)
+    throw tooLarge(`it begins with ${Math.ceil(guest.pages / 16)} MiB of memory: raise --memory`);
+
+  const base = guest.functions.length;
+  const own = (name: string): number => base + shim.exported.get(name)!;
+  const [stackPointer, left] = [guest.globals, guest.globals + 1];
+  const leaveIfLeft = [0x23, ...unsigned(left), 0x0d, 0];
+  const started = guest.start === null ? [] : [...call(guest.start), ...leaveIfLeft];
+  const links: Readonly<Record<string, Instructions>> = {
+    setting: constant(settingAt),
+    // Returning from `_start` is the exit status 0.
+    guest_start: [...started, ...call(guest.entry), ...leaveIfLeft].concat(
+      constant(0),
+      call(own('proc_exit')),
+    ),
+    guest_leave: [...constant(1), 0x24, ...unsigned(left)],
+  };
+  const shimBodies = shim.bodies.map((_, at) => {
+    const body = bodyOf(shim, shim.importedFunctions + at);
+    const { locals, code } = edited(body, ({ kind, index, code: old }) => {
+      if (kind === form.call) return call(base + index);
+      if (kind !== form.globalIndex) return undefined;
+      // It imports the stack pointer, then the address of its data.
+      return index === 0 ? [old[0]!, ...unsigned(stackPointer)] : constant(dataAt);
+    });
+    return concatBytes(locals, code);
+  });
+  const bodies = [
+    ...importStubs(guest, shim),
+    ...guestBodies(guest, { left, size: own('guest_size'), grow: own('guest_grow') }),
+    ...shim.imports.flatMap(({ name, isFunction }) => (isFunction ? [stub(links[name]!)] : [])),
+    ...shimBodies,
+  ];
+
+  const out = new Writer(1 << 20);
+  out.copy(moduleMagic);
+  /** Writes a section with `count` entries, behind those of the guest if it `keeps` them. */
+  const section = (id: number, keeps: boolean, count: number, write?: (to: Writer) => void) => {
+    const [content, old] = [new Writer(), sectionOf(guest, id)];
+    content.unsigned(count + (keeps ? old.u32() : 0));
+    if (keeps) content.copy(old.bytes, old.at, old.end);
+    write?.(content);
+    out.byte(id);
+    out.sized(content.written);
+  };
+  section(1, true, shim.types.length, (to) => {
+    for (const { parameters, results } of shim.types) {
+      to.byte(0x60);
+      to.sized(parameters);
+      to.sized(results);
+    }
+  });
+  section(3, false, bodies.length, (to) => {
+    for (const type of guest.functions) to.unsigned(type);
+    for (const type of shim.functions) to.unsigned(guest.types.length + type);
+  });
+  section(4, true, 0);
+  section(5, false, 1, (to) => to.op(1, ...unsigned(pages), ...unsigned(pages)));
+  section(6, true, 2, (to) => {
+    for (const value of [dataAt, 0]) to.op(i32, 1, ...constant(value), end);
+  });
+  const abi = [...shim.exported.keys()].filter((name) => /^(anw_|explain_trap$)/.test(name));
+  section(7, false, abi.length + 1, (to) => {
+    to.sized(utf8('memory'));
+    to.op(2, 0);
+    for (const name of abi) {
+      to.sized(utf8(name));
+      to.op(0, ...unsigned(own(name)));
+    }
+  });
+  section(9, true, 0);
+  if (guest.sections.has(12)) section(12, true, 2);
+  section(10, false, bodies.length, (to) => {
+    for (const body of bodies) to.sized(body);
+  });
+  section(11, true, 2, (to) => {
+    to.op(0, ...constant(dataAt), end);
+    to.sized(data.subarray(0, data.findLastIndex((byte) => byte !== 0) + 1));
+    to.op(0, ...constant(settingAt), end);
+    to.sized(setting);
+  });
+  return out.written;
+}

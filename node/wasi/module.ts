@@ -1,0 +1,129 @@
+/** Reads the modules that are linked, and replaces instructions in their functions. */
+import { protocolLimits } from '../../protocol/wasm/limits.ts';
+import { form } from '../../protocol/wasm/opcodes.ts';
+import { readLimits } from '../../protocol/wasm/outline.ts';
+import { type ParsedModule, parseModule } from '../../protocol/wasm/parse.ts';
+import { Reader } from '../../protocol/wasm/reader.ts';
+import { Writer } from '../../protocol/wasm/writer.ts';
+import { flatten } from '../linker/nesting.ts';
+import { generous, type ParsedBody, readBody } from '../linker/tree.ts';
+
+/** Debugging information, which is left out, may be many times as large as the code. */
+export const moduleBytesMax = 256 * 1024 * 1024;
+
+export type Instructions = readonly number[];
+
+export function unsigned(value: number): Instructions {
+  return value < 0x80 ? [value] : [(value & 0x7f) | 0x80, ...unsigned(value >>> 7)];
+}
+
+export function constant(value: number): Instructions {
+  const out = new Writer(8);
+  out.signed(value);
+  return [0x41, ...out.written];
+}
+
+export function call(index: number): Instructions {
+  return [0x10, ...unsigned(index)];
+}
+
+export type ModuleImport = {
+  readonly module: string;
+  readonly name: string;
+  readonly isFunction: boolean;
+};
+
+export type OpenedModule = ParsedModule & {
+  readonly imports: readonly ModuleImport[];
+  /** Indexes of the exported functions. */
+  readonly exported: ReadonlyMap<string, number>;
+};
+
+/** A reader of a section; one that is missing is an empty list. */
+export function sectionOf({ bytes, sections }: ParsedModule, id: number): Reader {
+  const range = sections.get(id);
+  return range === undefined
+    ? new Reader(Uint8Array.of(0))
+    : new Reader(bytes, range.start, range.end);
+}
+
+/** @throws ProgramError */
+export function openModule(bytes: Uint8Array): OpenedModule {
+  const module = parseModule(bytes, { ...generous, moduleBytes: moduleBytesMax }, 'any');
+  const imports = sectionOf(module, 2).list((entry) => {
+    const names = { module: entry.name(), name: entry.name() };
+    const kind = entry.byte();
+    if (kind === 0) entry.u32();
+    if (kind === 1) entry.byte();
+    if (kind === 1 || kind === 2) readLimits(entry);
+    if (kind === 3) entry.skip(2);
+    return { ...names, isFunction: kind === 0 };
+  });
+  const exports = sectionOf(module, 7).list((one) => [one.name(), one.byte(), one.u32()] as const);
+  const functions = exports.filter(([, kind]) => kind === 0);
+  return { ...module, imports, exported: new Map(functions.map(([name, , at]) => [name, at])) };
+}
+
+/** The body of a function by itself, and its parts. */
+export type FunctionBody = ParsedBody & { readonly bytes: Uint8Array };
+
+/** @param index - Of the function, imports counted. */
+export function bodyOf(module: ParsedModule, index: number, other?: Uint8Array): FunctionBody {
+  const { start, end } = module.bodies[index - module.importedFunctions]!;
+  const bytes = other ?? module.bytes.subarray(start, end);
+  const alone = { ...module, importedFunctions: index, bodies: [{ start: 0, end: bytes.length }] };
+  return { ...readBody(bytes, alone, 0), bytes };
+}
+
+/** Blocks that one round moves; they are then inside each other at their new place. */
+const movedMax = 200;
+const roundCountMax = 32;
+
+/** A body with `room` blocks to spare below the limit of nesting, if it can be made so. */
+export function shallowBody(module: ParsedModule, index: number, room: number): FunctionBody {
+  let body = bodyOf(module, index);
+  for (let round = 0; round < roundCountMax; round++) {
+    const deepest = body.constructs.reduce((most, { depth }) => Math.max(most, depth), 0);
+    const excess = deepest + room - protocolLimits.nesting;
+    if (excess <= 0 || !body.constructs.some(({ plain }) => plain)) break;
+    body = bodyOf(module, index, flatten(body.bytes, body, Math.min(excess + 1, movedMax)));
+  }
+  return body;
+}
+
+/** An instruction that names a function, a type or a global, or concerns the size of the memory. */
+export type Reference = {
+  /** One of `form`. */
+  readonly kind: number;
+  readonly index: number;
+  readonly code: Uint8Array;
+  /** The number of constructs around it. */
+  readonly depth: number;
+};
+
+const referring = new Set<number>([
+  ...[form.call, form.callIndirect, form.globalIndex, form.memorySize, form.memoryGrow],
+]);
+
+/** The locals of a body, and its instructions with those replaced for which `change` has code. */
+export function edited(
+  { bytes, instructions }: FunctionBody,
+  change: (reference: Reference) => Instructions | undefined,
+): { readonly locals: Uint8Array; readonly code: Uint8Array } {
+  const out = new Writer(bytes.length + 64);
+  const first = instructions[0]?.start ?? bytes.length;
+  let [copied, depth] = [first, 0];
+  for (const { kind, start, end, opens } of instructions) {
+    if (opens !== undefined) depth++;
+    if (kind === form.end) depth--;
+    if (!referring.has(kind)) continue;
+    const index = new Reader(bytes, start + 1).u32();
+    const code = change({ kind, index, code: bytes.subarray(start, end), depth });
+    if (code === undefined) continue;
+    out.copy(bytes, copied, start);
+    out.op(...code);
+    copied = end;
+  }
+  out.copy(bytes, copied);
+  return { locals: bytes.subarray(0, first), code: out.written };
+}

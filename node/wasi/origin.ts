@@ -1,0 +1,105 @@
+/** What a linked command says that it was made of, and the parameters of its jobs. */
+import { hex, sameBytes, utf8 } from '../../protocol/brand.ts';
+import { sha256 } from '../../protocol/crypto/hash.ts';
+import { sectionText, withSection } from '../program/output.ts';
+
+/** In the order of their numbers in the shim. */
+export const combiners = ['concat', 'sum', 'json', 'files'] as const;
+/** `each` makes an item of each file, with its path; `whole` does so without the path. */
+export const commandCuts = ['lines', 'whole', 'each'] as const;
+
+/** Everything that is linked into a command, besides files. */
+export type CommandSetting = {
+  readonly name: string;
+  readonly combine: (typeof combiners)[number];
+  readonly cut: (typeof commandCuts)[number];
+  readonly memoryMiB: number;
+  /** Ascending. */
+  readonly okStatuses: readonly number[];
+  /** For the files that hold the standard output, without its dot; empty to keep that of the input. */
+  readonly extension: string;
+};
+
+/** A file that the command finds in its folder. */
+export type SideFile = { readonly name: string; readonly bytes: Uint8Array };
+
+export type CommandOrigin = CommandSetting & {
+  readonly linker: number;
+  /** SHA-256 of the module, in hexadecimal, as of the files. */
+  readonly module: string;
+  readonly files: readonly { name: string; bytes: number; sha256: string }[];
+};
+
+/** Two values of 16 MiB and their merge must fit; a program may have no more than the maximum. */
+export const memoryMiBRange = { min: 64, usual: 128, max: 256 } as const;
+
+export const linkerVersion = 1;
+const originSection = 'anwansi.origin';
+
+export function packOrigin(
+  program: Uint8Array,
+  module: Uint8Array,
+  { name, combine, cut, memoryMiB, okStatuses, extension }: CommandSetting,
+  files: readonly SideFile[],
+): Uint8Array {
+  const origin: CommandOrigin = {
+    ...{ linker: linkerVersion, module: hex(sha256(module)) },
+    ...{ name, combine, cut, memoryMiB, okStatuses, extension },
+    files: files.map((file) => ({
+      name: file.name,
+      bytes: file.bytes.length,
+      sha256: hex(sha256(file.bytes)),
+    })),
+  };
+  return withSection(program, originSection, JSON.stringify(origin));
+}
+
+function parsed(text: string | null) {
+  try {
+    return JSON.parse(text ?? '');
+  } catch {
+    return null;
+  }
+}
+
+const isText = (value: unknown): value is string =>
+  typeof value === 'string' && value.isWellFormed();
+const isHash = (value: unknown): boolean => isText(value) && /^[0-9a-f]{64}$/.test(value);
+const isWhole = (value: unknown, min: number, max: number): boolean =>
+  Number.isInteger(value) && (value as number) >= min && (value as number) <= max;
+const isListOf = <T>(value: unknown, test: (one: T) => boolean): boolean =>
+  Array.isArray(value) && value.every(test);
+
+/** The claim of a program, which only linking again proves; null if it makes none that can be read. */
+export function programOrigin(program: Uint8Array): CommandOrigin | null {
+  const origin: CommandOrigin | null = parsed(sectionText(program, originSection));
+  const isValid =
+    isWhole(origin?.linker, 1, 2 ** 31) &&
+    origin !== null &&
+    isHash(origin.module) &&
+    [origin.name, origin.extension].every((text) => isText(text) && text.length <= 64) &&
+    combiners.includes(origin.combine) &&
+    commandCuts.includes(origin.cut) &&
+    isWhole(origin.memoryMiB, memoryMiBRange.min, memoryMiBRange.max) &&
+    isListOf(origin.okStatuses, (status) => isWhole(status, 0, 255)) &&
+    isListOf<CommandOrigin['files'][number] | null>(
+      origin.files,
+      (file) => isText(file?.name) && isHash(file.sha256) && isWhole(file.bytes, 0, program.length),
+    );
+  return isValid ? origin : null;
+}
+
+/** The arguments of a command, its own name first, and its variables as NAME=VALUE. */
+export type CommandCall = { readonly args: readonly string[]; readonly env: readonly string[] };
+
+export function commandParameters({ args, env }: CommandCall): string {
+  return JSON.stringify({ args, env });
+}
+
+/** Null unless the parameters are spelled as `exec` does: the shim may read others differently. */
+export function commandCall(parameters: Uint8Array): CommandCall | null {
+  const { args, env } = parsed(new TextDecoder().decode(parameters)) ?? {};
+  const isWord = (word: unknown): boolean => isText(word) && !word.includes('\0');
+  if (!isListOf(args, isWord) || !isListOf(env, isWord)) return null;
+  return sameBytes(utf8(commandParameters({ args, env })), parameters) ? { args, env } : null;
+}
