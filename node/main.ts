@@ -7,6 +7,7 @@ import { collectionDemo } from './cli/commands/collection-demo.ts';
 import { collectionCut, collectionProve } from './cli/commands/collection-prove.ts';
 import { dataGet, dataPut } from './cli/commands/data.ts';
 import { demo, dev } from './cli/commands/dev.ts';
+import { exec } from './cli/commands/exec.ts';
 import { explain } from './cli/commands/explain.ts';
 import { folderCommands } from './cli/commands/folder.ts';
 import { genesisNew } from './cli/commands/genesis.ts';
@@ -43,6 +44,7 @@ import { tuneHeap } from './heap.ts';
 /** All commands, in the order of the help. Commands load large modules only when they run. */
 const commands = [
   run,
+  exec,
   jobList,
   jobShow,
   jobWatch,

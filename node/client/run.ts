@@ -30,7 +30,7 @@ import { defaultAdversary } from '../../protocol/sampling/plan.ts';
 import { judgeProgram } from '../executor/program.ts';
 import { type FiledExecutor, threadExecutor } from '../executor/thread.ts';
 import { ClientError, rejected } from '../program/error.ts';
-import { refuseForeseen } from '../program/forecast.ts';
+import { refuseForeseen, refuseOverflow } from '../program/forecast.ts';
 import { limitsOf, usualFee } from '../program/fuel.ts';
 import { filesInput, type InputData, memoryFile } from '../program/input.ts';
 import type { Program } from '../program/program.ts';
@@ -66,7 +66,10 @@ export async function submitJob(
 ): Promise<PreparedJob> {
   const prepared = await prepareJob(wish, submitter, signal);
   onStep({ kind: 'prepared', prepared });
-  if (wish.unchecked !== true) refuseForeseen(prepared.measured, limitsOf(prepared.signed.job));
+  if (wish.unchecked !== true) {
+    refuseForeseen(prepared.measured, limitsOf(prepared.signed.job));
+    refuseOverflow(wish.program.bytes, prepared);
+  }
   onStep({ kind: 'submitting', prepared });
   await submitter.gateway.submit(prepared.signed, signal);
   return prepared;

@@ -122,8 +122,8 @@ function isSubtaskAnswer(task: SubtaskTask, count: number, result: SubtaskResult
   );
 }
 
-/** Letters of what a person is told of a failure. */
-const saidLengthMax = 200;
+/** Letters of what a person is told of a failure: it may hold the standard error of a command. */
+const saidLengthMax = 1_100;
 
 /** Letters of why a machine could not run something: it may name an import and what to do. */
 const reasonLengthMax = 1_000;

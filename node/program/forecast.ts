@@ -1,10 +1,12 @@
 /** Predicts from a measurement whether a job will fail, before it is submitted. */
+import { valueBytesMax } from '../../protocol/params.ts';
 import type { FailureClass } from '../ports.ts';
 import { ClientError } from './error.ts';
 import type { FailingLines, PredictedFailure } from './failure.ts';
 import { type FuelLimits, formatFuel } from './fuel.ts';
 import { shownBytes, wholeLetters } from './laws/property.ts';
 import type { Measured, MeasuredItem } from './measure.ts';
+import { programOutput } from './output.ts';
 
 const codes = {
   item: 'ITEM_FAILED',
@@ -98,6 +100,7 @@ export function foreseenSentence(failure: PredictedFailure): string {
 export function itemText(item: Pick<MeasuredItem, 'index' | 'place' | 'lines'>): string {
   const { index, place, lines } = item;
   if (place === null) return `item ${index}`;
+  if (place.line === 0) return `item ${index}, the file ${place.file},`;
   const { start, bytes, head } = place;
   const last = start + Math.max(bytes, 1) - 1;
   const where =
@@ -158,4 +161,25 @@ export function refuseForeseen(measured: Measured, limits: FuelLimits): void {
   if (failure === undefined) return;
   const code = foreseenCode(failure);
   throw new ClientError({ code, failure, sentence: foreseenSentence(failure) });
+}
+
+/**
+ * Refuses a job whose result holds the output of all its items, if that will not fit.
+ * @param job - Its items, and the bytes of its input.
+ * @throws ClientError RESULT_TOO_LARGE
+ */
+export function refuseOverflow(
+  program: Uint8Array,
+  job: { readonly measured: Measured; readonly items: number; readonly inputBytes: number },
+): void {
+  const tried = job.measured.items;
+  if (tried.length === 0 || programOutput(program) === null) return;
+  const sum = (of: (item: MeasuredItem) => number | null | undefined): number =>
+    tried.reduce((all, item) => all + (of(item) ?? 0), 0);
+  const [read, made] = [sum((item) => item.bytes), sum((item) => item.valueBytes)];
+  // The largest item is always tried, so going by the number of items alone would overrate the rest.
+  const factor = Math.min(job.items / tried.length, Math.max(job.inputBytes / read, 1));
+  const bytes = Math.round(made * factor);
+  if (bytes > valueBytesMax)
+    throw new ClientError({ code: 'RESULT_TOO_LARGE', bytes, bytesMax: valueBytesMax });
 }

@@ -44,6 +44,8 @@ export type MeasuredItem = {
   readonly lines: FailingLines | null;
   /** Peak memory of its instance. */
   readonly memoryBytes: number;
+  /** Size of its value; absent if it failed. */
+  readonly valueBytes?: number | undefined;
   /** Fuel used; the whole limit if it failed. */
   readonly fuel: bigint;
   readonly ms: number;
@@ -203,7 +205,7 @@ async function measureItem(
   const bytes = items.size?.(index) ?? null;
   const place = failure === null ? null : await placeOf(items, source, index, sandboxed.files);
   const { mapFuel, slowestItemMs: ms, value, said = null, spent } = outcome;
-  const used = { fuel: mapFuel, ms, memoryBytes: spent.memoryBytesMax };
+  const used = { fuel: mapFuel, ms, memoryBytes: spent.memoryBytesMax, valueBytes: value?.length };
   return { item: { index, bytes, class: failure, said, place, lines: null, ...used }, value };
 }
 

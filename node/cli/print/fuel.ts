@@ -61,7 +61,8 @@ export function failedJob(
 ): CliError {
   const code = failureCode(failure);
   const { message, hint } = failureWords(failure, job, measured, named);
-  return new CliError({ code, message, ...moreHint(hint, code), exitCode: exitCodes.jobFailed });
+  const detail = { code, message, ...moreHint(hint, code), exitCode: exitCodes.jobFailed };
+  return new CliError(detail, { cause: failure });
 }
 
 /** The error for a settled job whose result cannot be computed. */
