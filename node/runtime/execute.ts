@@ -291,7 +291,8 @@ function itemSeeker(
   { seek }: Supply,
 ): (at: number) => Promise<void> {
   let sought = 0;
-  return async (at) => {
+  let seeking = Promise.resolve();
+  const seekFrom = async (at: number): Promise<void> => {
     if (cids === null || at < sought) return;
     sought = at;
     let group: Cid[] = [];
@@ -307,6 +308,7 @@ function itemSeeker(
     }
     await seek(group);
   };
+  return (at) => (seeking = seeking.then(() => seekFrom(at)));
 }
 
 /** Where a subtask's items are, in order. What did not come together comes a few at a time. */

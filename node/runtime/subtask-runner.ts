@@ -7,6 +7,8 @@ import { outcomeBytes } from '../storage/lane-journal.ts';
 export const groupItemCount = 4_096;
 /** Subtasks that are run together. */
 const groupSubtaskCount = 64;
+/** Items of small subtasks that are prepared at once, so that their fetches overlap. */
+const preparedItemCount = 4;
 /** Bytes of outcomes that wait for an earlier one, or are expected from running subtasks. */
 export const outcomeBytesMax = 256 * 1024 * 1024;
 /** Milliseconds for which a lane keeps to one core: a further sandbox takes as long to start. */
@@ -16,7 +18,7 @@ export type LaneSubtasks = {
   /** Places from `first` on, and below `count`, are run. */
   readonly first: number;
   readonly count: number;
-  /** Called for one place after the other. */
+  /** Called in the order of the places; for small subtasks, before the last call has ended. */
   readonly prepare: (at: number) => Promise<SubtaskRun>;
   readonly aloneMs?: number;
 };
@@ -46,15 +48,15 @@ export async function* runSubtasks(
   const ready: PreparedSubtask[] = [];
   const done = new Map<number, RanSubtask>();
   const failures: unknown[] = [];
-  let [next, prepared, readyItems, running, doneBytes] = [first, first, 0, 0, 0];
-  let [groupSize, runningMax] = [1, 1];
+  let [next, begun, readyItems, doneBytes] = [first, first, 0, 0];
+  let [preparing, preparingMax, running, runningMax, groupSize] = [0, 1, 0, 1, 1];
   /** Most bytes that a group has returned; null before the first. */
   let groupBytes: number | null = null;
-  let [isPreparing, isOver] = [false, false];
+  let isOver = false;
   let wake = (): void => undefined;
 
   const isFull = (): boolean =>
-    prepared === count || ready.length >= groupSize || readyItems >= groupItemCount;
+    begun === count || ready.length >= groupSize || readyItems >= groupItemCount;
   // The subtask that all others wait for may always run. Others keep near it: their items stay
   // pinned until it is done.
   const hasRoom = (): boolean =>
@@ -67,10 +69,12 @@ export async function* runSubtasks(
     for (const { run } of subtasks) readyItems += run.items.length;
   };
   const prepareNext = async (): Promise<void> => {
-    isPreparing = true;
-    enqueue([{ at: prepared, run: await prepare(prepared) }]);
-    prepared += 1;
-    isPreparing = false;
+    const at = begun++;
+    preparing += 1;
+    const run = await prepare(at);
+    preparing -= 1;
+    preparingMax = Math.max(1, Math.floor(preparedItemCount / Math.max(1, run.items.length)));
+    enqueue([{ at, run }]);
   };
   const runGroup = async (): Promise<void> => {
     const group = ready.splice(0, groupSize);
@@ -98,7 +102,7 @@ export async function* runSubtasks(
     wake();
     if (isOver || failures.length > 0) return;
     while (running < runningMax && ready.length > 0 && isFull() && hasRoom()) start(runGroup());
-    if (!isPreparing && !isFull()) start(prepareNext());
+    while (preparing < preparingMax && !isFull()) start(prepareNext());
   };
 
   const widening = setTimeout(() => {

@@ -84,6 +84,27 @@ test('each subtask comes once and in order, however the executor ends them', asy
   await fc.assert(law, { seed: 25, numRuns: 30 });
 });
 
+test('the items of small subtasks are brought side by side', async () => {
+  const mostPrepared = async (items: number): Promise<number> => {
+    let [under, most] = [0, 0];
+    const slowly = async (at: number): Promise<SubtaskRun> => {
+      most = Math.max(most, ++under);
+      await wait(at % 3);
+      under -= 1;
+      return { ...(await prepare(at)), items: new Array(items) };
+    };
+    const executor: Partial<Executor> = { runSubtask: async (run) => outcomeOf(run) };
+    const lane = { first: 0, count: 12, prepare: slowly };
+    let next = 0;
+    for await (const { at } of runSubtasks(executor as Executor, lane, never))
+      expect(at).toBe(next++);
+    expect(next).toBe(12);
+    return most;
+  };
+  expect(await mostPrepared(1)).toBe(4);
+  expect(await mostPrepared(100)).toBe(1);
+});
+
 test('a subtask that cannot be prepared ends the lane', async () => {
   const executor: Partial<Executor> = { runSubtask: async (run) => outcomeOf(run), width: () => 2 };
   const failing = (at: number) => (at === 5 ? Promise.reject(new Error('gone')) : prepare(at));
