@@ -51,6 +51,9 @@ export async function makeReceipt(job: Uint8Array, parts: ReceiptParts): Promise
     end === null ? new StateCursor(chain.map).job(job) : recordCodec.decode(end.record);
   if (record === null) throw new ReceiptError({ code: 'RECEIPT_PIECE_MISSING', piece: 'the job' });
   const ended = record.ended ?? record.includedHeight;
+  // On a slow disk, the batch with the job's end may land after `chain` was chosen.
+  if (ended > chain.header.height)
+    throw new ReceiptError({ code: 'RECEIPT_PIECE_MISSING', piece: 'the block that ends the job' });
   const own = await load(store, record.includedHeight);
   const signed = jobsIn(own?.items ?? []).find(({ id }) => sameBytes(id, job))?.signed;
   if (own !== null && signed === undefined) throw new ReceiptError({ code: 'RECEIPT_OF_MACHINE' });

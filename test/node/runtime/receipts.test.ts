@@ -7,11 +7,12 @@ import { nativeSha256 } from '../../../node/crypto.ts';
 import type { Store } from '../../../node/ports.ts';
 import { makeReceipt } from '../../../node/runtime/receipts.ts';
 import { appendHashes } from '../../../node/storage/history.ts';
-import { jobLogChanges, readJobLog } from '../../../node/storage/jobs.ts';
+import { endedChanges, jobLogChanges, readJobLog } from '../../../node/storage/jobs.ts';
 import { storeChanges } from '../../../node/storage/records.ts';
 import { laneLeafCodec } from '../../../protocol/algebra/result.ts';
 import { hash, installSha256 } from '../../../protocol/crypto/hash.ts';
 import { jobId } from '../../../protocol/job/job.ts';
+import { type EndedJob, proveEnd } from '../../../protocol/ledger/jobs/end.ts';
 import { emptyFrontier } from '../../../protocol/merkle/list.ts';
 import { neededHeights } from '../../../protocol/receipt/heights.ts';
 import { issueReceipt } from '../../../protocol/receipt/issue.ts';
@@ -105,10 +106,10 @@ async function nodeOf(world: LedgerWorld, id: Uint8Array, rows: (height: number)
       return found;
     },
   };
-  const issue = (): Promise<Uint8Array> =>
+  const issue = (height = world.chains.length - 1): Promise<Uint8Array> =>
     makeReceipt(id, {
-      ...{ genesis: world.genesis, store: counted, blobs, chain: world.tip },
-      certificate: world.certificate(world.chains.length - 1),
+      ...{ genesis: world.genesis, store: counted, blobs, chain: world.chains[height]! },
+      certificate: world.certificate(height),
       fetch: async () => undefined,
     });
   return { store, issue, loads: () => loads, heldMax: () => heldMax };
@@ -145,6 +146,15 @@ describe('the receipt of a job that was open for a thousand blocks', () => {
     expect(await issue()).toEqual(expected);
     expect(loads()).toBeGreaterThan(openBlocks);
     expect(heldMax()).toBe(1);
+  });
+
+  test('can be asked for again where the disk has its end, and the chain at hand has not', async () => {
+    const { store, issue } = await nodeOf(world, id, () => true);
+    const ended = world.record(id)!.ended!;
+    const end = proveEnd(world.chains[ended]!.map, id);
+    await store.batch(endedChanges([{ id, end } as EndedJob]), { durable: false });
+    await expect(issue(ended - 1)).rejects.toMatchObject({ code: 'RECEIPT_PIECE_MISSING' });
+    expect(await issue()).toEqual(expected);
   });
 
   test('is refused where a block of its log is gone', async () => {
