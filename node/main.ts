@@ -1,4 +1,5 @@
 /** The entry point of the command line, with the list of all commands. */
+
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { accountNew, accountPublicKey, accountSend, accountShow } from './cli/commands/account.ts';
@@ -6,8 +7,9 @@ import { collectionCommands } from './cli/commands/collection.ts';
 import { collectionDemo } from './cli/commands/collection-demo.ts';
 import { collectionCut, collectionProve } from './cli/commands/collection-prove.ts';
 import { dataGet, dataPut } from './cli/commands/data.ts';
-import { demo, dev } from './cli/commands/dev.ts';
 import { exec } from './cli/commands/exec.ts';
+import { demo } from './cli/commands/demo.ts';
+import { dev } from './cli/commands/dev.ts';
 import { explain } from './cli/commands/explain.ts';
 import { folderCommands } from './cli/commands/folder.ts';
 import { genesisNew } from './cli/commands/genesis.ts';
@@ -36,6 +38,7 @@ import { quote } from './cli/commands/quote.ts';
 import { rulesCheck } from './cli/commands/rules.ts';
 import { run } from './cli/commands/run.ts';
 import { spec } from './cli/commands/spec.ts';
+import { sql } from './cli/commands/sql.ts';
 import { stateGet } from './cli/commands/state.ts';
 import { verify } from './cli/commands/verify.ts';
 import { runProcess } from './cli/frame/frame.ts';
@@ -43,6 +46,7 @@ import { tuneHeap } from './heap.ts';
 
 /** All commands, in the order of the help. Commands load large modules only when they run. */
 const commands = [
+  sql,
   run,
   exec,
   jobList,

@@ -85,3 +85,11 @@ export function utf8Text(bytes: Uint8Array): string | null {
     return null;
   }
 }
+
+/** A stranger's text on one line, with its invisible characters written out. */
+export function oneLine(text: string): string {
+  return text.replace(
+    /[\p{C}\u2028\u2029]/gu,
+    (character) => `\\u{${character.codePointAt(0)!.toString(16)}}`,
+  );
+}

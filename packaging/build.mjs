@@ -75,7 +75,7 @@ async function build() {
   writeFileSync(at('dist/worker-source.js'), `export const workerSource = ${worker};\n`);
   mkdirSync(at('dist/pages'));
   writeFileSync(at('dist/pages/audit.html'), (await bundles()).auditPageText());
-  writeFileSync(at('dist/pages/console.html'), (await bundles()).consolePageText());
+  writeFileSync(at('dist/pages/console.html'), await (await bundles()).consolePageText());
   writeFileSync(at('dist/worker-source.d.ts'), 'export declare const workerSource: string;\n');
 }
 
@@ -126,7 +126,7 @@ switch (process.argv[2]) {
     process.stdout.write((await bundles()).auditPageText());
     break;
   case 'console-page':
-    process.stdout.write((await bundles()).consolePageText());
+    process.stdout.write(await (await bundles()).consolePageText());
     break;
   case 'copy': {
     linkNode();

@@ -1,9 +1,11 @@
 /** Bundle sources into texts that need no other file. */
+
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { type BuildOptions, buildSync } from 'esbuild';
 import { codeCatalogue } from '../node/codes.ts';
+import { sqlEngine } from '../node/sql/engine.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 
@@ -45,9 +47,10 @@ export function auditPageText(): string {
 }
 
 /** The console: one HTML file, which asks only the node that served it. */
-export function consolePageText(): string {
+export async function consolePageText(): Promise<string> {
+  const sqlEngineText = quoted(Buffer.from(await sqlEngine()).toString('base64'));
   return pageText('console', {
-    define: { codes: codesOf(/^(AUDIT|RECEIPT|INPUT|JOB|NETWORK|CLIENT|API)_/) },
+    define: { codes: codesOf(/^(AUDIT|RECEIPT|INPUT|JOB|NETWORK|CLIENT|API)_/), sqlEngineText },
     // The browser itself refuses to take a text for markup.
     policy: ["connect-src 'self'", "require-trusted-types-for 'script'", 'trusted-types worker'],
   });

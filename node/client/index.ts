@@ -1,9 +1,13 @@
-/** Entry of the package `anwansi/client`: an HTTP client of a node, and `runJob`. */
+/** Entry of the package `anwansi/client`: an HTTP client of a node, `runJob` and `runSql`. */
 export type { FiledExecutor } from '../executor/thread.ts';
 export { type Adapter, type Delivery, MachineError } from '../program/machine.ts';
+export { SqlError } from '../sql/error.ts';
+export { formatResult } from '../sql/format.ts';
+export type { SqlResult } from '../sql/result.ts';
 export * from './http.ts';
 export { type MachineAccount, openAccount } from './machines.ts';
 export { type JobOutcome, type JobRequest, type RunEvent, type RunOptions, runJob } from './run.ts';
+export { runSql, type SqlEvent, type SqlRequest, sqlEngine } from './sql.ts';
 export {
   type TransactionOutcome,
   type TransactionRequest,

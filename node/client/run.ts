@@ -126,13 +126,16 @@ export async function finishJob(
 // The API that `anwansi/client` exports: `runJob`, its arguments and its events.
 
 /** What to compute, and how unlikely a wrong result must be. */
-export type JobRequest = {
+export type JobRequest = JobSettings & {
   /** The WebAssembly module that `anwansi program build` makes. */
   readonly program: Uint8Array;
   /** The input, which is split into items; omitted if the program generates its items. */
   readonly input?: InputData | undefined;
   /** Parameters of the program: a value, or JSON text. */
   readonly params?: string | object | undefined;
+};
+
+export type JobSettings = {
   /**
    * Accepted probability of a wrong result: a power of ten, 1e-15 to 0.1 (default: 1e-9). `none`
    * runs the job on one seat a lane, without any check; networks of version 2 can do that.
@@ -208,6 +211,24 @@ export async function* runJob(
   request: JobRequest,
   options: RunOptions,
 ): AsyncGenerator<RunEvent, void, undefined> {
+  const { input } = request;
+  const work = {
+    // A copy, because the slices of a Node Buffer share its memory.
+    program: admittedProgram(new Uint8Array(request.program)),
+    parameters: parametersOf(request.params),
+    // Errors name it: “the input of the job is empty”.
+    input: input === undefined ? null : filesInput([memoryFile('of the job', input)]),
+  };
+  yield* jobEvents(work, request, options);
+}
+
+type ProgramWithInput = Pick<JobOptions, 'program' | 'parameters' | 'input' | 'isLawful'>;
+
+export async function* jobEvents(
+  work: ProgramWithInput,
+  request: JobSettings,
+  options: RunOptions,
+): AsyncGenerator<RunEvent, void, undefined> {
   const stop = new AbortController();
   const signals = options.signal === undefined ? [] : [options.signal];
   const signal = AbortSignal.any([stop.signal, ...signals]);
@@ -220,7 +241,7 @@ export async function* runJob(
     waiting.push(event);
     wake();
   };
-  const running = runToEnd(request, options, signal, emit).finally(() => {
+  const running = runToEnd(work, request, options, signal, emit).finally(() => {
     isOver = true;
     wake();
   });
@@ -242,16 +263,15 @@ export async function* runJob(
 }
 
 async function runToEnd(
-  request: JobRequest,
+  work: ProgramWithInput,
+  request: JobSettings,
   { node, executor = threadExecutor(), keys, trust }: RunOptions,
   signal: AbortSignal,
   emit: (event: RunEvent) => void,
 ): Promise<void> {
-  const { input, loss = 1e-9 } = request;
+  const { loss = 1e-9 } = request;
   const isChecked = loss !== 'none';
   const lossExponent = isChecked ? lossExponentOf(loss) : lossExponentMin;
-  // A copy, because the slices of a Node Buffer share its memory.
-  const program = programOf(new Uint8Array(request.program));
   const { files } = executor;
   // Waits for a node that restarts while the job runs.
   const jobName = request.name;
@@ -259,10 +279,7 @@ async function runToEnd(
   const { genesis } = gateway;
   const { seats } = await gateway.pulse(signal);
   const wish: JobOptions = {
-    program,
-    parameters: parametersOf(request.params),
-    // Errors name it: “the input of the job is empty”.
-    input: input === undefined ? null : filesInput([memoryFile('of the job', input)]),
+    ...work,
     subtasks: null,
     lossExponent,
     tier: isChecked ? 'exact' : 'none',
@@ -334,7 +351,7 @@ function outcomeOf({ record, audited }: AuditedJob): JobOutcome {
 }
 
 /** @throws ClientError PROGRAM_REJECTED */
-function programOf(bytes: Uint8Array): Program {
+export function admittedProgram(bytes: Uint8Array): Program {
   const judgement = judgeProgram(bytes);
   if (judgement.kind === 'rejected') throw rejected('the program', judgement);
   const { exports, manifest } = judgement;

@@ -1,6 +1,6 @@
 /** Finds the files of an input on this machine: single ones, those in folders, those of patterns. */
 import { constants, createReadStream, type Stats } from 'node:fs';
-import { access, glob, open, readdir, stat } from 'node:fs/promises';
+import { access, open, readdir, stat } from 'node:fs/promises';
 import { basename, dirname, join, relative, sep } from 'node:path';
 import { InputError } from '../../protocol/input/error.ts';
 import { itemCountMax } from '../../protocol/params.ts';
@@ -45,6 +45,12 @@ async function matches(pattern: string): Promise<InputFile[]> {
   // The folders above may have such signs in their own names.
   let root = dirname(pattern);
   while ((await stat(root).catch(() => null)) === null) root = dirname(root);
+  // `anwansi-verify` also runs on Node 20, which has none.
+  const { glob } = await import('node:fs/promises');
+  if (glob === undefined) {
+    const reason = 'patterns need Node 22: name the folder of the files';
+    throw new ClientError({ code: 'INPUT_UNREADABLE', path: pattern, reason });
+  }
   const files: InputFile[] = [];
   for await (const name of glob(relative(root, pattern), { cwd: root })) {
     const path = join(root, name);

@@ -14,9 +14,9 @@ import {
   refuseJobOptions,
   writeProved,
 } from '../../node/cli/shared/audit-files.ts';
+import { readInputCopy } from '../../node/client/input-copy.ts';
 import { nativeSuite } from '../../node/crypto.ts';
 import { findFiles } from '../../node/program/find-files.ts';
-import { readInputCopy } from '../../node/program/input-copy.ts';
 import { systemRefusal } from '../../node/system-error.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 import { programBytesMax } from '../../protocol/params.ts';

@@ -10,8 +10,8 @@
  */
 
 import { foldAndRender } from '../../node/browser/executor.ts';
+import { readInputCopy } from '../../node/client/input-copy.ts';
 import { memoryFile } from '../../node/program/input.ts';
-import { readInputCopy } from '../../node/program/input-copy.ts';
 import { savedText } from '../../node/saved-text.ts';
 import { hex, sameBytes, utf8 } from '../../protocol/brand.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
@@ -37,7 +37,7 @@ const proofBytesMax = 512 * 1024 * 1024;
 
 let proof: { readonly name: string; readonly bytes: Uint8Array } | null = null;
 let trust: { readonly name: string; readonly trust: Trust } | null = null;
-type Copies = { input?: File; program?: File };
+type Copies = { input?: File[]; program?: File };
 let copies: Copies = {};
 /** They move into each report. */
 const buttons = byId('copies');
@@ -62,7 +62,7 @@ async function take(files: readonly File[], as?: keyof Copies): Promise<void> {
   // Copies belong to the receipt that they came with, or after.
   copies = proof === before ? { ...copies, ...given } : given;
   if (proof === null || proofKindOf(proof.bytes) !== 'receipt') {
-    for (const { name } of Object.values(given))
+    for (const { name } of Object.values(given).flat())
       notices.push(`${visible(name)} is no receipt, state proof or trust file.`);
     copies = {};
   }
@@ -93,7 +93,7 @@ async function takeFile(file: File, given: Copies, as?: keyof Copies): Promise<s
     return 'proves the answer of a machine: check it with anwansi verify';
   const text = savedText(start) ?? '';
   if (as === 'input' || !/^\s*\{.*"(anwansi\/trust\/\d+|headerHash)"/s.test(text)) {
-    given.input = file;
+    given.input = [...(given.input ?? []), file].sort((a, b) => (a.name < b.name ? -1 : 1));
     return null;
   }
   return takeTrust(file.name, text);
@@ -155,12 +155,16 @@ async function reportOf(name: string, bytes: Uint8Array, given: Copies): Promise
   if (proofKindOf(bytes) === 'state-proof')
     return stateReport(auditStateProof(bytes, believed, clock));
   const input =
-    given.input && (await readInputCopy(bytes, [memoryFile(given.input.name, given.input)]));
+    given.input &&
+    (await readInputCopy(
+      bytes,
+      given.input.map((file) => memoryFile(file.name, file)),
+    ));
   const program = given.program && new Uint8Array(await given.program.arrayBuffer());
   const found = auditReceipt(bytes, believed, { ...clock, input, program });
   const fold = await foldAndRender(found.work, { workerSource });
   return receiptReport(found, concludeAudit(found, { fold }), name, {
-    input: given.input?.name ?? null,
+    input: given.input?.map((file) => file.name).join(', ') ?? null,
     program: given.program?.name ?? null,
     howToGive: { input: 'drop yours on this page', program: 'drop yours on this page to compare' },
   });

@@ -1,4 +1,5 @@
 /** The report of an audit: the verdict, what was asked, the result, how sure it is, the findings. */
+
 import {
   type CopyWords,
   certaintySentences,
@@ -7,6 +8,8 @@ import {
   questionRows,
 } from '../../node/cli/print/question.ts';
 import { entryWords } from '../../node/cli/print/state.ts';
+import { tableOf } from '../../node/sql/format.ts';
+import { sqlQuestionOf } from '../../node/sql/question.ts';
 import { hex } from '../../protocol/brand.ts';
 import { formatStateKey } from '../../protocol/ledger/state-entry.ts';
 import { type Audit, type Conclusion, failureSentence } from '../../protocol/receipt/audit.ts';
@@ -62,10 +65,12 @@ export function receiptReport(
   const isDev = audit.signers?.isDevelopment ?? false;
   const words = code === null ? verifiedWords(conclusion) : codeWords(verdict, code, isDev);
   const sentences = isVerified ? certaintySentences(audit) : [];
+  const isSql =
+    result !== null && sqlQuestionOf(audit.receipt!.program, audit.question!.parameters) !== null;
   const sections = [
     verdictPanel(verdict, words, { isDev, hasFailed: failure !== null }),
     verdict === 'refuted' || audit.question === null ? null : questionView(audit, copies),
-    result === null ? null : resultView(result, file),
+    result === null ? null : resultView(result, file, isSql ? tableOf(result) : null),
     isVerified ? section('How sure it is', ...sentences.map((one) => element('p', {}, one))) : null,
     audit.lanes === null ? null : seatsView(audit.lanes, audit.assurance!.seats),
     findingsView(findings),
@@ -141,7 +146,7 @@ function verifiedWords({ failure, result, findings }: Conclusion): string {
 const capitalized = (text: string): string => text.replace(/^./, (first) => first.toUpperCase());
 
 function questionView({ question, receipt, jobId }: Audit, copies: CopyWords): HTMLElement {
-  const rows = questionRows(question!, copies).map((row) => ({
+  const rows = questionRows(question!, receipt!.program, copies).map((row) => ({
     ...row,
     name: capitalized(row.name),
   }));

@@ -1,8 +1,11 @@
-/** Shows a verified result: a number, JSON as a tree, a text, or bytes; and saves it to a file. */
+/** Shows a verified result: a table, a number, JSON as a tree, a text, or bytes; and saves it to a file. */
+import { formatResult } from '../../node/sql/format.ts';
+import type { SqlResult } from '../../node/sql/result.ts';
 import { utf8Text } from '../../node/text.ts';
 import { hex } from '../../protocol/brand.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { count, element, visible } from '../elements.ts';
+import { tableView } from './table.ts';
 
 /** Characters of a text that are shown; the file has all. */
 const shownLengthMax = 100_000;
@@ -15,19 +18,27 @@ const lineCountMax = 4;
 /** Digits of a number that is shown as one. */
 const digitCountMax = 60;
 
-export function resultView(result: Uint8Array, receiptName: string): HTMLElement {
-  const [view, ending] = viewOf(result);
-  const name = `${receiptName.replace(/\.receipt$/, '')}.${ending}`;
-  // Never a type that a browser would open as a page.
-  const blob = new Blob([result as BlobPart], { type: 'application/octet-stream' });
-  const save = element('a', { className: 'button', download: name }, 'Save the result');
-  save.href = URL.createObjectURL(blob);
+/** @param table - The rows of the result, if it is that of a query. */
+export function resultView(
+  result: Uint8Array,
+  receiptName: string,
+  table: SqlResult | null,
+): HTMLElement {
+  const [view, ending] = table === null ? viewOf(result) : [tableView(table), 'json'];
+  const link = (words: string, content: Uint8Array | string, type: string): HTMLElement => {
+    // Never a type that a browser would open as a page.
+    const blob = new Blob([content as BlobPart], { type: 'application/octet-stream' });
+    const download = `${receiptName.replace(/\.receipt$/, '')}.${type}`;
+    return element('a', { className: 'button', download, href: URL.createObjectURL(blob) }, words);
+  };
+  // Without the mark, Excel takes the file for Windows-1252.
+  const csv = table && link('Save as CSV', `\ufeff${formatResult(table, 'csv')}`, 'csv');
   return element(
     'section',
     { className: 'result' },
     element('h2', {}, 'Result'),
     ...view,
-    element('p', { className: 'actions' }, save),
+    element('p', { className: 'actions' }, csv, link('Save the result', result, ending)),
     element(
       'p',
       { className: 'hint' },

@@ -1,8 +1,10 @@
-/** The form that runs an example program with a file of the reader's. */
+/** The form that runs a query or a program with files of the reader's. */
+
 import type { RunEvent } from '../../node/client/run.ts';
 import { plainText } from '../../node/text.ts';
 import { unhex } from '../../protocol/brand.ts';
 import { seedBytes } from '../../protocol/crypto/signature.ts';
+import { programBytesMax } from '../../protocol/params.ts';
 import { byId, count, element, visible } from '../elements.ts';
 import type { JobPanel } from './job.ts';
 import type { WatchedNetwork } from './network.ts';
@@ -10,6 +12,7 @@ import { say } from './overview.ts';
 import { type OfferedProgram, offeredPrograms, parametersOf } from './programs.ts';
 import { perform } from './tasks.ts';
 import { failureText } from './words.ts';
+import type { PageWork } from './worker.ts';
 
 const jobNameMax = 100;
 
@@ -21,6 +24,8 @@ export type RunForm = {
 export function openForm(network: WatchedNetwork, panel: JobPanel): RunForm {
   const choice = byId('program') as HTMLSelectElement;
   const file = byId('file') as HTMLInputElement;
+  const query = byId('query') as HTMLTextAreaElement;
+  const own = byId('module') as HTMLInputElement;
   const key = byId('key') as HTMLInputElement;
   const start = byId('start') as HTMLButtonElement;
   let needsKey = false;
@@ -28,10 +33,13 @@ export function openForm(network: WatchedNetwork, panel: JobPanel): RunForm {
   const program = (): OfferedProgram => offeredPrograms[choice.selectedIndex]!;
 
   const showProgram = (): void => {
-    const { about, input, fields: wanted } = program();
+    const { about, bytes, input, fields: wanted } = program();
+    byId('query-field').hidden = bytes !== 'sql';
+    byId('module-field').hidden = bytes !== 'own';
+    file.multiple = bytes === 'sql';
     byId('program-about').textContent = about;
     fields = wanted.map(({ value, isText }) =>
-      element('input', { value, required: true, ...(isText ? {} : numeric) }),
+      element('input', { value, required: bytes !== 'own', ...(isText ? {} : numeric) }),
     );
     const labels = wanted.map(({ label }, at) => element('label', {}, `${label} `, fields[at]!));
     for (const label of labels) label.className = labels.length === 1 ? 'wide' : '';
@@ -41,17 +49,33 @@ export function openForm(network: WatchedNetwork, panel: JobPanel): RunForm {
     byId('file-words').textContent = input;
   };
 
-  const run = async (): Promise<void> => {
+  /** What is to be computed, and what to call it. */
+  const workOf = async (): Promise<readonly [PageWork, string]> => {
     const { name, bytes, input, fields: wanted } = program();
-    const chosen = input === null ? null : (file.files?.[0] ?? null);
-    if (input !== null && chosen === null) throw new Error(`${input} first.`);
-    const seed = needsKey ? await seedOf(key.files?.[0] ?? null) : null;
+    const files = input === null ? [] : [...(file.files ?? [])];
     const values = fields.map(({ value }) => value);
-    const jobName = chosen === null ? name : `${name}: ${chosen.name}`;
-    const task = {
-      ...({ kind: 'run', access: network.access, program: bytes, input: chosen, seed } as const),
-      ...{ params: parametersOf(wanted, values), name: plainText(jobName, jobNameMax) },
-    };
+    if (input !== null && bytes !== 'own' && files.length === 0) throw new Error(`${input} first.`);
+    if (bytes === 'sql') return [{ query: query.value, files }, `SQL: ${files[0]!.name}`];
+    const [chosen] = files;
+    const titled = (title: string): string =>
+      chosen === undefined ? title : `${title}: ${chosen.name}`;
+    if (bytes !== 'own')
+      return [
+        { program: bytes, input: chosen, params: parametersOf(wanted, values) },
+        titled(name),
+      ];
+    const module = own.files?.[0];
+    if (module === undefined) throw new Error('Choose your program first.');
+    // One byte too many is enough to have it refused for its size.
+    const built = new Uint8Array(await module.slice(0, programBytesMax + 1).arrayBuffer());
+    return [{ program: built, input: chosen, params: values[0]!.trim() }, titled(module.name)];
+  };
+
+  const run = async (): Promise<void> => {
+    const [work, title] = await workOf();
+    const seed = needsKey ? await seedOf(key.files?.[0] ?? null) : null;
+    const name = plainText(title, jobNameMax);
+    const task = { kind: 'run', access: network.access, work, name, seed } as const;
     say(byId('run-state'), 'Preparing: a few parts are tried on this device …');
     const receipt = Promise.withResolvers<Uint8Array | null>();
     let job: string | null = null;
@@ -74,10 +98,13 @@ export function openForm(network: WatchedNetwork, panel: JobPanel): RunForm {
   showProgram();
   for (const [field, place] of [
     [file, 'file-chosen'],
+    [own, 'module-chosen'],
     [key, 'key-chosen'],
   ] as const)
     field.addEventListener('change', () => {
-      byId(place).textContent = visible(field.files?.[0]?.name ?? '');
+      byId(place).textContent = visible(
+        [...(field.files ?? [])].map(({ name }) => name).join(', '),
+      );
     });
   byId('run-form').addEventListener('submit', (event) => {
     event.preventDefault();

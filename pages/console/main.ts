@@ -5,7 +5,7 @@
  * - `overview.ts` shows the state, the seats and the blocks, `epoch.ts` who comes and goes.
  * - `jobs.ts` lists the jobs, `machines.ts` shows machines.
  * - `job.ts` shows one job: its lanes, its subtasks (`grid.ts`), a guess of its result, its receipt.
- * - `form.ts` runs one of the example programs (`programs.ts`) with a file of the reader's.
+ * - `form.ts` runs a query or a program (`programs.ts`) with files of the reader's.
  * - `worker.ts` is what takes long: running a job and auditing a receipt. `tasks.ts` starts it.
  *
  * `packaging/bundle.ts` makes one HTML file of this folder. Its only script is also that of the

@@ -1,4 +1,4 @@
-/** The example programs as the form offers them. */
+/** What the form offers: a query, the example programs, and a program of the reader's own. */
 import matmul from '../../programs/matmul/matmul.wasm';
 import mean from '../../programs/mean/mean.wasm';
 import montecarlo from '../../programs/montecarlo/montecarlo.wasm';
@@ -18,7 +18,8 @@ export type ProgramField = {
 
 export type OfferedProgram = {
   readonly name: string;
-  readonly bytes: Uint8Array;
+  /** The module; or that the reader brings a query, or a module of his own. */
+  readonly bytes: Uint8Array | 'sql' | 'own';
   readonly about: string;
   /** What to choose as its input; null if it needs none. */
   readonly input: string | null;
@@ -26,6 +27,14 @@ export type OfferedProgram = {
 };
 
 export const offeredPrograms: readonly OfferedProgram[] = [
+  {
+    name: 'SQL',
+    bytes: 'sql',
+    about:
+      'One SELECT over CSV, JSON or Parquet files. FROM names a file; with one file, any name means it.',
+    input: 'Choose the files',
+    fields: [],
+  },
   {
     name: 'wordcount',
     bytes: wordcount,
@@ -83,6 +92,13 @@ export const offeredPrograms: readonly OfferedProgram[] = [
       { name: 'points', label: 'Points', value: '10000000' },
       { name: 'seed', label: 'Seed', value: '1' },
     ],
+  },
+  {
+    name: 'your own program',
+    bytes: 'own',
+    about: 'A module that `anwansi program build` has made, with its input if it takes one.',
+    input: 'Choose its input',
+    fields: [{ name: '', label: 'Parameters (JSON)', value: '', isText: true }],
   },
 ];
 

@@ -1,7 +1,10 @@
 /** The web worker of the console: runs jobs, audits receipts, and folds provisional results. */
+
 import { type RunEvent, runJob } from '../../node/client/run.ts';
+import { runSql, type SqlRequest } from '../../node/client/sql.ts';
 import { threadExecutor } from '../../node/executor/thread.ts';
 import { foldWork, type SettledReceipt, settleReceipt } from '../../node/program/result.ts';
+import { parseQuery } from '../../node/sql/query.ts';
 import { concatBytes, utf8 } from '../../protocol/brand.ts';
 import { portableKeys, portableSuite } from '../../protocol/crypto/signature.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
@@ -10,13 +13,18 @@ import { fuelCallMax } from '../../protocol/params.ts';
 import { parseTrust } from '../../protocol/receipt/trust.ts';
 import { clientOf, type NodeAccess } from './network.ts';
 
+/** The program that runs queries, in base64; put here by the bundler. */
+declare const sqlEngineText: string;
+
+export type PageWork =
+  | { readonly program: Uint8Array; readonly input: File | undefined; readonly params: string }
+  | { readonly query: string; readonly files: readonly File[] };
+
 export type PageTask =
   | {
       readonly kind: 'run';
       readonly access: NodeAccess;
-      readonly program: Uint8Array;
-      readonly input: File | null;
-      readonly params: string;
+      readonly work: PageWork;
       readonly name: string;
       /** The key of the account that pays; null for a public one of development networks. */
       readonly seed: Uint8Array | null;
@@ -54,16 +62,16 @@ export function serveTasks(): void {
 async function perform(task: PageTask, tell: (answer: TaskAnswer) => void): Promise<TaskAnswer> {
   switch (task.kind) {
     case 'run': {
-      const { access, program, input, params, name, seed } = task;
-      const request = {
-        program,
-        params,
-        name,
-        input: input === null ? undefined : piecesOf(input),
+      const { access, work, name, seed } = task;
+      const options = {
+        node: clientOf(access),
+        keys: seed === null ? undefined : portableKeys(seed),
       };
-      const keys = seed === null ? undefined : portableKeys(seed);
-      for await (const event of runJob(request, { node: clientOf(access), keys }))
-        tell({ kind: 'event', event });
+      const events =
+        'query' in work
+          ? runSql({ ...sqlRequest(work), name }, options)
+          : runJob({ ...work, name }, options);
+      for await (const event of events) tell({ kind: 'event', event });
       return { kind: 'ran' };
     }
     case 'audit': {
@@ -106,7 +114,17 @@ async function guess({
   return fold.kind === 'rendered' ? fold.result : null;
 }
 
-async function* piecesOf(file: File): AsyncGenerator<Uint8Array, void, undefined> {
-  const reader = file.stream().getReader();
-  for (let next = await reader.read(); !next.done; next = await reader.read()) yield next.value;
+/** A table is the file of its name, with or without its ending; the only table is all files. */
+function sqlRequest({ query, files }: Extract<PageWork, { readonly query: string }>): SqlRequest {
+  const { tables: names } = parseQuery(query);
+  const sorted = files.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  const tables = names.map((table) => {
+    const wanted = table.split('/').at(-1)!.toLowerCase();
+    const own = sorted.filter(({ name }) =>
+      [name, name.split('.')[0]!].some((one) => one.toLowerCase() === wanted),
+    );
+    return [table, own.length === 0 && names.length === 1 ? sorted : own] as const;
+  });
+  const engine = Uint8Array.from(atob(sqlEngineText), (character) => character.charCodeAt(0));
+  return { query, tables: Object.fromEntries(tables), engine };
 }

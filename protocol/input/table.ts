@@ -274,7 +274,11 @@ export class TableReader {
     this.#out = new Uint8Array(length + (length >> 3) + 64);
     this.#end = 0;
     let at = 0;
+    const hasNumbers = this.#numbers === 'all' || this.#wanted.length > 0;
+    if (!hasNumbers) at = this.#plainRecords(text, separator);
     while (at < length) {
+      if (!hasNumbers) at = this.#simpleRecords(text, at, separator);
+      if (at === length) break;
       const [record, written] = [at, this.#end];
       const { end, lines } = this.#record(text, at, separator, isLast);
       if (end < 0) {
@@ -292,6 +296,53 @@ export class TableReader {
     this.#offset += at;
     this.#held = text.slice(at);
     return this.#out.subarray(0, this.#end);
+  }
+
+  /**
+   * The quickest way, for a text without quotes and escapes: only its separators change.
+   * @returns Where its whole records end; 0 for another text.
+   */
+  #plainRecords(text: Uint8Array, separator: number): number {
+    const end = text.lastIndexOf(lineFeed) + 1;
+    if (end >= itemBytesMax) return 0;
+    this.#out.set(text.subarray(0, end));
+    const words = new Int32Array(this.#out.buffer, 0, (end + 3) >> 2);
+    const lines = withTabs(words, separator);
+    if (lines < 0) return 0;
+    this.#end = end;
+    this.#line += lines;
+    return end;
+  }
+
+  /**
+   * The quick way for most records: those of one line, with nothing to escape and no quote within a cell.
+   * @returns Where the first other one begins.
+   */
+  #simpleRecords(text: Uint8Array, start: number, separator: number): number {
+    const out = this.#out;
+    // No record becomes longer here, and none is one that is too long.
+    const last = Math.min(text.length, start + out.length - this.#end, start + itemBytesMax);
+    let [record, written, end, lines] = [start, this.#end, this.#end, 0];
+    let isQuoted = false;
+    for (let at = start; at < last; at++) {
+      const byte = text[at]!;
+      if (byte > quote && byte !== separator && byte !== backslash) out[end++] = byte;
+      else if (byte === separator && !isQuoted) out[end++] = tab;
+      else if (byte === lineFeed && !isQuoted) {
+        out[end++] = byte;
+        record = at + 1;
+        written = end;
+        lines += 1;
+      } else if (byte === quote) {
+        const beside = text[isQuoted ? at + 1 : at - 1];
+        if (at > record && beside !== separator && !(isQuoted && beside === lineFeed)) break;
+        isQuoted = !isQuoted;
+      } else if (byte === tab || byte === lineFeed || byte === backslash) break;
+      else out[end++] = byte;
+    }
+    this.#end = written;
+    this.#line += lines;
+    return record;
   }
 
   /** Reads one record. Its end is -1 if it is incomplete and more text will follow. */
@@ -452,6 +503,31 @@ export class TableReader {
     if (this.#end === place + 1) this.#end = place;
     return Math.max(this.#end - place - 1, 0);
   }
+}
+
+/** The highest bit of each byte of a word that equals `byte`. */
+function bytesEqual(word: number, byte: number): number {
+  const other = word ^ (byte * 0x01010101);
+  return ~(((other & 0x7f7f7f7f) + 0x7f7f7f7f) | other | 0x7f7f7f7f);
+}
+
+/**
+ * Turns separators into tabs, four bytes at a time.
+ * @returns The number of line feeds; -1 if there is a quote, or a byte that must be escaped.
+ */
+function withTabs(words: Int32Array, separator: number): number {
+  let lines = 0;
+  for (let at = 0; at < words.length; at++) {
+    const word = words[at]!;
+    const separators = bytesEqual(word, separator);
+    const tabs = bytesEqual(word, tab) & ~separators;
+    if ((tabs | bytesEqual(word, quote) | bytesEqual(word, backslash)) !== 0) return -1;
+    words[at] = word ^ ((separators >>> 7) * (separator ^ tab));
+    const ends = bytesEqual(word, lineFeed) >>> 7;
+    const halves = ends + (ends >>> 16);
+    lines += (halves + (halves >>> 8)) & 7;
+  }
+  return lines;
 }
 
 type Division = {

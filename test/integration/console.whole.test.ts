@@ -2,12 +2,14 @@
 // result is checked before it is shown; by keys alone; and no text of a stranger becomes markup.
 // Method: Chromium on the page of a real node in a network of four; made-up answers where a real job
 // would be too large or too honest. Each check also runs where it must fail.
+
 import { randomBytes } from 'node:crypto';
 import type { Page, Route } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, type TestContext, test } from 'vitest';
 import type { App } from '../../node/api/app.ts';
 import { type Listening, startApi } from '../../node/api/server.ts';
 import type { JobView } from '../../node/api-schema/schemas.ts';
+import { bundledProgram } from '../../node/authoring/load-program.ts';
 import { type Embedded, startEmbedded } from '../../node/runtime/embedded.ts';
 import type { Action } from '../../protocol/account/transaction.ts';
 import { hex } from '../../protocol/brand.ts';
@@ -173,6 +175,7 @@ describe('the page', () => {
       )) as { id: string; text: string };
       expect(id || text).toBe(expected);
     }
+    await page.keyboard.press('ArrowDown');
     await page.keyboard.press('Tab');
     const chooser = page.waitForEvent('filechooser');
     // The browser hears of the line above before it gets the key.
@@ -201,6 +204,48 @@ describe('the page', () => {
     await page.locator('#job .verdict').waitFor(patience);
     expect(await page.locator('#job .verdict h2').innerText()).toBe('REFUTED');
     expect(await page.locator('#job .result').count()).toBe(0);
+    await page.close();
+  });
+
+  browse('runs a query over files, and shows its rows as texts in a table', async () => {
+    const page = await openPage();
+    const file = (name: string, text: string) => ({
+      name,
+      mimeType: '',
+      buffer: Buffer.from(text),
+    });
+    await page.setInputFiles('#file', [
+      file('sales.csv', 'id;total\n1;2,5\n1;4,0\n2;1,0\n'),
+      file('n.csv', 'id,name\n1,<b>x</b>\n'),
+    ]);
+    const run = async (query: string): Promise<void> => {
+      await page.fill('#query', query);
+      await page.click('#start:not([aria-disabled=true])');
+    };
+    await run('select totl from sales');
+    await expect.poll(() => page.locator('#run-error').innerText(), patience).toContain('totl');
+    const query = "select name, sum(total) as sum from sales join 'n.csv' using (id) group by 1";
+    await run(query);
+    await page.locator('#job .rows').waitFor(patience);
+    expect(await page.locator('#job .rows :is(th, td)').allInnerTexts()).toEqual([
+      'name',
+      'sum',
+      '<b>x</b>',
+      '6.5',
+    ]);
+    expect(await page.locator('#job .question').innerText()).toContain(query);
+    await fitsPhone(page);
+    await page.close();
+  });
+
+  browse("runs a program of the reader's own", async () => {
+    const page = await openPage();
+    await page.selectOption('#program', 'your own program');
+    await page.setInputFiles('#module', bundledProgram('nqueens-as'));
+    await page.fill('#run-fields input', '{"size":6}');
+    await page.click('#start');
+    await page.locator('#job .number').waitFor(patience);
+    expect(await page.locator('#job .number').innerText()).toBe('4');
     await page.close();
   });
 

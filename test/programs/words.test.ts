@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { writeSpecification } from '../../node/cli/commands/dev.ts';
+import { writeSpecification } from '../../node/cli/commands/demo.ts';
 import { programPath } from '../../programs/build.ts';
 import { letterTable, letterTablePath } from '../../programs/letters.ts';
 import { cutInput } from '../../protocol/input/cut.ts';

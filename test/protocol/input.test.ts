@@ -10,6 +10,7 @@ import { readDecimal } from '../../protocol/input/decimal.ts';
 import { InputError } from '../../protocol/input/error.ts';
 import { formSection, type InputForm, packForm, programForm } from '../../protocol/input/form.ts';
 import { InputReader, linesOfFile } from '../../protocol/input/input.ts';
+import { TableReader } from '../../protocol/input/table.ts';
 import { itemBytesMax, itemBytesTarget } from '../../protocol/params.ts';
 import { ProgramError } from '../../protocol/wasm/error.ts';
 import { defaultManifest, packProgram } from '../../protocol/wasm/manifest.ts';
@@ -426,4 +427,25 @@ describe('the form of a program', () => {
       ProgramError,
     );
   });
+});
+
+test('law: the quick way for simple records gives what the general one gives', () => {
+  const pieces = ['a', 'bc', ',', ';', '\t', '"', '""', ' ', '\n', '\\', '"x"', ',"y",', '"\n'];
+  const read = (text: string, separator: number, numbers: 'none' | { readonly column: number }) => {
+    // A column of numbers, here one that no record has, takes the quick way away.
+    const reader = new TableReader(numbers);
+    try {
+      const head = reader.push(utf8(`sep=${String.fromCharCode(separator)}\n${text}`));
+      return [[...head, ...reader.finish()], reader.strange(), reader.hasTidyQuotes()];
+    } catch (error) {
+      return `${error}`;
+    }
+  };
+  const texts = fc.array(fc.constantFrom(...pieces), { maxLength: 24 }).map((all) => all.join(''));
+  fc.assert(
+    fc.property(texts, fc.constantFrom(9, 44, 59), (text, separator) => {
+      expect(read(text, separator, 'none')).toEqual(read(text, separator, { column: 99 }));
+    }),
+    { numRuns: 3_000 },
+  );
 });

@@ -25,6 +25,8 @@ export type OptionSpec =
     }
   /** May be given several times, each time with several values; none without it. */
   | { readonly kind: 'texts' | 'sources'; readonly placeholder: string; readonly describe: string }
+  /** May be given several times, each time with one value. */
+  | { readonly kind: 'repeated'; readonly placeholder: string; readonly describe: string }
   /** As `sources`, but an argument of the command may follow its values. */
   | { readonly kind: 'inputs'; readonly placeholder: string; readonly describe: string }
   | {
@@ -61,7 +63,7 @@ type Arguments = Readonly<Record<string, ArgumentSpec>>;
 
 type OptionValue<O> = O extends { kind: 'flag' }
   ? boolean
-  : O extends { kind: 'texts' | 'sources' | 'inputs' }
+  : O extends { kind: 'texts' | 'sources' | 'inputs' | 'repeated' }
     ? readonly string[]
     : OneValue<O>;
 
@@ -267,7 +269,8 @@ async function settleFiles(
   return settled;
 }
 
-const isList = (kind: OptionSpec['kind']): boolean => ['texts', 'sources', 'inputs'].includes(kind);
+const isList = (kind: OptionSpec['kind']): boolean =>
+  ['texts', 'sources', 'inputs', 'repeated'].includes(kind);
 
 /** In `run --input a.txt wordcount`, Commander would take the program for a second input. */
 function giveBackArgument(command: CommanderCommand, option: string): void {
@@ -299,8 +302,10 @@ function refuseSecondValue(command: CommanderCommand, flag: string, name: string
 function optionOf(name: string, spec: OptionSpec): CommanderOption {
   const flag = flagOf(name);
   if (spec.kind === 'flag') return new CommanderOption(flag, spec.describe);
-  const shown = `<${spec.placeholder}${isList(spec.kind) ? '...' : ''}>`;
+  const shown = `<${spec.placeholder}${isList(spec.kind) && spec.kind !== 'repeated' ? '...' : ''}>`;
   const option = new CommanderOption(`${flag} ${shown}`, spec.describe);
+  if (spec.kind === 'repeated')
+    option.argParser((text, before: readonly string[] = []) => [...before, text]);
   if (spec.kind === 'integer')
     option.argParser((text) => integer(text, spec.min, spec.max)).default(spec.default);
   if (spec.kind === 'text') {

@@ -3,6 +3,8 @@ import type { Output } from './output.ts';
 
 export type Context = {
   readonly output: Output;
+  /** Whether standard output is a terminal. */
+  readonly isTerminal?: boolean;
   /** Fires when the command is interrupted; soon after, the clean-ups run and the process ends. */
   readonly signal: AbortSignal;
   readonly environment: Readonly<Record<string, string | undefined>>;

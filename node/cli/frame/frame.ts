@@ -138,6 +138,7 @@ async function perform(
     environment,
     resolvePath: (path) => resolvePath(surroundings, path),
     stdin,
+    isTerminal: surroundings.stdout.isTTY === true,
     onExit: (cleanUp) => void cleanUps.push(cleanUp),
   };
   const { promise: interrupted, resolve: interrupt } = Promise.withResolvers<Interruption>();

@@ -1,4 +1,5 @@
 /** Prints an audit: what was asked, the result that a receipt proves, and the findings. */
+
 import { hex } from '../../../protocol/brand.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { assuranceSentence } from '../../../protocol/receipt/assurance.ts';
@@ -6,15 +7,13 @@ import { type Audit, type Conclusion, failureSentence } from '../../../protocol/
 import type { AuditVerdict, Check, Finding } from '../../../protocol/receipt/finding.ts';
 import { developmentSentence, signerSentences } from '../../../protocol/receipt/signers.ts';
 import type { StateAudit, StateFinding } from '../../../protocol/receipt/state-audit.ts';
+import { tableLines, tableOf } from '../../sql/format.ts';
+import { sqlQuestionOf } from '../../sql/question.ts';
+import { oneLine } from '../../text.ts';
 import { exitCodes } from '../frame/error.ts';
 import type { Output } from '../frame/output.ts';
-import {
-  type CopyWords,
-  certaintySentences,
-  oneLine,
-  questionDocument,
-  questionRows,
-} from './question.ts';
+import { type CopyWords, certaintySentences, questionDocument, questionRows } from './question.ts';
+import { sqlDocument } from './sql.ts';
 import { stateDocument, stateVerdictLines } from './state.ts';
 
 const marks = { ok: 'ok  ', failed: 'FAIL', skipped: 'skip', unknown: '?   ' } as const;
@@ -36,14 +35,15 @@ export function tellReceipt(
   const { verdict, result, failure, findings } = conclusion;
   const isVerified = verdict === 'verified';
   const question = verdict === 'refuted' ? null : audit.question;
-  const asked = (question === null ? [] : questionRows(question, { ...files, howToGive })).flatMap(
-    ({ name, text, details }) => [row(name, text), ...details.map((one) => row('', one))],
-  );
+  const asked = (
+    question === null ? [] : questionRows(question, audit.receipt!.program, { ...files, howToGive })
+  ).flatMap(({ name, text, details }) => [row(name, text), ...details.map((one) => row('', one))]);
+  const sql = question && sqlQuestionOf(audit.receipt!.program, question.parameters);
   const ofCheck = (name: Check) => findings.find(({ check }) => check === name)?.because;
   const answer = !isVerified
     ? []
     : result !== null
-      ? resultLines(result, files.out)
+      ? resultLines(result, files.out, sql === null ? shownText : shownTable)
       : [row('result', `none: ${failure === null ? ofCheck('fold') : failureSentence(failure)}`)];
   const again = isVerified ? ofCheck('reexecution') : undefined;
   const lines = [
@@ -56,7 +56,11 @@ export function tellReceipt(
     ...trustLines(conclusion),
     verdictLine(conclusion, audit),
   ];
-  output.result(receiptDocument(audit, conclusion, files.out), lines.join('\n'));
+  const document = {
+    ...receiptDocument(audit, conclusion, files.out),
+    ...(sql && { sql: sqlDocument(sql) }),
+  };
+  output.result(document, lines.join('\n'), sql !== null);
   return verdictCode(conclusion);
 }
 
@@ -171,9 +175,13 @@ const shownLinesMax = 24;
  * Its hash as printed by `sha256sum`, then its text, each line with a bar, so that none can look
  * like a verdict.
  */
-export function resultLines(result: Uint8Array, file: string | null): readonly string[] {
+export function resultLines(
+  result: Uint8Array,
+  file: string | null,
+  show = shownText,
+): readonly string[] {
   const where = file === null ? '' : `, in ${file}`;
-  const shown = file === null ? (shownText(result) ?? []) : [];
+  const shown = file === null ? (show(result) ?? []) : [];
   const first = row('result', `${result.length} bytes, SHA-256 ${hex(sha256(result))}${where}`);
   return [first, ...shown.map((line) => row('', `| ${line}`).trimEnd())];
 }
@@ -185,6 +193,18 @@ function shownText(result: Uint8Array): readonly string[] | null {
   if (text.includes('\ufffd') || /[^\P{C}\t\n]|[\u2028\u2029]/u.test(text)) return null;
   const lines = text.replace(/\n$/, '').split('\n');
   return lines.length > shownLinesMax ? null : lines;
+}
+
+/** The first rows of the result of a query; as a text if a stranger's statements gave something else. */
+function shownTable(result: Uint8Array): readonly string[] | null {
+  const table = tableOf(result);
+  if (table === null) return shownText(result);
+  const more = table.rows.length - shownLinesMax;
+  const lines = tableLines({ ...table, rows: table.rows.slice(0, shownLinesMax) });
+  const short = lines.map((line) =>
+    line.length > shownBytesMax ? `${line.slice(0, shownBytesMax)}…` : line,
+  );
+  return more > 0 ? [...short, `… and ${more} more rows; --out FILE has all`] : short;
 }
 
 /** The same in a JSON document. */

@@ -1,16 +1,12 @@
 /** Words for what a receipt's job asked and how sure its answer is, in commands and in pages. */
+
 import { plainAssurance } from '../../../protocol/receipt/assurance.ts';
 import type { Audit } from '../../../protocol/receipt/audit.ts';
 import type { ProgramIdentity, Question } from '../../../protocol/receipt/question.ts';
 import { signerSentences } from '../../../protocol/receipt/signers.ts';
-
-/** A stranger's text on one line, with its invisible characters written out. */
-export function oneLine(text: string): string {
-  return text.replace(
-    /[\p{C}\u2028\u2029]/gu,
-    (character) => `\\u{${character.codePointAt(0)!.toString(16)}}`,
-  );
-}
+import { sqlQuestionOf } from '../../sql/question.ts';
+import { oneLine } from '../../text.ts';
+import { sqlRows } from './sql.ts';
 
 /** The name of a program, which is only believed of those that Anwansi released. */
 export function programWords({ bundled, name, version }: ProgramIdentity): string {
@@ -32,18 +28,25 @@ export type CopyWords = {
 
 /** A part of the question. One that is `doubtful` may not be what the reader takes it for. */
 export type QuestionRow = {
-  readonly name: 'program' | 'parameters' | 'input' | 'date';
+  readonly name: string;
   readonly text: string;
   readonly details: readonly string[];
   readonly doubtful: boolean;
 };
 
-export function questionRows(question: Question, copies: CopyWords): readonly QuestionRow[] {
+export function questionRows(
+  question: Question,
+  program: Uint8Array,
+  copies: CopyWords,
+): readonly QuestionRow[] {
+  const sql = sqlQuestionOf(program, question.parameters);
   const parameters = oneLine(new TextDecoder().decode(question.parameters));
   const plain = { details: [], doubtful: false };
   return [
-    programRow(question, copies),
-    { name: 'parameters', text: parameters === '' ? 'none' : parameters, ...plain },
+    ...(sql === null || question.program.comparison !== null ? [programRow(question, copies)] : []),
+    ...(sql === null
+      ? [{ name: 'parameters', text: parameters === '' ? 'none' : parameters, ...plain }]
+      : sqlRows(sql)),
     inputRow(question, copies),
     { name: 'date', text: dateText(question.timeMs), ...plain },
   ];

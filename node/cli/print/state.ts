@@ -6,7 +6,7 @@ import {
   type StateReading,
 } from '../../../protocol/ledger/state-entry.ts';
 import type { StateAudit } from '../../../protocol/receipt/state-audit.ts';
-import { oneLine } from './question.ts';
+import { oneLine } from '../../text.ts';
 
 /** Number of bytes that are shown of an unknown value. */
 const shownBytesMax = 32;

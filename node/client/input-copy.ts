@@ -1,12 +1,15 @@
 /** Reads a reader's own copy of an input as the program of a receipt does, for the audit to compare. */
+
 import { tryDecode } from '../../protocol/codec/codec.ts';
 import { InputError } from '../../protocol/input/error.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import type { InputCopy } from '../../protocol/receipt/question.ts';
 import { receiptCodec } from '../../protocol/receipt/receipt.ts';
 import { ProgramError } from '../../protocol/wasm/error.ts';
-import { ClientError } from './error.ts';
-import { filesInput, type InputFile } from './input.ts';
+import { ClientError } from '../program/error.ts';
+import { filesInput, type InputFile } from '../program/input.ts';
+import { SqlError } from '../sql/error.ts';
+import { sqlQuestionOf } from '../sql/question.ts';
 
 /** @param keep - Gets each item, for a reader who wants to execute some again. */
 export async function readInputCopy(
@@ -21,7 +24,10 @@ export async function readInputCopy(
   if (receipt === null || receipt.job.job.input.kind === 'generated') return { cids };
   const { parameters, input } = receipt.job.job;
   try {
-    const read = await filesInput(files).read(
+    const sql = sqlQuestionOf(receipt.program, parameters);
+    const copy =
+      sql === null ? filesInput(files) : (await import('../sql/job.ts')).sqlInputCopy(sql, files);
+    const read = await copy.read(
       { program: receipt.program, parameters, signal },
       async ({ bytes }) => {
         await keep?.(bytes);
@@ -32,7 +38,12 @@ export async function readInputCopy(
     return { cids, notes: [...(read.reading === null ? [] : [read.reading]), ...read.notes] };
   } catch (error) {
     const isUnread = error instanceof ClientError && /^INPUT_(EMPTY|DAMAGED)$/.test(error.code);
-    if (error instanceof InputError || error instanceof ProgramError || isUnread)
+    if (
+      error instanceof InputError ||
+      error instanceof ProgramError ||
+      error instanceof SqlError ||
+      isUnread
+    )
       return { refusal: error.message };
     throw error;
   }

@@ -1,0 +1,140 @@
+import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { bundledProgram, loadProgram } from '../../authoring/load-program.ts';
+import type { JobOptions } from '../../client/job.ts';
+import { findFiles } from '../../program/find-files.ts';
+import { usualFee } from '../../program/fuel.ts';
+import { filesInput } from '../../program/input.ts';
+import { type Context, defineCommand } from '../frame/command.ts';
+import { CliError, exitCodes } from '../frame/error.ts';
+import { scratchFolder } from '../shared/connect.ts';
+import type { JobConnection } from '../shared/run-job.ts';
+import { verifyFile } from './verify.ts';
+
+const specFolder = fileURLToPath(new URL('../../../spec/', import.meta.url));
+/** The number of primes below twenty million is well known. */
+const primesBelow = 20_000_000;
+const primesKnown = '1270607';
+
+const weatherFile = new URL('../../../programs/data/seattle-weather.csv', import.meta.url);
+const rainQuery =
+  "select strftime('%Y', date) as year, round(sum(precipitation)) as rain_mm, max(temp_max) as hottest from weather group by 1";
+/** As the sqlite3 shell gives it. */
+const rainKnown = '1226,828,1233,1139';
+
+export const demo = defineCommand({
+  name: 'demo',
+  summary: 'Run a query over weather data, count primes and words, and verify the receipts.',
+  examples: [['anwansi demo', 'Seven validators in one process; takes half a minute.']],
+  run: async (context) => {
+    const { embeddedConnection, startNetwork } = await import('../shared/run-job.ts');
+    const { formatResult } = await import('../../sql/format.ts');
+    const { readSqlResult } = await import('../../sql/result.ts');
+    const { output } = context;
+    const folder = scratchFolder(context);
+    const text = join(folder, 'spec.md');
+    const words = await writeSpecification(text);
+    const wish = { seats: 7, faulty: 0, fault: null, seed: null, looking: false };
+    const ground = await embeddedConnection(await startNetwork(wish, context), context);
+    const common = { subtasks: null, lossExponent: 9, adversary: '1/5', fee: usualFee } as const;
+    output.note(`\n${rainQuery}`);
+    const job = { ...common, ...(await rainJob()), isLawful: true };
+    const rain = readSqlResult(
+      (await runAndVerify(job, join(folder, 'rain.receipt'), ground, context)).result,
+    );
+    expect('the rain of each year', rain.rows.map((row) => row[1]).join(), rainKnown);
+    output.note(`\nprimes below ${primesBelow}`);
+    const primes = await runAndVerify(
+      {
+        ...common,
+        program: await loadProgram(bundledProgram('primes'), context.resolvePath),
+        parameters: `{"from":0,"to":${primesBelow}}`,
+        input: null,
+      },
+      join(folder, 'primes.receipt'),
+      ground,
+      context,
+    );
+    expect('the count of primes', primes.text, primesKnown);
+    output.note('\nwords of the specification');
+    const counted = await runAndVerify(
+      {
+        ...common,
+        program: await loadProgram(bundledProgram('wordcount'), context.resolvePath),
+        parameters: '',
+        input: filesInput(await findFiles([text])),
+      },
+      join(folder, 'words.receipt'),
+      ground,
+      context,
+    );
+    const found = JSON.parse(counted.text) as Record<string, number>;
+    const total = Object.values(found).reduce((sum, count) => sum + count, 0);
+    expect('the count of words', String(total), String(words));
+    const shown = [
+      `Seattle's weather, by NOAA:\n${formatResult(rain, 'table')}`,
+      `primes below ${primesBelow}: ${primes.text}`,
+      `words of the specification: ${total}, ${Object.keys(found).length} different`,
+      'all three receipts verified offline',
+    ];
+    output.result({ primes: primes.text, words: total }, shown.join('\n'));
+  },
+});
+
+async function rainJob(): Promise<Pick<JobOptions, 'program' | 'parameters' | 'input'>> {
+  const { admittedProgram } = await import('../../client/run.ts');
+  const { sqlEngine } = await import('../../sql/engine.ts');
+  const { sqlJob } = await import('../../sql/job.ts');
+  const { parseQuery } = await import('../../sql/query.ts');
+  const weather = { name: 'weather', files: await findFiles([fileURLToPath(weatherFile)]) };
+  const { program, input } = await sqlJob(await sqlEngine(), parseQuery(rainQuery), [weather], {});
+  return { program: admittedProgram(program), parameters: '', input };
+}
+
+async function runAndVerify(
+  wish: JobOptions,
+  receiptFile: string,
+  ground: JobConnection,
+  context: Context,
+): Promise<{ readonly result: Uint8Array; readonly text: string }> {
+  const { finishAndPrint, submitAndPrint } = await import('../shared/run-job.ts');
+  const { passLaws } = await import('../shared/law-check.ts');
+  const named = {
+    program: wish.program.name,
+    input: wish.input?.files.map(({ path }) => path) ?? [],
+  };
+  if (wish.isLawful !== true)
+    await passLaws(wish, ground, { ...named, params: wish.parameters }, context);
+  const job = await finishAndPrint(await submitAndPrint(wish, ground, context), ground, context);
+  await writeFile(receiptFile, job.receipt);
+  const { conclusion } = await verifyFile(receiptFile, 'dev', context);
+  const { result } = conclusion;
+  if (conclusion.verdict !== 'verified' || result === null)
+    throw new CliError({
+      code: conclusion.code ?? 'RECEIPT_UNVERIFIED',
+      message: `the receipt does not verify: ${conclusion.verdict}`,
+      hint: 'This is a bug: report it with the lines above.',
+      exitCode: exitCodes.refuted,
+    });
+  return { result, text: new TextDecoder().decode(result) };
+}
+
+function expect(what: string, found: string, known: string): void {
+  if (found === known) return;
+  throw new CliError({
+    code: 'DEMO_MISMATCH',
+    message: `${what} is ${found}, expected ${known}`,
+    hint: 'This is a bug: report it with the lines above.',
+    exitCode: exitCodes.refuted,
+  });
+}
+
+/** Joins the pages of spec/ into one file, and counts their words independently. */
+export async function writeSpecification(file: string): Promise<number> {
+  const names = (await readdir(specFolder, { recursive: true })).filter((n) => n.endsWith('.md'));
+  const pages = await Promise.all(names.sort().map((name) => readFile(join(specFolder, name))));
+  const text = Buffer.concat(pages);
+  await writeFile(file, text);
+  return text.toString().match(/[\p{L}\p{M}\p{N}]+/gu)?.length ?? 0;
+}

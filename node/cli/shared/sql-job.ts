@@ -1,0 +1,151 @@
+/** The job of the command `sql`: finds the files of a query, and shows its result or its split. */
+import { utf8 } from '../../../protocol/brand.ts';
+import { admittedProgram } from '../../client/run.ts';
+import { findFiles } from '../../program/find-files.ts';
+import { sqlEngine } from '../../sql/engine.ts';
+import { formatResult, type ResultFormat } from '../../sql/format.ts';
+import { type SqlJob, type SqlSource, sqlJob } from '../../sql/job.ts';
+import { parseQuery } from '../../sql/query.ts';
+import { readSqlResult } from '../../sql/result.ts';
+import { type SqlType, sqlTypes } from '../../sql/table.ts';
+import { oneLine } from '../../text.ts';
+import type { Context } from '../frame/command.ts';
+import { exitCodes, usageError } from '../frame/error.ts';
+import { checkApart, readableFiles, standardInput } from '../frame/files.ts';
+import type { Present } from '../print/run.ts';
+import type { JobWork } from './job-command.ts';
+
+export type SqlValues = {
+  readonly query: string;
+  readonly format: ResultFormat | undefined;
+  readonly table: readonly string[];
+  readonly type: readonly string[];
+  readonly headerLine: number | undefined;
+  readonly decimal: 'point' | 'comma' | undefined;
+  readonly out: string | undefined;
+  readonly receipt: string | undefined;
+};
+
+export async function sqlWork(values: SqlValues, context: Context): Promise<JobWork> {
+  const { program, input } = await jobOf(values, context);
+  const { out } = values;
+  const named = { program: 'sql', input: [], params: undefined };
+  const usual =
+    out === undefined
+      ? context.isTerminal
+        ? 'table'
+        : 'csv'
+      : /\.json$/i.test(out)
+        ? 'json'
+        : 'csv';
+  const present: Present = async (bytes) => {
+    const result = readSqlResult(bytes);
+    // JSON has no integers of 64 bits.
+    const exact = (cell: unknown) =>
+      typeof cell === 'bigint' && Number.isSafeInteger(Number(cell)) ? Number(cell) : cell;
+    const rows = context.output.json ? result.rows.map((row) => row.map(exact)) : [];
+    const fields = { query: values.query, columns: result.columns, rows };
+    return { shown: utf8(formatResult(result, values.format ?? usual)), fields };
+  };
+  return {
+    program: admittedProgram(program),
+    parameters: '',
+    input,
+    isLawful: true,
+    named,
+    present,
+  };
+}
+
+export async function explainQuery(values: SqlValues, context: Context): Promise<number> {
+  const { output, signal } = context;
+  const { program, input, explanation } = await jobOf(values, context);
+  let items = 0;
+  const { notes, reading } = await input.read(
+    { program, parameters: new Uint8Array(), signal },
+    async () => ++items,
+  );
+  notes.forEach(output.warn);
+  const lines = [`${reading}; ${items} ${items === 1 ? 'item' : 'items'}`, ...explanation()];
+  output.result(
+    { query: values.query, items, explanation: lines },
+    lines.map(oneLine).join('\n'),
+    true,
+  );
+  return exitCodes.done;
+}
+
+async function jobOf(values: SqlValues, context: Context): Promise<SqlJob> {
+  const query = parseQuery(values.query);
+  const types = pairsOf('--type', values.type, 'COLUMN=TYPE', 'last').map(([column, type]) => {
+    if (sqlTypes.includes(type.toLowerCase() as SqlType))
+      return [column, type.toLowerCase() as SqlType] as const;
+    throw usageError(`--type ${column}=${type}: no such type`, `Use ${sqlTypes.join(', ')}.`);
+  });
+  const options = {
+    ...(types.length > 0 && { types: Object.fromEntries(types) }),
+    ...(values.headerLine !== undefined && { headerLine: values.headerLine }),
+    ...(values.decimal !== undefined && {
+      decimal: values.decimal === 'point' ? ('.' as const) : (',' as const),
+    }),
+  };
+  const sources = await sourcesOf(query.tables, values, context);
+  return sqlJob(await sqlEngine(), query, sources, options, context.signal);
+}
+
+async function sourcesOf(
+  tables: readonly string[],
+  values: SqlValues,
+  context: Context,
+): Promise<SqlSource[]> {
+  const given = pairsOf('--table', values.table, 'NAME=PATH', 'first');
+  const isSame = (a: string, b: string): boolean => a.toLowerCase() === b.toLowerCase();
+  const unused = given.find(([name]) => !tables.some((table) => isSame(table, name)));
+  if (unused !== undefined)
+    throw usageError(
+      `--table ${unused[0]}: the query reads no such table`,
+      `It reads ${tables.join(', ')}.`,
+    );
+  const sources: SqlSource[] = [];
+  const named = tables.flatMap((name) => {
+    const paths = given.filter(([one]) => isSame(one, name)).map(([, path]) => path);
+    return (paths.length > 0 ? paths : [name]).map((path) => ({
+      name,
+      what: `the table ${name}`,
+      path: pathOf(path, context),
+    }));
+  });
+  const readable = await readableFiles(named, context);
+  const targets = (['out', 'receipt'] as const).flatMap((name) =>
+    values[name] === undefined ? [] : [{ what: `--${name}`, path: values[name] }],
+  );
+  for (const name of tables) {
+    const found = await findFiles(readable.filter((_, at) => named[at]!.name === name));
+    // Spark and Hive put files such as _SUCCESS and _metadata beside the data.
+    const data = found.filter(
+      (file) => !/(^|\/)_(SUCCESS|(common_)?metadata|(started|committed)_)/.test(file.name),
+    );
+    const files = data.length > 0 ? data : found;
+    await checkApart(
+      targets,
+      files.map(({ path }) => ({ what: `the table ${name}`, path })),
+    );
+    sources.push({ name, files });
+  }
+  return sources;
+}
+
+/** No shell expands a `~` within a query. */
+function pathOf(path: string, { environment, resolvePath }: Context): string {
+  if (path === standardInput) return path;
+  return resolvePath(path.replace(/^~(?=\/)/, () => environment.HOME ?? '~'));
+}
+
+/** @param sign - Which `=` divides a pair: the titles of columns and paths may have some. */
+function pairsOf(option: string, texts: readonly string[], form: string, sign: 'first' | 'last') {
+  return texts.map((text) => {
+    const at = sign === 'first' ? text.indexOf('=') : text.lastIndexOf('=');
+    if (at > 0 && at < text.length - 1) return [text.slice(0, at), text.slice(at + 1)] as const;
+    throw usageError(`${option} ${text}: expected ${form}`, 'See: anwansi sql --help');
+  });
+}

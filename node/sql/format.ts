@@ -1,0 +1,97 @@
+/** Writes the result of a query as a table for people, as CSV, or as JSON. */
+import { SqlError } from './error.ts';
+import { readSqlResult, type SqlResult } from './result.ts';
+
+export type ResultFormat = 'table' | 'csv' | 'json';
+
+type Cell = SqlResult['rows'][number][number];
+
+/** Null for bytes that are no result of a query. */
+export function tableOf(result: Uint8Array): SqlResult | null {
+  try {
+    return readSqlResult(result);
+  } catch (error) {
+    if (error instanceof SqlError) return null;
+    throw error;
+  }
+}
+
+/** The text ends with a line feed. */
+export function formatResult(result: SqlResult, format: ResultFormat): string {
+  const lines = { table: tableLines, csv: csvLines, json: jsonLines }[format](result);
+  return `${lines.join('\n')}\n`;
+}
+
+/** The shortest digits that give a real number again; with a point, so that it is no integer. */
+export function numberText(value: number | bigint): string {
+  if (typeof value === 'bigint') return `${value}`;
+  if (!Number.isFinite(value)) return `${Math.sign(value)}e999`;
+  return /[.e]/.test(`${value}`) ? `${value}` : `${value}.0`;
+}
+
+/** A cell for people: on one line, with its invisible characters written out. */
+export function cellText(cell: Cell): string {
+  if (typeof cell !== 'string') return cell === null ? 'NULL' : numberText(cell);
+  return cell.replace(/[\p{C}\u2028\u2029]/gu, (character) =>
+    character === '\n'
+      ? '\\n'
+      : character === '\t'
+        ? '\\t'
+        : `\\u{${character.codePointAt(0)!.toString(16)}}`,
+  );
+}
+
+/** One long text must not push the other columns off every line. */
+const paddedWidthMax = 80;
+
+export function tableLines({ columns, rows }: SqlResult): string[] {
+  const texts = [columns, ...rows].map((row) => row.map(cellText));
+  const widths = columns.map((_, at) =>
+    texts.reduce((most, row) => Math.max(most, Math.min(widthOf(row[at]!), paddedWidthMax)), 0),
+  );
+  const areTexts = columns.map((_, at) => rows.some((row) => typeof row[at] === 'string'));
+  const [titles, ...lines] = texts.map((row) => {
+    const cells = row.map((text, at) => {
+      const gap = ' '.repeat(Math.max(widths[at]! - widthOf(text), 0));
+      return areTexts[at] ? text + gap : gap + text;
+    });
+    return cells.join('  ').trimEnd();
+  });
+  return [titles!, widths.map((width) => '-'.repeat(width)).join('  '), ...lines];
+}
+
+const wide = /[\p{Script=Han}\p{Emoji_Presentation}\u3000-\u30ff\uac00-\ud7a3\uff01-\uff60]/gu;
+
+/** Places on a terminal, as far as that can be told without its font. */
+function widthOf(text: string): number {
+  if (/^[ -~]*$/.test(text)) return text.length;
+  return [...text.replace(/\p{Mn}/gu, '').replace(wide, '  ')].length;
+}
+
+function csvLines({ columns, rows }: SqlResult): string[] {
+  return [columns, ...rows].map((row) => row.map(csvCell).join(','));
+}
+
+function csvCell(cell: Cell): string {
+  if (typeof cell !== 'string') return cell === null ? '' : numberText(cell);
+  // A spreadsheet would run it as a formula, also in quotes, and where it splits at other signs.
+  const isHarmless = /^(-|[+-]?\d+(\.\d+)?)$/.test(cell);
+  const text = isHarmless ? cell : cell.replace(/^\s*[=+\-@＝＋－＠]|^[\t\r]/, "'$&");
+  return /^$|[",;\t\r\n]|^ | $/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+}
+
+function jsonLines({ columns, rows }: SqlResult): string[] {
+  const taken = new Set<string>();
+  const keys = columns.map((title, at) => {
+    let name = title;
+    while (taken.has(name)) name = `${name}_${at + 1}`;
+    taken.add(name);
+    return JSON.stringify(name);
+  });
+  const value = (cell: Cell): string =>
+    cell === null || typeof cell === 'string' ? JSON.stringify(cell) : numberText(cell);
+  const objects = rows.map(
+    (row) => `{${row.map((cell, at) => `${keys[at]}:${value(cell)}`).join(',')}}`,
+  );
+  return [`[${objects.join(',\n')}]`];
+}

@@ -1,0 +1,124 @@
+/** The columns of a table over all its files: their names, what their cells hold, and their types. */
+import { SqlError } from '../error.ts';
+import type { SqlColumn, SqlType } from '../table.ts';
+
+/** SQLite's own limit. */
+const columnCountMax = 2_000;
+
+/** A cell for a message: `place` is its file and line. */
+export type NamedCell = { readonly place: string; readonly text: string };
+
+/** What the cells of a column held so far. Empty ones, and words such as `NA`, count as nothing. */
+export class ColumnTally {
+  readonly name: string;
+  /** The type that the user gave it. */
+  readonly given: SqlType | undefined;
+  integers = 0;
+  reals = 0;
+  texts = 0;
+  /** The first cell of each kind that decides something. */
+  text: NamedCell | null = null;
+  real: NamedCell | null = null;
+  /** Digits with a leading zero, or too many for 64 bits. */
+  code: NamedCell | null = null;
+  huge: NamedCell | null = null;
+  /** A number that was written in another way than the row has it now. */
+  rewritten: NamedCell | null = null;
+
+  constructor(name: string, given: SqlType | undefined) {
+    this.name = name;
+    this.given = given;
+  }
+
+  get type(): SqlType {
+    if (this.given !== undefined) return this.given;
+    if (this.texts > 0 || this.code !== null) return 'text';
+    if (this.reals > 0) return 'real';
+    return this.integers > 0 && this.huge === null ? 'integer' : 'text';
+  }
+}
+
+/** Names in SQL are the same in any letter case. */
+const keyOf = (name: string): string => name.normalize('NFC').toLowerCase();
+
+export class Columns {
+  readonly all: ColumnTally[] = [];
+  /** Whether a later row of the same file may bring a new column. */
+  mayGrow = false;
+  readonly #places = new Map<string, number>();
+  readonly #given: ReadonlyMap<string, SqlType>;
+
+  constructor(types: Readonly<Record<string, SqlType>>) {
+    this.#given = new Map(Object.entries(types).map(([name, type]) => [keyOf(name), type]));
+  }
+
+  /** The place of each title of a file in the rows. New ones are appended, doubled ones numbered. */
+  placesOf(titles: readonly string[]): number[] {
+    const taken = new Set<string>();
+    return titles.map((title, at) => {
+      let name = title.trim().normalize('NFC') || `column${at + 1}`;
+      while (taken.has(keyOf(name))) name = `${name}_${at + 1}`;
+      taken.add(keyOf(name));
+      return this.#place(name);
+    });
+  }
+
+  #place(name: string): number {
+    const known = this.#places.get(keyOf(name));
+    if (known !== undefined) return known;
+    if (this.all.length === columnCountMax)
+      throw new SqlError('SQL_TABLE', `the table has more than ${columnCountMax} columns`);
+    this.#places.set(keyOf(name), this.all.length);
+    return this.all.push(new ColumnTally(name, this.#given.get(keyOf(name)))) - 1;
+  }
+
+  has(name: string): boolean {
+    return this.#places.has(keyOf(name));
+  }
+
+  typed(): readonly SqlColumn[] {
+    return this.all.map(({ name, type }) => ({ name, type }));
+  }
+}
+
+/** How a query uses a column: computes with it, orders or compares it, or only shows and groups it. */
+export type ColumnUse = 'arithmetic' | 'order' | 'plain';
+
+/**
+ * Refuses a column that would give a wrong answer in this use.
+ * @returns A warning, or null.
+ * @throws SqlError SQL_CELL
+ */
+export function checkColumn(column: ColumnTally, use: ColumnUse): string | null {
+  const { name, given, type, text, real, huge, rewritten } = column;
+  const said = (cell: NamedCell, what: string): string =>
+    `${cell.place} has ${JSON.stringify(cell.text.slice(0, 80))} in the column ${JSON.stringify(name)}, ${what}`;
+  const refuse = (cell: NamedCell, what: string): never => {
+    throw new SqlError('SQL_CELL', said(cell, what));
+  };
+  if (given !== undefined) {
+    const misfit =
+      given === 'text' ? null : (text ?? (given === 'integer' ? (real ?? huge) : null));
+    return misfit && refuse(misfit, `which is not of the type ${given}`);
+  }
+  if (type !== 'text') return null;
+  const isMostlyNumbers = column.integers + column.reals > column.texts;
+  const remedy = 'correct the cell, or give the column a type with --type';
+  if (rewritten !== null)
+    return refuse(
+      text ?? column.code ?? huge!,
+      `which has numbers such as ${JSON.stringify(rewritten.text)}: ${remedy}`,
+    );
+  if (text === null) return null;
+  if (use === 'arithmetic' || (use === 'order' && isMostlyNumbers))
+    return refuse(text, `which the query takes for numbers: ${remedy}`);
+  return isMostlyNumbers ? said(text, 'so all of it is read as text') : null;
+}
+
+/** Words that tables have where a value is missing. */
+export const missingWord = /^(?:n\/?a|nan|null|none|\\\\N|[-–—?.]+|#n\/a)$/i;
+
+/** Whether digits with an optional sign are an integer of SQLite. */
+export function fits64Bits(text: string): boolean {
+  return text.length < 19 || BigInt.asIntN(64, BigInt(text)) === BigInt(text);
+}

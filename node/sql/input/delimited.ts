@@ -1,0 +1,278 @@
+/** Reads CSV and its kin into rows, and tallies their cells in the same pass. */
+import { joinBytes, sameBytes, utf8 } from '../../../protocol/brand.ts';
+import { type DecimalSign, readDecimal } from '../../../protocol/input/decimal.ts';
+import { RecordFilter, titleCount } from '../../../protocol/input/records.ts';
+import { escapedLineEnds, TableReader } from '../../../protocol/input/table.ts';
+import { shownCells, type TableLayout, tableLayout } from '../../../protocol/input/table-layout.ts';
+import { SqlError } from '../error.ts';
+import { type ColumnTally, fits64Bits, missingWord, type NamedCell } from './columns.ts';
+import type { RowSource, SourceOptions } from './source.ts';
+
+const [tab, lineFeed, blank, minus, point, zero, nine] = [9, 10, 32, 45, 46, 48, 57];
+const [semicolon, backslash] = [59, 92];
+const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
+const plainNumber = /^-?\d+(\.\d+)?([eE][+-]?\d{1,3})?$/;
+
+/** Totals are found in spreadsheets, which are small; looking for them triples the time. */
+const totalsBytesMax = 2 * 1024 * 1024;
+
+export async function* delimitedRows(
+  texts: AsyncIterable<Uint8Array>,
+  options: SourceOptions,
+): RowSource {
+  const reader = new TableReader(() => ({ columns: [], dataFrom: 0 }));
+  let scanner: RowScanner | null = null;
+  const rowsOf = (records: Uint8Array): Uint8Array => {
+    if (records.length === 0) return records;
+    scanner ??= new RowScanner(reader, options);
+    return scanner.push(records);
+  };
+  for await (const text of texts) yield rowsOf(reader.push(text));
+  yield rowsOf(reader.finish());
+  (scanner as RowScanner | null)?.finish();
+}
+
+class RowScanner {
+  readonly #options: SourceOptions;
+  readonly #layout: TableLayout;
+  /** For each column of the file: its place in the rows, its tally, and whether it may be rewritten. */
+  readonly #places: readonly number[];
+  readonly #tallies: readonly ColumnTally[];
+  readonly #isNumeric: readonly boolean[];
+  /** Whether every row must be taken apart, to reorder or to trim its cells. */
+  readonly #isRebuilt: boolean;
+  readonly #isPadded: boolean;
+  readonly #hasSemicolons: boolean;
+  #sign: DecimalSign | null;
+  #totals: RecordFilter | null;
+  #totalsBytes = 0;
+  #header: Uint8Array | null = null;
+  #index = 0;
+  #line: number;
+  readonly #odd = new Map<string, { readonly line: number; count: number }>();
+
+  constructor(reader: TableReader, options: SourceOptions) {
+    const { columns, headerLine = null, decimal = null } = options;
+    const layout = tableLayout(reader.head()!, { headerLine, names: [], needsTitles: true });
+    const header = layout.header === null ? [] : layout.rows[layout.header]!;
+    const titles = Array.from({ length: titleCount(layout) }, (_, at) => header[at] ?? '');
+    const data = layout.rows.slice(layout.dataFrom);
+    this.#options = options;
+    this.#layout = layout;
+    this.#line = layout.lines[0]!;
+    this.#places = columns.placesOf(titles);
+    this.#tallies = this.#places.map((place) => columns.all[place]!);
+    this.#isNumeric = this.#tallies.map(({ given }, at) =>
+      given === undefined ? looksNumeric(data.map((row) => row[at] ?? '')) : given !== 'text',
+    );
+    this.#isPadded = titles.length > 1 && titles.slice(1).every((title) => title.startsWith(' '));
+    this.#isRebuilt = this.#isPadded || this.#places.some((place, at) => place !== at);
+    this.#hasSemicolons = reader.separator() === semicolon;
+    const numbers = data.flatMap((row) => row.filter((_, at) => this.#isNumeric[at]));
+    this.#sign = decimal ?? numbers.map(clearSign).find((sign) => sign !== null) ?? null;
+    this.#totals = new RecordFilter(layout, { action: 'report', plain: [], keepsTotals: false });
+    const doubtful = numbers.find((cell) => /^-?[1-9]\d{0,2}\.\d{3}$/.test(cell));
+    if (this.#sign === null && this.#hasSemicolons && doubtful !== undefined)
+      options.note(`${doubtful} is read with three decimals; if it has none, add --decimal comma`);
+    const line = layout.lines[layout.header ?? 0]!;
+    if (layout.doubtful !== null)
+      options.note(
+        `line ${line} ("${shownCells(header)}") is read as column titles; if it is data, add --header-line 0`,
+      );
+    else if (headerLine === null && layout.dataFrom > 1)
+      options.note(
+        `line ${line} has the column titles, and the data begins in line ${layout.lines[layout.dataFrom]}; --header-line names another`,
+      );
+  }
+
+  push(records: Uint8Array): Uint8Array {
+    this.#totalsBytes += records.length;
+    if (this.#totalsBytes > totalsBytesMax) this.#totals = null;
+    this.#totals?.push(records);
+    const hasEscapes = records.includes(backslash);
+    const parts: Uint8Array[] = [];
+    let kept = 0;
+    for (let start = 0; start < records.length; this.#index++) {
+      const isPlain = this.#index >= this.#layout.dataFrom && !this.#isRebuilt;
+      let end = isPlain ? this.#scan(records, start) : -1;
+      if (end < 0) {
+        end = records.indexOf(lineFeed, start);
+        if (kept < start) parts.push(records.subarray(kept, start));
+        const row = this.#rebuilt(records.subarray(start, end));
+        if (row !== null) parts.push(utf8(row));
+        kept = end + 1;
+      }
+      this.#line += hasEscapes ? 1 + escapedLineEnds(records.subarray(start, end)) : 1;
+      start = end + 1;
+    }
+    return kept === 0 ? records : joinBytes([...parts, records.subarray(kept)]);
+  }
+
+  finish(): void {
+    this.#totals?.finish();
+    for (const note of this.#totals?.notes() ?? [])
+      this.#options.note(note.replace('program', 'query'));
+    for (const [what, { line, count }] of this.#odd)
+      this.#options.note(`line ${line}${count > 1 ? ` (and ${count - 1} more)` : ''} ${what}`);
+  }
+
+  /** The kinds of the cells of the row at hand: they count only once all of it is known to be plain. */
+  readonly #kinds = new Uint8Array(2_001);
+
+  /**
+   * The quick way, for a row that stays as it is and has no cell of a kind that is new to its column.
+   * @returns Where it ends; -1 for any other row.
+   */
+  #scan(bytes: Uint8Array, start: number): number {
+    const tallies = this.#tallies;
+    const kinds = this.#kinds;
+    const takesPoints = this.#sign !== ',';
+    let at = start;
+    let column = 0;
+    let byte = 0;
+    for (; byte !== lineFeed; column++, at++) {
+      const tally = tallies[column];
+      if (tally === undefined) return -1;
+      const cell = at;
+      if (bytes[at] === minus) at++;
+      const first = at;
+      for (byte = bytes[at]!; byte >= zero && byte <= nine; ) byte = bytes[++at]!;
+      const digits = at - first;
+      let kind = digits > 0 ? 1 : 0;
+      if (byte === point && digits > 0 && takesPoints && bytes[at + 1]! >= zero) {
+        for (byte = bytes[++at]!; byte >= zero && byte <= nine; ) byte = bytes[++at]!;
+        kind = 2;
+      }
+      if ((byte !== tab && byte !== lineFeed) || (kind === 0 && at > cell)) {
+        if (this.#isNumeric[column] || tally.text === null) return -1;
+        while (byte !== tab && byte !== lineFeed) byte = bytes[++at]!;
+        kind = 3;
+      } else if (digits > 18 || (kind === 2 && tally.real === null)) return -1;
+      else if (digits > 1 && bytes[first] === zero && tally.code === null) return -1;
+      kinds[column] = kind;
+    }
+    const length = at - 1 - start;
+    if (column < tallies.length || length < column || bytes[start] === blank) return -1;
+    if (this.#isHeader(bytes, start, length)) return -1;
+    for (let place = 0; place < column; place++) {
+      const kind = kinds[place];
+      if (kind === 1) tallies[place]!.integers++;
+      else if (kind === 2) tallies[place]!.reals++;
+      else if (kind === 3) tallies[place]!.texts++;
+    }
+    return at - 1;
+  }
+
+  /** Files that were joined repeat their titles, perhaps behind a byte-order mark. */
+  #isHeader(bytes: Uint8Array, start: number, length: number): boolean {
+    const header = this.#header;
+    if (header === null) return false;
+    const from = bytes[start] === 0xef && length === header.length + 3 ? start + 3 : start;
+    const isAlike = start + length - from === header.length && bytes[from] === header[0];
+    return isAlike && sameBytes(bytes.subarray(from, start + length), header);
+  }
+
+  /** Any record as its row; null if it is no data. */
+  #rebuilt(record: Uint8Array): string | null {
+    const { header, dataFrom, doubtful } = this.#layout;
+    const width = this.#places.length;
+    if (this.#index === header && doubtful === null && width > 1) this.#header = record.slice();
+    if (this.#index < dataFrom) return null;
+    const cells = decoder.decode(record).split('\t');
+    const filled = cells.findLastIndex((cell) => cell.trim() !== '') + 1;
+    if (filled === 0) return null;
+    if (this.#isHeader(record, 0, record.length))
+      return this.#noted('repeats the column titles, and is left out');
+    if (filled > width) {
+      const reason = `${this.#place()} has ${filled} cells, and the table ${width} titles: put a cell with a separator in quotes, or name the line of the titles with --header-line`;
+      throw new SqlError('SQL_CELL', reason);
+    }
+    if (cells.length < width)
+      this.#noted('has fewer cells than titles; those that it lacks are NULL');
+    const row: string[] = [];
+    for (const [at, place] of this.#places.entries()) {
+      const cell = cells[at] ?? '';
+      row[place] = this.#tallied(this.#isPadded ? cell.trim() : cell, at);
+    }
+    return `${row.join('\t')}\n`;
+  }
+
+  /** Counts a cell. @returns It as the row has it. */
+  #tallied(text: string, column: number): string {
+    const tally = this.#tallies[column]!;
+    const bare = text.trim();
+    const isNumeric = this.#isNumeric[column]!;
+    if (text === '' || (isNumeric && (bare === '' || missingWord.test(bare)))) return text;
+    const named = (): NamedCell => ({ place: this.#place(), text });
+    const isPlain = plainNumber.test(text) && !(this.#sign === ',' && text.includes('.'));
+    const plain = isPlain ? text : isNumeric ? this.#plain(bare) : null;
+    if (plain === null) {
+      tally.texts++;
+      tally.text ??= named();
+      return text;
+    }
+    if (plain !== text) tally.rewritten ??= named();
+    if (/^-?0\d/.test(bare)) tally.code ??= named();
+    if (/[.eE]/.test(plain)) {
+      tally.reals++;
+      tally.real ??= named();
+    } else {
+      tally.integers++;
+      if (!fits64Bits(plain)) tally.huge ??= named();
+    }
+    return plain;
+  }
+
+  /** A number as people write it, in its plain form; null for a text. */
+  #plain(text: string): string | null {
+    const read = isCode(text) ? null : readDecimal(text);
+    if (read === null) return null;
+    const hadPoints = (): boolean => this.#tallies.some(({ real }) => real?.text.includes('.'));
+    const shown = clearSign(text) ?? (this.#hasSemicolons && text.includes(',') ? ',' : null);
+    this.#sign ??= shown === ',' && hadPoints() ? '.' : shown;
+    if (this.#sign === null && text.includes(',')) {
+      const reason = `${this.#place()} has "${text}", which is ${read['.']?.text} or ${read[',']?.text}: say which with --decimal point or --decimal comma`;
+      throw new SqlError('SQL_CELL', reason);
+    }
+    const sign = this.#sign ?? '.';
+    const number = read[sign];
+    if (number === null) return null;
+    // 2,00 is a real number, as 2.00 is.
+    return number.digits === 0 && text.includes(sign) ? `${number.text}.0` : number.text;
+  }
+
+  #place(): string {
+    return `line ${this.#line} of ${this.#options.path}`;
+  }
+
+  #noted(what: string): null {
+    const found = this.#odd.get(what) ?? { line: this.#line, count: 0 };
+    found.count++;
+    this.#odd.set(what, found);
+    return null;
+  }
+}
+
+/** Telephone numbers and the like. */
+function isCode(text: string): boolean {
+  return /^\+\d{9,}$/.test(text);
+}
+
+/** Whether the first cells of a column are mostly numbers, or nothing yet, and none has a leading zero. */
+function looksNumeric(cells: readonly string[]): boolean {
+  const filled = cells
+    .map((cell) => cell.trim())
+    .filter((cell) => cell !== '' && !missingWord.test(cell));
+  const isNumber = (cell: string): boolean =>
+    plainNumber.test(cell) || (!isCode(cell) && readDecimal(cell) !== null);
+  return (
+    !filled.some((cell) => /^0\d/.test(cell)) && 2 * filled.filter(isNumber).length >= filled.length
+  );
+}
+
+/** The decimal sign of a number that can be read in one way only. */
+function clearSign(text: string): DecimalSign | null {
+  const read = /[.,]/.test(text) ? readDecimal(text) : null;
+  if (read === null || (read['.'] === null) === (read[','] === null)) return null;
+  return read['.'] === null ? ',' : '.';
+}

@@ -1,0 +1,114 @@
+/**
+ * Reads the files of one table into the rows of `../table.ts`, and infers the types of its columns.
+ *
+ * A file is known by its content: gzip and zstd are unpacked first, then it is Parquet
+ * (`parquet.ts`), JSON (`json.ts`), or a table as spreadsheets save it (`delimited.ts`).
+ *
+ * - It takes one pass. Rows do not depend on the types, which are known only at the end.
+ * - Columns are matched by name over all files (`columns.ts`). One that a file lacks is NULL there.
+ * - Rows are cut into *items* of about 1 MiB, each file by itself.
+ *
+ * What a file gives never changes, because the reader of a receipt compares it with his own copy.
+ */
+import { joinBytes } from '../../../protocol/brand.ts';
+import { InputError } from '../../../protocol/input/error.ts';
+import { itemBytesMax, itemBytesTarget } from '../../../protocol/params.ts';
+import { counted, fewNotes, type InputFile, type InputOf, naming } from '../../program/input.ts';
+import { peeked, unpacked } from '../../program/unpack.ts';
+import type { SqlType } from '../table.ts';
+import { Columns } from './columns.ts';
+import { decoded } from './decode.ts';
+import { delimitedRows } from './delimited.ts';
+import { jsonRows } from './json.ts';
+import type { RowSource, SourceOptions } from './source.ts';
+
+/** What a user may say of the files of a query, where they leave it open. */
+export type TableOptions = Pick<SourceOptions, 'headerLine' | 'decimal'> & {
+  readonly types?: Readonly<Record<string, SqlType>> | undefined;
+};
+
+export type ReadTable = { readonly columns: Columns; readonly notes: readonly string[] };
+
+/**
+ * @param keep - Gets each item, and the columns so far.
+ * @throws SqlError, InputError, ClientError INPUT_DAMAGED
+ */
+export async function readTable(
+  files: readonly InputFile[],
+  options: TableOptions,
+  job: Pick<InputOf, 'signal' | 'onRead'>,
+  keep: (item: Uint8Array, columns: Columns) => Promise<unknown>,
+): Promise<ReadTable> {
+  const columns = new Columns(options.types ?? {});
+  const notes: string[] = [];
+  for (const file of files) {
+    const { path } = file;
+    const note = (text: string): void => void notes.push(`${path}: ${text}`);
+    const known = columns.all.length;
+    await naming(path, async () => {
+      for await (const item of items(rowsOf(file, { ...options, path, columns, note }, job))) {
+        job.signal?.throwIfAborted();
+        await keep(item, columns);
+      }
+    });
+    if (known > 0 && columns.all.length > known)
+      note(
+        `the files before it have no column ${JSON.stringify(columns.all[known]!.name)}; it is NULL in their rows`,
+      );
+  }
+  return { columns, notes: fewNotes(notes) };
+}
+
+async function* rowsOf(
+  file: InputFile,
+  options: SourceOptions,
+  { signal, onRead = () => {} }: Pick<InputOf, 'signal' | 'onRead'>,
+): RowSource {
+  const { bytes, slice, path } = file;
+  const isParquet = (head: Uint8Array): boolean =>
+    String.fromCharCode(...head.subarray(0, 5)) === 'PAR1\x15';
+  const parquet = async () => (await import('./parquet.ts')).parquetRows;
+  if (slice !== undefined && bytes !== null && isParquet(await slice(0, 5))) {
+    const read = async (start: number, end: number) => {
+      onRead(end - start);
+      return slice(start, end);
+    };
+    return yield* (await parquet())(bytes, read, options);
+  }
+  const [head, pieces] = await peeked(unpacked(counted(file.open(signal), onRead), path), 5);
+  if (isParquet(head)) {
+    // Its index is at its end.
+    const all: Uint8Array[] = [];
+    for await (const piece of pieces) all.push(piece);
+    const whole = joinBytes(all);
+    return yield* (await parquet())(
+      whole.length,
+      async (...range) => whole.subarray(...range),
+      options,
+    );
+  }
+  const [start, texts] = await peeked(decoded(pieces, options.note), 4_096);
+  const isJson = /^\s*(\[\s*(\{|\[|\]|$)|\{\s*["}])/.test(
+    new TextDecoder().decode(start.subarray(0, 4_096)),
+  );
+  yield* (isJson ? jsonRows : delimitedRows)(texts, options);
+}
+
+/** Each item ends with the first row that reaches the target, however the rows arrive. */
+async function* items(rows: RowSource): RowSource {
+  let held: Uint8Array[] = [];
+  let [heldBytes, offset] = [0, 0];
+  for await (let piece of rows) {
+    while (heldBytes + piece.length >= itemBytesTarget) {
+      const end = piece.indexOf(0x0a, itemBytesTarget - heldBytes - 1) + 1;
+      if (heldBytes + end > itemBytesMax)
+        throw new InputError({ code: 'INPUT_UNSPLITTABLE', offset, itemBytesMax });
+      yield joinBytes([...held, piece.subarray(0, end)]);
+      offset += heldBytes + end;
+      [held, heldBytes, piece] = [[], 0, piece.subarray(end)];
+    }
+    held.push(piece);
+    heldBytes += piece.length;
+  }
+  if (heldBytes > 0) yield joinBytes(held);
+}

@@ -1,0 +1,231 @@
+/** Makes a job of a query and its files, and compares a reader's own files with the job of a receipt. */
+import { joinBytes, sameBytes, utf8 } from '../../protocol/brand.ts';
+import { InputError } from '../../protocol/input/error.ts';
+import { lineEnds } from '../../protocol/input/text.ts';
+import { itemBytesMax, itemCountMax, programBytesMax } from '../../protocol/params.ts';
+import { type InputFile, type InputOf, type JobInput, pathsOf } from '../program/input.ts';
+import { SqlError } from './error.ts';
+import { type Columns, checkColumn } from './input/columns.ts';
+import { type ReadTable, readTable, type TableOptions } from './input/read-table.ts';
+import { withTables } from './linked-tables.ts';
+import { planQuery, type SqlPlan } from './plan.ts';
+import { parseQuery, type SqlQuery, whyUnsplittable } from './query.ts';
+import type { SqlQuestion } from './question.ts';
+import { type LinkedTable, sqlTypes } from './table.ts';
+
+/** A table of a query, with its files. */
+export type SqlSource = { readonly name: string; readonly files: readonly InputFile[] };
+
+export type SqlJob = {
+  readonly program: Uint8Array;
+  /** Reading it gives the parameters of the job. */
+  readonly input: JobInput;
+  /** How the query runs; known once the input was read. */
+  readonly explanation: () => readonly string[];
+};
+
+type SmallTable = LinkedTable & Partial<{ readonly read: ReadTable }>;
+
+/** The item of a table without rows. */
+const noRows = utf8('\\z\n');
+
+/**
+ * The largest table becomes the input. The others are read at once, and linked into the program.
+ * @throws SqlError, InputError, ClientError
+ */
+export async function sqlJob(
+  engine: Uint8Array,
+  query: SqlQuery,
+  sources: readonly SqlSource[],
+  options: TableOptions,
+  signal?: AbortSignal,
+): Promise<SqlJob> {
+  if (sources.length === 0)
+    throw new SqlError(
+      'SQL_TABLE',
+      "the query reads no table: name a file, as in FROM 'sales.csv'",
+    );
+  const large = sources.reduce((most, one) =>
+    bytesOf(one.files) > bytesOf(most.files) ? one : most,
+  );
+  const linked: SmallTable[] = [];
+  for (const { name, files } of sources.filter((one) => one !== large))
+    linked.push(await smallTable({ name, files }, options, signal));
+  let plan: SqlPlan | null = null;
+  const input = sqlInput(query, large, linked, options, (made) => {
+    plan = made;
+  });
+  return { program: withTables(engine, linked), input, explanation: () => plan?.explanation ?? [] };
+}
+
+/** A stream counts as the largest. */
+function bytesOf(files: readonly InputFile[]): number {
+  return files.reduce((sum, { bytes }) => sum + (bytes ?? Number.POSITIVE_INFINITY), 0);
+}
+
+async function smallTable(
+  { name, files }: SqlSource,
+  options: TableOptions,
+  signal: AbortSignal | undefined,
+): Promise<SmallTable> {
+  const items: Uint8Array[] = [];
+  let bytes = 0;
+  const read = await readTable(files, options, { signal }, async (item) => {
+    bytes += item.length;
+    if (bytes <= programBytesMax) return items.push(item);
+    const reason = `a query can read one large table, and others of about 3 MB in all; ${pathsOf(files)} is a second large one`;
+    throw new SqlError('SQL_TOO_LARGE', reason);
+  });
+  return { name, columns: read.columns.typed(), rows: joinBytes(items), read };
+}
+
+function sqlInput(
+  query: SqlQuery,
+  { name, files }: SqlSource,
+  linked: readonly SmallTable[],
+  options: TableOptions,
+  planned: (plan: SqlPlan) => void = () => {},
+): JobInput {
+  const whyWhole = whyUnsplittable(query, name);
+  const planFor = (columns: Columns): SqlPlan =>
+    planQuery(query, { input: { name, columns: columns.typed() }, linked, options });
+  const read: JobInput['read'] = async (job, keep) => {
+    const whole: Uint8Array[] = [];
+    let [count, start, rows] = [0, 0, 0];
+    const table = await readTable(files, options, job, async (bytes, columns) => {
+      // A misspelt column is told before gigabytes are read.
+      if (count === 0 && files.length === 1 && !columns.mayGrow) planFor(columns);
+      if (++count > itemCountMax)
+        throw new InputError({ code: 'INPUT_TOO_MANY_ITEMS', itemCountMax });
+      if (whyWhole !== null) whole.push(bytes);
+      else if ((await keep({ bytes, line: rows + 1, start })) === false)
+        throw new SqlError(
+          'SQL_TABLE',
+          `${pathsOf(files)} has more rows than the table of the job`,
+        );
+      start += bytes.length;
+      rows += lineEnds(bytes);
+      if (whyWhole === null || start <= itemBytesMax) return;
+      const reason = `the query cannot be split (${whyWhole}), and ${pathsOf(files)} has more than the ${itemBytesMax / 2 ** 20} MiB of rows that can run whole`;
+      throw new SqlError('SQL_TOO_LARGE', reason);
+    });
+    const plan = planFor(table.columns);
+    const tables = [{ name, read: table }, ...linked];
+    const notes = checkTables(plan, tables, options);
+    if (count === 0 || whyWhole !== null)
+      await keep({ bytes: count === 0 ? noRows : joinBytes(whole), line: 1, start: 0 });
+    planned(plan);
+    const reading = `${name}: ${rows} ${rows === 1 ? 'row' : 'rows'}${usedColumns(plan, name, table.columns)}`;
+    return { parameters: plan.parameters, notes, reading, isReformed: true, bytes: start };
+  };
+  return { files, read };
+}
+
+/** Columns that a note names. */
+const namedCountMax = 12;
+
+function usedColumns({ uses }: SqlPlan, table: string, columns: Columns): string {
+  const used = columns.all.filter(({ name }) =>
+    uses.some((one) => one.table === table && one.column === name),
+  );
+  const named = used.slice(0, namedCountMax).map(({ name, type }) => `${name} ${type}`);
+  return used.length === 0
+    ? ''
+    : `; ${named.join(', ')}${used.length > namedCountMax ? ', …' : ''}`;
+}
+
+/** @returns The warnings about the tables. @throws SqlError */
+function checkTables(
+  { uses }: SqlPlan,
+  tables: readonly Pick<SmallTable, 'name' | 'read'>[],
+  { types = {} }: TableOptions,
+): readonly string[] {
+  const unknown = Object.keys(types).find((name) =>
+    tables.every(({ read }) => read?.columns.has(name) === false),
+  );
+  if (unknown !== undefined)
+    throw new SqlError(
+      'SQL_TABLE',
+      `a type is given for ${JSON.stringify(unknown)}, but no table has that column`,
+    );
+  const warnings = uses.flatMap(({ table, column, use }) => {
+    const tally = tables
+      .find(({ name }) => name === table)
+      ?.read?.columns.all.find(({ name }) => name === column);
+    return (tally && checkColumn(tally, use)) ?? [];
+  });
+  return [...tables.flatMap(({ read }) => read?.notes ?? []), ...warnings];
+}
+
+/**
+ * A reader's files as the input of the job. Those that give a linked table are taken for it.
+ * Reading it throws SqlError unless they have the titles and types that the job says.
+ */
+export function sqlInputCopy(question: SqlQuestion, given: readonly InputFile[]): JobInput {
+  const read: JobInput['read'] = async (job, keep) => {
+    const options = knownOptions(question.options);
+    if (question.query === null || options === null)
+      throw new SqlError('SQL_TABLE', 'the job is not one that this version makes of a query');
+    let files = given;
+    const notes: string[] = [];
+    for (const table of question.linked) {
+      const own = await filesOfTable(table, given, options, job);
+      files = files.filter((file) => !own.includes(file));
+      notes.push(
+        own.length === 0
+          ? `${table.name} was not compared`
+          : `${table.name} is the same as ${pathsOf(own)}`,
+      );
+    }
+    const source = { name: question.input.name, files };
+    if (files.length === 0) throw new SqlError('SQL_TABLE', `no file was given for ${source.name}`);
+    const own = await sqlInput(parseQuery(question.query), source, question.linked, options).read(
+      job,
+      keep,
+    );
+    if (!sameBytes(own.parameters, job.parameters))
+      throw new SqlError(
+        'SQL_TABLE',
+        `${pathsOf(files)} has other column titles or types than the table of the job`,
+      );
+    return { ...own, notes: [...notes, ...own.notes] };
+  };
+  return { files: given, read };
+}
+
+/** The file, or the files of one folder, that give a linked table; none if no such were given. */
+async function filesOfTable(
+  { name, columns, rows }: LinkedTable,
+  given: readonly InputFile[],
+  options: TableOptions,
+  { signal }: InputOf,
+): Promise<readonly InputFile[]> {
+  const rootOf = (file: InputFile): string => file.path.slice(0, -file.name.length);
+  const folders = [...new Set(given.map(rootOf))].map((root) =>
+    given.filter((file) => rootOf(file) === root),
+  );
+  for (const files of [...given.map((file) => [file]), ...folders]) {
+    const own = await smallTable({ name, files }, options, signal).catch(() => null);
+    signal?.throwIfAborted();
+    if (
+      own !== null &&
+      sameBytes(own.rows, rows) &&
+      JSON.stringify(own.columns) === JSON.stringify(columns)
+    )
+      return files;
+  }
+  return [];
+}
+
+/** The options in a stranger's parameters; null unless they are such as a user can give. */
+export function knownOptions(given: unknown): TableOptions | null {
+  if (typeof given !== 'object' || given === null) return null;
+  const { types = {}, headerLine = 0, decimal = '.', ...rest } = given as TableOptions;
+  const isKnown =
+    Object.keys(rest).length === 0 &&
+    Object.values(types ?? [null]).every((type) => sqlTypes.includes(type!)) &&
+    Number.isSafeInteger(headerLine) &&
+    headerLine >= 0 &&
+    ['.', ','].includes(decimal);
+  return isKnown ? given : null;
+}

@@ -1,0 +1,43 @@
+/** Shows the result of a query as a table. */
+import { cellText } from '../../node/sql/format.ts';
+import type { SqlResult } from '../../node/sql/result.ts';
+import { count, element } from '../elements.ts';
+
+/** Cells that are shown at once. */
+const cellCountMax = 2_000;
+
+export function tableView({ columns, rows }: SqlResult): readonly HTMLElement[] {
+  const areTexts = columns.map((_, at) => rows.some((row) => typeof row[at] === 'string'));
+  const classOf = (at: number): string => (areTexts[at] ? '' : 'figure');
+  const titles = columns.map((title, at) =>
+    element('th', { scope: 'col', className: classOf(at) }, cellText(title)),
+  );
+  const body = element('tbody');
+  const more = element('button', { type: 'button' }, 'Show more rows');
+  const addRows = (): void => {
+    const from = body.childElementCount;
+    for (const row of rows.slice(
+      from,
+      from + Math.ceil(cellCountMax / Math.max(columns.length, 10)),
+    )) {
+      const cells = row.map((cell, at) =>
+        element(
+          'td',
+          { className: cell === null ? `${classOf(at)} hint` : classOf(at), dir: 'auto' },
+          cellText(cell),
+        ),
+      );
+      body.append(element('tr', {}, ...cells));
+    }
+    more.hidden = body.childElementCount === rows.length;
+  };
+  more.addEventListener('click', addRows);
+  addRows();
+  const table = element('table', {}, element('thead', {}, element('tr', {}, ...titles)), body);
+  const frame = element(
+    'div',
+    { className: 'rows', tabIndex: 0, role: 'region', ariaLabel: 'Rows of the result' },
+    table,
+  );
+  return [frame, element('p', { className: 'hint' }, `${count(rows.length, 'row')} `, more)];
+}

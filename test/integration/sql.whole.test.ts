@@ -1,0 +1,370 @@
+// Goal: a query over real files, in any form that people save, gives what SQLite gives, and a receipt
+// that shows the question; what is wrong with a query or a file is told before anything is paid.
+// Method: the commands on a network of four, against node:sqlite over the same files parsed by others.
+
+import { execFileSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
+import { gzipSync, zstdCompressSync } from 'node:zlib';
+import { parquetWriteBuffer } from 'hyparquet-writer';
+import Papa from 'papaparse';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { sqlOn } from '../../node/cli/commands/sql.ts';
+import { verify } from '../../node/cli/commands/verify.ts';
+import { admittedProgram, jobEvents, runJob } from '../../node/client/run.ts';
+import { localNode } from '../../node/embedded/local-node.ts';
+import { memoryFile } from '../../node/program/input.ts';
+import { type Embedded, startEmbedded } from '../../node/runtime/embedded.ts';
+import { sqlEngine } from '../../node/sql/engine.ts';
+import { sqlJob } from '../../node/sql/job.ts';
+import { parseQuery } from '../../node/sql/query.ts';
+import { packageRoot } from '../support/anwansi-process.ts';
+import { runWords, type World } from '../support/command-line.ts';
+import { wordsOf } from '../support/page-commands.ts';
+
+const directory = mkdtempSync(join(tmpdir(), 'anwansi-sql-'));
+const vega = (name: string): string => join(packageRoot, 'node_modules/vega-datasets/data', name);
+let network: Embedded;
+
+beforeAll(async () => {
+  network = await startEmbedded({
+    seats: 4,
+    nonce: randomBytes(32),
+    faulty: 0,
+    fault: null,
+    readable: [],
+    unchecked: true,
+  });
+});
+afterAll(async () => {
+  await network?.stop();
+  rmSync(directory, { recursive: true, force: true });
+});
+
+const sql = sqlOn({
+  start: async () => ({ ...network, stop: async () => {} }),
+  find: async () => null,
+});
+
+async function anwansi(words: string[], world: World = {}) {
+  const ended = await runWords([sql, verify], words, { directory, ...world });
+  return { ...ended, out: Buffer.from(ended.out, 'latin1').toString() };
+}
+
+function put(name: string, content: string | Uint8Array): string {
+  mkdirSync(dirname(join(directory, name)), { recursive: true });
+  writeFileSync(join(directory, name), content);
+  return name;
+}
+
+async function rowsOf(query: string, ...more: string[]): Promise<unknown[][]> {
+  const { exitCode, err, document } = await anwansi(['sql', query, '--json', ...more]);
+  expect(exitCode, err).toBe(0);
+  return document.data.rows;
+}
+
+type Row = Record<string, string | number | null>;
+
+/** The rows of a file by other parsers; the test says which columns are numbers. */
+function parsed(name: string, numbers: readonly string[]): Row[] {
+  const text = readFileSync(vega(name), 'utf8');
+  if (name.endsWith('.json')) return JSON.parse(text);
+  const transform = (cell: string, title: string) =>
+    cell === '' ? null : numbers.includes(title) ? Number(cell) : cell;
+  return Papa.parse<Row>(text, { header: true, skipEmptyLines: true, transform }).data;
+}
+
+function bySqlite(query: string, tables: Readonly<Record<string, readonly Row[]>>): unknown[][] {
+  const database = new DatabaseSync(':memory:');
+  for (const [name, rows] of Object.entries(tables)) {
+    const titles = Object.keys(rows[0]!);
+    database.exec(`create table ${name} (${titles.map((title) => `"${title}"`)})`);
+    const insert = database.prepare(`insert into ${name} values (${titles.map(() => '?')})`);
+    for (const row of rows) insert.run(...titles.map((title) => row[title] ?? null));
+  }
+  const statement = database.prepare(query);
+  statement.setReturnArrays(true);
+  return statement.all() as unknown as unknown[][];
+}
+
+/** SQLite rounds its sums on the way, and we do once. */
+const near = (rows: readonly unknown[][]) =>
+  rows.map((row) =>
+    row.map((cell) => (typeof cell === 'number' ? Number(cell.toPrecision(12)) : cell)),
+  );
+
+describe('real files', () => {
+  test.each([
+    [
+      'zipcodes.csv',
+      ['latitude'],
+      'select state, min(zip_code), count(distinct county), avg(latitude) from t group by 1 order by 1',
+    ],
+    [
+      'airports.csv',
+      ['latitude'],
+      "select iata, name from t where name like '%,%' and latitude > 30 order by 1",
+    ],
+    [
+      'birdstrikes.csv',
+      ['Cost Total $', 'Speed IAS in knots'],
+      'select "Phase of flight", sum("Cost Total $"), avg("Speed IAS in knots"), count("Speed IAS in knots") from t group by 1 having count(*) > 20 order by 1',
+    ],
+    ['unemployment.tsv', ['id', 'rate'], 'select count(*), max(rate), sum(id) from t'],
+    [
+      'movies.json',
+      [],
+      'select "Major Genre", count(*), avg("IMDB Rating"), sum("Worldwide Gross") from t group by 1 order by 1',
+    ],
+    [
+      'flights-200k.json',
+      [],
+      'select cast(time as integer), count(*), avg(delay) from t where distance > 500 group by 1 order by 3 desc limit 10',
+    ],
+    [
+      'penguins.json',
+      [],
+      'select Species, rank() over (order by avg("Body Mass (g)")) from t group by 1 order by 1',
+    ],
+  ])('%s', async (name, numbers, query) => {
+    const expected = bySqlite(query, { t: parsed(name, numbers) });
+    expect(expected.length).toBeGreaterThan(0);
+    expect(near(await rowsOf(query, '--table', `t=${vega(name)}`))).toEqual(near(expected));
+  });
+
+  const weather = parsed('weather.csv', ['precipitation', 'temp_max', 'temp_min', 'wind']);
+  const german = weather.map((row) =>
+    Object.values(row).map((cell) =>
+      typeof cell === 'number' ? `${cell}`.replace('.', ',') : cell,
+    ),
+  );
+  const fields = Object.keys(weather[0]!);
+  const columnData = fields.map((name) => ({
+    name,
+    data: weather.map((row) => row[name]),
+    type: typeof weather[0]![name] === 'number' ? ('DOUBLE' as const) : ('STRING' as const),
+  }));
+  const lines = (rows: readonly Row[]): string => rows.map((row) => JSON.stringify(row)).join('\n');
+  const query =
+    "select location, strftime('%Y', date), sum(precipitation), avg(temp_max - temp_min) from t group by 1, 2 order by 1, 2";
+
+  test.each<[string, () => string]>([
+    [
+      'German Excel',
+      () =>
+        put(
+          'de.csv',
+          `\ufeffWetter\r\n\r\n${Papa.unparse({ fields, data: german }, { delimiter: ';' })}`,
+        ),
+    ],
+    [
+      'UTF-16 with tabs',
+      () =>
+        put(
+          'wide.txt',
+          Buffer.from(`\ufeff${Papa.unparse(weather, { delimiter: '\t' })}`, 'utf16le'),
+        ),
+    ],
+    [
+      'all in quotes, under gzip',
+      () => put('w.csv.gz', gzipSync(Papa.unparse(weather, { quotes: true }))),
+    ],
+    ['JSON Lines under zstd', () => put('w.jsonl.zst', zstdCompressSync(lines(weather)))],
+    ['Parquet', () => put('w.parquet', new Uint8Array(parquetWriteBuffer({ columnData })))],
+    [
+      'a folder of several formats',
+      () => {
+        put('parts/_SUCCESS', '');
+        put(
+          'parts/2013/a.csv',
+          Papa.unparse(weather.slice(0, 900), { columns: fields.toReversed() }),
+        );
+        return dirname(put('parts/b.jsonl', lines(weather.slice(900))));
+      },
+    ],
+  ])('the weather as %s', async (_, save) => {
+    const rows = await rowsOf(query.replace('from t', `from '${save()}'`));
+    expect(near(rows)).toEqual(near(bySqlite(query, { t: weather })));
+    expect(near(rows)).not.toEqual(near(bySqlite(query, { t: weather.slice(1) })));
+  });
+
+  test('a join names its small table, and a reader compares both', async () => {
+    const query =
+      'select state, count(*), avg(delay) from f join a on origin = iata group by 1 order by 2 desc, 1 limit 5';
+    const [flights, airports] = [vega('flights-20k.json'), vega('airports.csv')];
+    const rows = await rowsOf(
+      query,
+      '--table',
+      `f=${flights}`,
+      '--table',
+      `a=${airports}`,
+      '--receipt',
+      'join.receipt',
+    );
+    const tables = { f: parsed('flights-20k.json', []), a: parsed('airports.csv', []) };
+    expect(near(rows)).toEqual(near(bySqlite(query, tables)));
+    const told = (...files: string[]) =>
+      anwansi(['verify', 'join.receipt', '--trust', 'dev', '--input', ...files]);
+    const both = await told(airports, flights);
+    expect(both.out).toMatch(
+      /^engine +.*SQLite.*\nquery +select state, .*\ntable +a, within the program: iata, .*\n.*SHA-256 \w{64}\n/m,
+    );
+    expect([both.exitCode, both.out]).toEqual([
+      0,
+      expect.stringContaining(`a is the same as ${airports}`),
+    ]);
+    expect((await told(flights)).out).toContain('a was not compared');
+    const moved = put('moved.csv', readFileSync(airports, 'utf8').replace(',TX,', ',CA,'));
+    expect((await told(moved, flights)).exitCode).toBe(5);
+  });
+});
+
+describe('a receipt', () => {
+  const query = 'select k, sum(a) as "=total" from \'pay.csv\' group by 1 order by 1';
+  const told = (...more: string[]) => anwansi(['verify', 'pay.receipt', '--trust', 'dev', ...more]);
+
+  test('has texts as texts, in each format', async () => {
+    put('pay.csv', 'k,a,b\n"=cmd|x",1,10\n"\x1b[2J\nVERIFIED",2,20\n');
+    const csv = await anwansi(['sql', query, '--receipt', 'pay.receipt']);
+    expect(csv.out).toBe('k,\'=total\n"\x1b[2J\nVERIFIED",2\n\'=cmd|x,1\n');
+    const shown = (await anwansi(['sql', query], { terminal: true })).out;
+    expect(shown.trimEnd()).toMatch(
+      /^k +=total\n-+ {2}-+\n\\u\{1b\}\[2J\\nVERIFIED +2\n=cmd\|x +1$/,
+    );
+    const { out } = await told();
+    expect(out).toContain(`query       ${query}\n`);
+    expect(out).toMatch(/^ +\| =cmd\|x +1$/m);
+    expect(out.match(/^VERIFIED/gm)).toHaveLength(1);
+  });
+
+  test('is compared with the rows, the titles and the types of a file', async () => {
+    const rows = '\n"=cmd|x";1;10\n"\x1b[2J\nVERIFIED";2;20\n';
+    const exitCodeFor = async (text: string) =>
+      (await told('--input', put('copy.csv', text))).exitCode;
+    expect(await exitCodeFor(`k;a;b${rows}`)).toBe(0);
+    for (const other of [
+      `k;b;a${rows}`,
+      `k;a;b${rows}x;3;30\n`,
+      `k;a;b${rows.replace('20', '21')}`,
+      `x;y;z${rows}`,
+    ])
+      expect(await exitCodeFor(other), other).toBe(5);
+    expect((await told('--input', 'pay.csv', '--reexecute', '1')).out).toMatch(/^run again /m);
+  });
+
+  test('does not show a query whose statements did not run', async () => {
+    const files = [memoryFile('t', Buffer.from('x\n1\n5\n'))];
+    const job = await sqlJob(
+      await sqlEngine(),
+      parseQuery('select min(x) as x from t'),
+      [{ name: 't', files }],
+      {},
+    );
+    const read: typeof job.input.read = async (...all) => {
+      const own = await job.input.read(...all);
+      const text = Buffer.from(own.parameters).toString();
+      expect(text).toContain('select min(x) as x from t');
+      return {
+        ...own,
+        parameters: Buffer.from(
+          text.replace('select min(x) as x from t', 'select max(x) as x from t'),
+        ),
+      };
+    };
+    const work = {
+      program: admittedProgram(job.program),
+      parameters: '',
+      input: { files, read },
+      isLawful: true,
+    };
+    for await (const event of jobEvents(work, {}, localNode(network)))
+      if (event.kind === 'ended') put('lie.receipt', event.receipt!);
+    const { out } = await anwansi(['verify', 'lie.receipt', '--trust', 'dev']);
+    expect(out).toMatch(/^query +not shown: /m);
+    expect(out).not.toContain('max(x)');
+    const engine = { program: job.program, input: Buffer.from('1\n') };
+    await expect(runJob(engine, localNode(network)).next()).rejects.toThrow('anwansi sql');
+  });
+});
+
+test.each([
+  ["select sum(x) from 'odd.csv'", 2, /line 4 of \S*odd\.csv has "3o" .*SQL_CELL/s],
+  ["select sum(y) from 'odd.csv'", 2, /\by\b/],
+  ["select x from 'none.csv'", 3, /INPUT_NOT_FOUND/],
+  ['select 1', 2, /reads no table/],
+  ["select sum(big) from 'odd.csv'", 8, /SQL_FAILED .*integer overflow.*Nothing was submitted/s],
+  ["select k, rank() over (order by k) from 'large.csv'", 2, /cannot be split.*SQL_TOO_LARGE/s],
+  ["select count(*) from 'large.csv' a join 'large2.csv' b using (k)", 2, /second large one/],
+])('%s is refused', async (query, exitCode, message) => {
+  put('odd.csv', `x,big\n1,${2n ** 62n}\n2,${2n ** 62n}\n3o,1\n`);
+  if (query.includes('large'))
+    for (const name of ['large.csv', 'large2.csv'])
+      put(name, `k\n${`${'k'.repeat(999)}\n`.repeat(17_000)}`);
+  const ended = await anwansi(['sql', query]);
+  expect([ended.exitCode, ended.err]).toEqual([exitCode, expect.stringMatching(message)]);
+  expect(ended.err).not.toContain('anwansi program');
+});
+
+test('a table without rows, one from standard input, and one that --out would overwrite', async () => {
+  expect(await rowsOf(`select count(*), max(a) from '${put('bare.csv', 'a,b\n')}'`)).toEqual([
+    [0, null],
+  ]);
+  const stdin = async function* () {
+    yield Buffer.from('a\n1\n2\n');
+  };
+  expect((await anwansi(['sql', 'select sum(a) s from t', '--table', 't=-'], { stdin })).out).toBe(
+    's\n3\n',
+  );
+  expect((await anwansi(['sql', "select a from 'bare.csv'", '--out', 'bare.csv'])).err).toContain(
+    'OUTPUT_SHARED',
+  );
+  const { out } = await anwansi([
+    'sql',
+    "select b, avg(a) from 'bare.csv' group by b",
+    '--explain',
+  ]);
+  expect(out).toMatch(/^bare\.csv: 0 rows; a text, b text; 1 item\n./);
+});
+
+test.each(['README.md', 'docs/sql.md'])(
+  '%s prints what it says',
+  async (page) => {
+    const text = readFileSync(join(packageRoot, page), 'utf8');
+    const folder = mkdtempSync(join(directory, 'page-'));
+    mkdirSync(join(folder, 'node_modules'));
+    for (const [target, link] of [
+      ['.', 'node_modules/anwansi'],
+      ['programs', 'programs'],
+    ] as const)
+      symlinkSync(join(packageRoot, target), join(folder, link));
+    const blocks = [
+      ...text.matchAll(
+        /^```(sh|js)\n((?:(?!```).*\n)*)```\n(?:\n```(?:csv|json|text)\n([\s\S]*?)```$)?/gm,
+      ),
+    ];
+    const run = blocks.filter(
+      ([, , code, expected]) => expected !== undefined || /^anwansi verify/.test(code!),
+    );
+    expect(run.length).toBeGreaterThanOrEqual(2);
+    for (const [, language, code = '', expected] of run) {
+      if (language === 'js') {
+        writeFileSync(join(folder, 'script.mjs'), code);
+        expect(
+          execFileSync(process.execPath, ['script.mjs'], { cwd: folder, encoding: 'utf8' }).trim(),
+        ).toBe(expected!.trim());
+        continue;
+      }
+      const { exitCode, err, out } = await anwansi(wordsOf({ text: code }, folder), {
+        directory: folder,
+      });
+      expect(exitCode, err).toBe(0);
+      // A line with … stands for what differs from run to run, and this network has four seats.
+      for (const part of (expected ?? 'VERIFIED').split(/^.*(?:…| of 7 seats).*\n/m))
+        expect(out).toContain(part);
+    }
+  },
+  180_000,
+);
