@@ -222,7 +222,7 @@ export async function* runJob(
   yield* jobEvents(work, request, options);
 }
 
-type ProgramWithInput = Pick<JobOptions, 'program' | 'parameters' | 'input' | 'isLawful'>;
+type ProgramWithInput = Pick<JobOptions, 'program' | 'parameters' | 'input' | 'isLawful' | 'fuel'>;
 
 export async function* jobEvents(
   work: ProgramWithInput,

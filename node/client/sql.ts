@@ -21,10 +21,12 @@ export type SqlRequest = JobSettings &
     readonly engine?: Uint8Array | undefined;
   };
 
-type Ended = Extract<RunEvent, { readonly kind: 'ended' }>;
+type EndedEvent = Extract<RunEvent, { readonly kind: 'ended' }>;
 
 /** As those of `runJob`. The last has the `table` of the result, if its receipt is verified. */
-export type SqlEvent = Exclude<RunEvent, Ended> | (Ended & { readonly table: SqlResult | null });
+export type SqlEvent =
+  | Exclude<RunEvent, EndedEvent>
+  | (EndedEvent & { readonly table: SqlResult | null });
 
 /** The program that runs queries: SQLite, linked with Anwansi's part. It needs Node. */
 export async function sqlEngine(): Promise<Uint8Array> {
@@ -37,7 +39,7 @@ export async function* runSql(
   options: RunOptions,
 ): AsyncGenerator<SqlEvent, void, undefined> {
   // Loaded on demand: most users of this package never parse a query.
-  const [{ knownOptions, sqlJob }, { parseQuery }, { readSqlResult }] = await Promise.all([
+  const [{ knownOptions, sqlFuel, sqlJob }, { parseQuery }, { readSqlResult }] = await Promise.all([
     import('../sql/job.ts'),
     import('../sql/query.ts'),
     import('../sql/result.ts'),
@@ -63,7 +65,13 @@ export async function* runSql(
     );
   const engine = request.engine ?? (await sqlEngine());
   const { program, input } = await sqlJob(engine, query, sources, reading, options.signal);
-  const work = { program: admittedProgram(program), parameters: '', input, isLawful: true };
+  const work = {
+    program: admittedProgram(program),
+    parameters: '',
+    input,
+    isLawful: true,
+    fuel: sqlFuel,
+  };
   for await (const event of jobEvents(work, request, options))
     yield event.kind === 'ended'
       ? { ...event, table: event.result && readSqlResult(event.result) }

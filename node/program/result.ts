@@ -70,7 +70,7 @@ async function foldAndRender(
 
 function unrenderable(
   step: 'fold' | 'render',
-  { class: failure, fuel }: Extract<CallOutcome, { readonly kind: 'failed' }>,
+  { class: failure, fuel, reason }: Extract<CallOutcome, { readonly kind: 'failed' }>,
 ): FoldOutcome {
-  return { kind: 'unrenderable', step, class: failure, limit: fuel };
+  return { kind: 'unrenderable', step, class: failure, limit: fuel, reason };
 }

@@ -1,8 +1,15 @@
 /** Makes a job of a query and its files, and compares a reader's own files with the job of a receipt. */
+
 import { joinBytes, sameBytes, utf8 } from '../../protocol/brand.ts';
 import { InputError } from '../../protocol/input/error.ts';
 import { lineEnds } from '../../protocol/input/text.ts';
-import { itemBytesMax, itemCountMax, programBytesMax } from '../../protocol/params.ts';
+import {
+  fuelCallMax,
+  fuelFoldMax,
+  itemBytesMax,
+  itemCountMax,
+  programBytesMax,
+} from '../../protocol/params.ts';
 import { type InputFile, type InputOf, type JobInput, pathsOf } from '../program/input.ts';
 import { SqlError } from './error.ts';
 import { type Columns, checkColumn } from './input/columns.ts';
@@ -25,6 +32,12 @@ export type SqlJob = {
 };
 
 type SmallTable = LinkedTable & Partial<{ readonly read: ReadTable }>;
+
+/**
+ * The few items that are tried say little about how many groups all of them have. These limits cost
+ * nothing, and the engine's merge always ends.
+ */
+export const sqlFuel = { combine: fuelCallMax, fold: fuelFoldMax, render: fuelCallMax } as const;
 
 /** The item of a table without rows. */
 const noRows = utf8('\\z\n');

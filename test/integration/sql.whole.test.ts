@@ -308,6 +308,25 @@ test.each([
   expect(ended.err).not.toContain('anwansi program');
 });
 
+test('a failure that the trial items do not show is told in the words of SQLite', async () => {
+  const rows = Array.from(
+    { length: 40_000 },
+    (_, at) => `${at === 31_000 ? '{' : at},${2n ** 48n},${'x'.repeat(999)}\n`,
+  );
+  put('late.csv', `j,n,filler\n${rows.join('')}`);
+  for (const [query, words] of [
+    ["select max(json(j)) from 'late.csv'", 'malformed JSON'],
+    ["select sum(n) from 'late.csv'", 'integer overflow'],
+    ["select * from 'late.csv'", '16 MiB'],
+  ] as const) {
+    const { exitCode, err } = await anwansi(['sql', query, '--type', 'j=text']);
+    expect([exitCode, err]).toEqual([
+      8,
+      expect.stringMatching(`SQL_FAILED the query failed: .*${words}`),
+    ]);
+  }
+}, 240_000);
+
 test('a table without rows, one from standard input, and one that --out would overwrite', async () => {
   expect(await rowsOf(`select count(*), max(a) from '${put('bare.csv', 'a,b\n')}'`)).toEqual([
     [0, null],

@@ -1,3 +1,4 @@
+/** The command `demo`: three jobs on an embedded network, with receipts that are verified offline. */
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';

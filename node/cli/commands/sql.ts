@@ -1,11 +1,6 @@
 /** The command `sql`: runs a query over files as a job, and keeps its receipt. */
 import { defineCommand } from '../frame/command.ts';
-import {
-  type JobNetworks,
-  jobOptions,
-  runJobCommand,
-  usualNetworks,
-} from '../shared/job-command.ts';
+import { type JobNetworks, jobOptions, usualNetworks } from '../shared/job-command.ts';
 
 // The engine is Anwansi's own: there are no laws to check.
 const { unchecked, ...options } = jobOptions;
@@ -78,9 +73,8 @@ export function sqlOn(networks: JobNetworks) {
       '--input': "Name the file in the query, as in FROM 'sales.csv', or use --table NAME=PATH.",
     },
     run: async (context, values) => {
-      const { explainQuery, sqlWork } = await import('../shared/sql-job.ts');
-      if (values.explain) return explainQuery(values, context);
-      return runJobCommand(context, values, () => sqlWork(values, context), networks);
+      const { explainQuery, runQuery } = await import('../shared/sql-job.ts');
+      return values.explain ? explainQuery(values, context) : runQuery(values, context, networks);
     },
   });
 }

@@ -151,7 +151,10 @@ export function unrenderableWords(fold: FoldOutcome, job: Job | null): FailureWo
       hint: same,
     };
   if (fold.class !== 'out-of-fuel' || job === null)
-    return { message: `${start}: ${outcome} of the lanes' values`, hint: same };
+    return {
+      message: `${start}: ${outcome} of the lanes' values${fold.reason ? ` (${fold.reason})` : ''}`,
+      hint: same,
+    };
   const { combine } = limitsOf(job);
   // The remaining fuel of the fold may have been less than the limit of a combine.
   const name = fold.step === 'fold' && fold.limit === combine ? 'combine' : fold.step;

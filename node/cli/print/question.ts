@@ -6,6 +6,7 @@ import type { ProgramIdentity, Question } from '../../../protocol/receipt/questi
 import { signerSentences } from '../../../protocol/receipt/signers.ts';
 import { sqlQuestionOf } from '../../sql/question.ts';
 import { oneLine } from '../../text.ts';
+import { commandRows } from '../../wasi/rows.ts';
 import { sqlRows } from './sql.ts';
 
 /** The name of a program, which is only believed of those that Anwansi released. */
@@ -41,11 +42,13 @@ export function questionRows(
 ): readonly QuestionRow[] {
   const sql = sqlQuestionOf(program, question.parameters);
   const parameters = oneLine(new TextDecoder().decode(question.parameters));
+  const same = question.program.comparison === 'same' ? copies.program : null;
+  const command = commandRows(program, question.parameters, { program: same });
   const plain = { details: [], doubtful: false };
   return [
     ...(sql === null || question.program.comparison !== null ? [programRow(question, copies)] : []),
     ...(sql === null
-      ? [{ name: 'parameters', text: parameters === '' ? 'none' : parameters, ...plain }]
+      ? (command ?? [{ name: 'parameters', text: parameters || 'none', ...plain }])
       : sqlRows(sql)),
     inputRow(question, copies),
     { name: 'date', text: dateText(question.timeMs), ...plain },

@@ -1,16 +1,9 @@
 /** Words for the query in a receipt, in commands and in pages. */
 import type { SqlQuestion } from '../../sql/question.ts';
 import { oneLine } from '../../text.ts';
-import type { QuestionRow } from './question.ts';
 
 /** The rows that stand for program and parameters. */
-export function sqlRows({
-  engine,
-  query,
-  statements,
-  linked,
-  options,
-}: SqlQuestion): QuestionRow[] {
+export function sqlRows({ engine, query, statements, linked, options }: SqlQuestion) {
   const plain = { details: [], doubtful: false };
   const reading = JSON.stringify(options ?? {});
   return [

@@ -167,7 +167,7 @@ type Start = (request: EmbeddedJobOptions, context: Context) => Promise<Embedded
 type Find = (values: NodeValues, context: Context, patient: boolean) => Promise<Client | null>;
 
 /** What a command has computed, and how its result is shown. */
-export type JobWork = Pick<JobOptions, 'program' | 'parameters' | 'input' | 'isLawful'> & {
+export type JobWork = Pick<JobOptions, 'program' | 'parameters' | 'input' | 'isLawful' | 'fuel'> & {
   /** The job as `program check` and `program bench` would be given it, for hints. */
   readonly named: NamedJob;
   /** Makes the verified result into what is printed, or written to `--out`. */
@@ -298,15 +298,16 @@ async function requestOf(
   const { isGenerated } = await import('../../client/job.ts');
   const { checkParameters } = await import('../../program/input.ts');
   const { resolvePath } = context;
+  const work = await values.work();
   const request = {
-    ...(await values.work()),
+    ...work,
     subtasks: values.subtasks ?? null,
     ...parseTier(values.loss),
     adversary: adversaryWord(values.adversary, seats, context),
     spare: values.spare,
     fee: usualFee,
     feeMax: values.feeMax === undefined ? undefined : BigInt(values.feeMax),
-    fuel: fuelWish(values),
+    fuel: { ...work.fuel, ...fuelWish(values) },
     unchecked: values.unchecked,
   };
   checkParameters(request.parameters);

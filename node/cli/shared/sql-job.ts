@@ -1,19 +1,23 @@
 /** The job of the command `sql`: finds the files of a query, and shows its result or its split. */
+
 import { utf8 } from '../../../protocol/brand.ts';
+import type { JobFailure } from '../../../protocol/receipt/audit.ts';
 import { admittedProgram } from '../../client/run.ts';
 import { findFiles } from '../../program/find-files.ts';
 import { sqlEngine } from '../../sql/engine.ts';
 import { formatResult, type ResultFormat } from '../../sql/format.ts';
-import { type SqlJob, type SqlSource, sqlJob } from '../../sql/job.ts';
+import { type SqlJob, type SqlSource, sqlFuel, sqlJob } from '../../sql/job.ts';
 import { parseQuery } from '../../sql/query.ts';
 import { readSqlResult } from '../../sql/result.ts';
 import { type SqlType, sqlTypes } from '../../sql/table.ts';
 import { oneLine } from '../../text.ts';
 import type { Context } from '../frame/command.ts';
-import { exitCodes, usageError } from '../frame/error.ts';
+import { CliError, exitCodes, usageError } from '../frame/error.ts';
 import { checkApart, readableFiles, standardInput } from '../frame/files.ts';
 import type { Present } from '../print/run.ts';
+import { type ReadJob, runAgain } from './failed-item.ts';
 import type { JobWork } from './job-command.ts';
+import { type JobNetworks, runJobCommand } from './job-command.ts';
 
 export type SqlValues = {
   readonly query: string;
@@ -26,7 +30,40 @@ export type SqlValues = {
   readonly receipt: string | undefined;
 };
 
-export async function sqlWork(values: SqlValues, context: Context): Promise<JobWork> {
+/** Runs the job, and tells a failure of the engine as one of the query. */
+export async function runQuery(
+  values: SqlValues & Parameters<typeof runJobCommand>[1],
+  context: Context,
+  networks: JobNetworks,
+): Promise<number> {
+  let work: SqlWork | undefined;
+  const prepare = async () => (work = await sqlWork(values, context));
+  return runJobCommand(context, values, prepare, networks).catch(async (error: unknown) => {
+    if (!(error instanceof CliError) || error.detail.exitCode !== exitCodes.jobFailed) throw error;
+    throw await failedQuery(error, work!, context);
+  });
+}
+
+type SqlWork = JobWork & ReadJob;
+
+async function failedQuery(error: CliError, work: SqlWork, context: Context): Promise<CliError> {
+  const { code, cause, message, detail } = error;
+  const index = code === 'JOB_ITEM_FAILED' ? (cause as JobFailure & { item: number }).item : null;
+  const again = index === null ? null : await runAgain(index, work, context);
+  const said = /trapped: (.*?)\)?$/s.exec(again?.said ?? message)?.[1];
+  const isPaid = !detail.hint.startsWith('Nothing was submitted');
+  if (said === undefined && (code !== 'COMBINE_FAILED' || !isPaid)) return error;
+  const why =
+    said ?? 'its rows or groups together take more than 16 MiB, or more fuel than a job may give';
+  const paid = isPaid ? 'The job was paid for.' : 'Nothing was submitted, and nothing is paid.';
+  const hint = `${paid}\nMore: anwansi explain SQL_FAILED`;
+  return new CliError(
+    { ...detail, code: 'SQL_FAILED', message: `the query failed: ${why}`, hint },
+    { cause: error },
+  );
+}
+
+async function sqlWork(values: SqlValues, context: Context): Promise<SqlWork> {
   const { program, input } = await jobOf(values, context);
   const { out } = values;
   const named = { program: 'sql', input: [], params: undefined };
@@ -52,6 +89,7 @@ export async function sqlWork(values: SqlValues, context: Context): Promise<JobW
     parameters: '',
     input,
     isLawful: true,
+    fuel: sqlFuel,
     named,
     present,
   };

@@ -1,0 +1,38 @@
+/** Finds out why an item of a job failed: validators report only that it did. */
+import { sandboxLoaded } from '../../authoring/workspace.ts';
+import type { JobOptions } from '../../client/job.ts';
+import type { JobInput, ReadItem } from '../../program/input.ts';
+import { measureFuel } from '../../program/measure.ts';
+import type { Context } from '../frame/command.ts';
+
+export type ReadJob = Pick<JobOptions, 'program' | 'parameters'> & { readonly input: JobInput };
+
+/** Runs the item here. `said` is the message that the program left; null for no item of that index. */
+export async function runAgain(
+  index: number,
+  job: ReadJob,
+  context: Context,
+): Promise<{ readonly item: ReadItem; readonly said: string | null } | null> {
+  const { program, programPath, executor, files, signal, ...given } = await sandboxLoaded(
+    context,
+    job.program,
+    job.parameters,
+  );
+  let count = 0;
+  let item = null as ReadItem | null;
+  // To its end, since the parameters of the job may depend on all of it.
+  const { parameters } = await job.input.read(
+    { program: program.bytes, parameters: given.parameters, signal },
+    async (one) => {
+      if (count++ === index) item = one;
+    },
+  );
+  if (item === null) return null;
+  const items = [{ kind: 'file', path: await files.write(item.bytes) } as const];
+  const fuel = { item: measureFuel, combine: measureFuel };
+  const outcome = await executor.runSubtask(
+    { programPath, parameters, items, plan: [0], fuel },
+    signal,
+  );
+  return { item, said: outcome.kind === 'local' ? null : (outcome.said ?? null) };
+}
