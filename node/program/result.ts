@@ -14,6 +14,8 @@ export type SettledReceipt = {
   readonly audit: Audit;
   /** What this machine's sandbox made of the lanes' values. */
   readonly fold: FoldOutcome;
+  /** Why it failed, in the words of this machine's sandbox; null if it did not. */
+  readonly foldReason: string | null;
   readonly conclusion: Conclusion;
 };
 
@@ -29,8 +31,11 @@ export async function settleReceipt(
   },
 ): Promise<SettledReceipt> {
   const audit = auditReceipt(bytes, trust, { suite: parts.suite, nowMs: Date.now() });
-  const fold = await foldWork(audit, parts);
-  return { audit, fold, conclusion: concludeAudit(audit, { fold }) };
+  let foldReason: string | null = null;
+  const fold = await foldWork(audit, parts, (reason) => {
+    foldReason = reason;
+  });
+  return { audit, fold, foldReason, conclusion: concludeAudit(audit, { fold }) };
 }
 
 /** Folds and renders what an audit asks for. */
@@ -41,11 +46,12 @@ export async function foldWork(
     files,
     signal,
   }: { readonly executor: Executor; readonly files: Files; readonly signal: AbortSignal },
+  tell: (reason: string) => void = () => {},
 ): Promise<FoldOutcome> {
   if (work === null) return { kind: 'not-run', because: 'there is nothing to fold' };
   const programPath = await files.write(work.program);
   try {
-    return await foldAndRender(work, programPath, executor, signal);
+    return await foldAndRender(work, programPath, executor, signal, tell);
   } finally {
     await files.remove(programPath);
   }
@@ -56,9 +62,17 @@ async function foldAndRender(
   programPath: string,
   executor: Executor,
   signal: AbortSignal,
+  tell: (reason: string) => void,
 ): Promise<FoldOutcome> {
   const { parameters, values, fuel } = work;
   const { combine, fold } = fuel;
+  const unrenderable = (
+    step: 'fold' | 'render',
+    failed: Extract<CallOutcome, { readonly kind: 'failed' }>,
+  ): FoldOutcome => {
+    tell(failed.reason);
+    return { kind: 'unrenderable', step, class: failed.class, limit: failed.fuel };
+  };
   const folded = await executor.fold(programPath, values, { combine, fold }, signal);
   if (folded.kind === 'local') return { kind: 'not-run', because: folded.reason };
   if (folded.kind === 'failed') return unrenderable('fold', folded);
@@ -66,11 +80,4 @@ async function foldAndRender(
   if (shown.kind === 'local') return { kind: 'not-run', because: shown.reason };
   if (shown.kind === 'failed') return unrenderable('render', shown);
   return { kind: 'rendered', result: shown.value };
-}
-
-function unrenderable(
-  step: 'fold' | 'render',
-  { class: failure, fuel, reason }: Extract<CallOutcome, { readonly kind: 'failed' }>,
-): FoldOutcome {
-  return { kind: 'unrenderable', step, class: failure, limit: fuel, reason };
 }

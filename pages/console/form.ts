@@ -5,7 +5,7 @@ import { plainText } from '../../node/text.ts';
 import { unhex } from '../../protocol/brand.ts';
 import { seedBytes } from '../../protocol/crypto/signature.ts';
 import { programBytesMax } from '../../protocol/params.ts';
-import { byId, count, element, visible } from '../elements.ts';
+import { arrange, byId, count, element, visible } from '../elements.ts';
 import type { JobPanel } from './job.ts';
 import type { WatchedNetwork } from './network.ts';
 import { say } from './overview.ts';
@@ -44,7 +44,7 @@ export function openForm(network: WatchedNetwork, panel: JobPanel): RunForm {
     const labels = wanted.map(({ label }, at) => element('label', {}, `${label} `, fields[at]!));
     for (const label of labels) label.className = labels.length === 1 ? 'wide' : '';
     const [choosing, words] = byId('run-fields').children;
-    byId('run-fields').replaceChildren(choosing!, words!, ...labels);
+    arrange(byId('run-fields'), [choosing as HTMLElement, words as HTMLElement, ...labels]);
     byId('file-field').hidden = input === null;
     byId('file-words').textContent = input;
   };

@@ -128,8 +128,6 @@ export type FoldOutcome =
   /** The program failed, which is the same for every auditor. */
   | {
       readonly kind: 'unrenderable';
-      /** What the sandbox says of it, for people. */
-      readonly reason?: string;
       readonly step: 'fold' | 'render';
       readonly class: string;
       /** The fuel limit of the combine or rendering that failed. */

@@ -3,12 +3,14 @@
 // Method: Chromium opens the page as a file and from a server, with released receipts, changed ones,
 // and one by liars whose result is markup (the harmless program of fixtures/programs on one line,
 // seven seats, two with wrong results).
+
 import { readFileSync } from 'node:fs';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { gzipSync } from 'node:zlib';
+import { parquetWriteBuffer } from 'hyparquet-writer';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, type TestContext, test } from 'vitest';
 import { type App, guardedApp } from '../../node/api/app.ts';
@@ -16,6 +18,8 @@ import { pageRoutes } from '../../node/api/pages.ts';
 import { json, route } from '../../node/api/route.ts';
 import { type Listening, startApi } from '../../node/api/server.ts';
 import { bundledProgram } from '../../node/authoring/load-program.ts';
+import { runSql } from '../../node/client/index.ts';
+import { startNetwork } from '../../node/embedded/embedded.ts';
 import { auditPageText } from '../../packaging/bundle.ts';
 import { utf8 } from '../../protocol/brand.ts';
 import { developmentSentence } from '../../protocol/receipt/signers.ts';
@@ -30,8 +34,8 @@ import { scene } from '../support/receipt-scene.ts';
 import { fixtures } from '../support/released.ts';
 import { renewalScene } from '../support/renewal-scene.ts';
 
-/** Bytes of the page, compressed, with the readers of all forms of input. */
-const pageBytesMax = 125 * 1000;
+/** Bytes of the page, compressed, with the readers of all inputs, also of Parquet, and the parser of SQL. */
+const pageBytesMax = 280 * 1000;
 
 const patience = { timeout: 20_000 };
 
@@ -148,6 +152,34 @@ describe('the page', () => {
     const refuted = await report(page, { name: 'flipped.receipt', bytes });
     expect(refuted).toMatch(/^REFUTED\nDo not rely on this file: .*\n.*\.\nFindings/);
     expect(refuted).not.toContain('78498');
+    await page.close();
+  });
+
+  browse('shows a query with its rows, and compares a Parquet file with its table', async () => {
+    const query = "select k, sum(x) as x from 'a.csv' group by 1";
+    const network = await startNetwork({ seats: 4 });
+    let bytes: Uint8Array = new Uint8Array();
+    try {
+      const tables = { 'a.csv': Buffer.from('k,x\n<i>,1\n<i>,2\n') };
+      for await (const event of runSql({ query, tables }, network))
+        if (event.kind === 'ended') bytes = event.receipt!;
+    } finally {
+      await network.stop();
+    }
+    const copy = (x: readonly bigint[]) => {
+      const columnData = [
+        { name: 'k', data: ['<i>', '<i>'] },
+        { name: 'x', data: [...x] },
+      ];
+      return { name: 'a.parquet', bytes: new Uint8Array(parquetWriteBuffer({ columnData })) };
+    };
+    const page = await openPage();
+    await page.click('#trust-dev');
+    const shown = await report(page, { name: 'q.receipt', bytes }, copy([1n, 2n]));
+    expect(shown).toMatch(/^VERIFIED\n.*\nEngine\nSQLite .*\nInput\nthe same as a\.parquet/s);
+    expect(shown).toContain(`Query\n${query}\n`);
+    expect(await page.locator('.rows td').allInnerTexts()).toEqual(['<i>', '3']);
+    expect(await report(page, copy([2n, 1n]))).toMatch(/^CANNOT TELL\n/);
     await page.close();
   });
 

@@ -57,7 +57,7 @@ describe('the bundle', () => {
     expect(text.match(/['"`]node:\w+/g)).toBeNull();
     expect(text.match(networkWords)).toBeNull();
     expect('fetch(a); import("b")'.match(networkWords)).toHaveLength(2);
-    const own = /(^|\/)(protocol\/|<stdin>$)/;
+    const own = /(^|\/)(protocol\/|contracts-sim\/|<stdin>$)/;
     const packages = /\/node_modules\/(cborg|@noble\/\w+)\//;
     expect(inputs.filter((path) => !own.test(path) && !packages.test(path))).toEqual([]);
     const twin = bundle({ stdin: { contents: "import 'node:fs';", resolveDir: '.' } });

@@ -66,9 +66,14 @@ export function failedJob(
 }
 
 /** The error for a settled job whose result cannot be computed. */
-export function unrenderableJob(fold: FoldOutcome, job: Job | null): CliError {
+export function unrenderableJob(
+  fold: FoldOutcome,
+  job: Job | null,
+  reason: string | null = null,
+): CliError {
   const code = 'RESULT_UNRENDERABLE';
-  const { message, hint } = unrenderableWords(fold, job);
+  const { message: what, hint } = unrenderableWords(fold, job);
+  const message = reason?.includes('trapped: ') ? `${what} (${reason})` : what;
   return new CliError({ code, message, ...moreHint(hint, code), exitCode: exitCodes.jobFailed });
 }
 
@@ -151,10 +156,7 @@ export function unrenderableWords(fold: FoldOutcome, job: Job | null): FailureWo
       hint: same,
     };
   if (fold.class !== 'out-of-fuel' || job === null)
-    return {
-      message: `${start}: ${outcome} of the lanes' values${fold.reason ? ` (${fold.reason})` : ''}`,
-      hint: same,
-    };
+    return { message: `${start}: ${outcome} of the lanes' values`, hint: same };
   const { combine } = limitsOf(job);
   // The remaining fuel of the fold may have been less than the limit of a combine.
   const name = fold.step === 'fold' && fold.limit === combine ? 'combine' : fold.step;

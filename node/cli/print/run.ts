@@ -84,7 +84,7 @@ export async function tellRun(
   }
   if (result === null) {
     if (output.json) output.result(data(null), '');
-    throw unrenderableJob(job.fold, terms);
+    throw unrenderableJob(job.fold, terms, job.foldReason);
   }
   const { shown, fields } = (await present?.(result)) ?? { shown: result };
   const unwritten =

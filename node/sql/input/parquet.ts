@@ -1,21 +1,10 @@
 /** Reads a Parquet file into rows, one row group at a time. */
 import { parquetMetadataAsync, parquetRead, parquetSchema } from 'hyparquet';
-import {
-  decompressGzip,
-  decompressLz4,
-  decompressLz4Raw,
-  decompressZstd,
-} from 'hyparquet-compressors';
+import { compressors } from 'hyparquet-compressors';
 import { hex, utf8 } from '../../../protocol/brand.ts';
 import { ClientError } from '../../program/error.ts';
 import { SqlError } from '../error.ts';
 import { numberCell, type RowSource, type SourceOptions, valueCell } from './source.ts';
-
-/** Snappy is built in. Brotli would add its dictionary of 120 kB to every page. */
-const compressors = {
-  ...{ GZIP: decompressGzip, LZ4: decompressLz4, LZ4_RAW: decompressLz4Raw },
-  ZSTD: (bytes: Uint8Array) => decompressZstd(bytes),
-};
 
 const pieceRows = 1_024;
 
