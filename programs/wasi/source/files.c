@@ -12,7 +12,9 @@ typedef struct { u8 *at; u32 length; } Part;
 typedef struct { u64 device, inode, type, links, size, accessed, modified, changed; } Status;
 
 Node root, standardOutput;
-static Node standardInput, standardError;
+static Node standardInput, standardError, nowhere;
+/* /tmp and /dev. They are found, but not listed, and so no part of a result. */
+static Node temporary, devices;
 static Open *fds;
 /* Places 0 and 1 of a folder are . and .. */
 static u32 places;
@@ -71,13 +73,24 @@ void addFile(Bytes path, Bytes content) {
 void openStandardFiles(Bytes input) {
   /* No command has run yet, so the arena holds zeros. */
   fds = (Open *)take(FD_COUNT * sizeof(Open));
-  standardInput.type = REGULAR, standardInput.data = input, standardInput.opened = 1;
+  standardInput.type = REGULAR, standardInput.data = input;
   root.type = FOLDER, root.parent = &root;
+  temporary = devices = root;
+  attach(&nowhere, &devices, TEXT("null")), attach(&standardInput, &devices, TEXT("stdin"));
+  attach(&standardOutput, &devices, TEXT("stdout")), attach(&standardError, &devices, TEXT("stderr"));
   fds[0] = (Open){&standardInput, .rights = FILE_RIGHTS & ~WRITE};
   fds[1] = (Open){&standardOutput, .rights = FILE_RIGHTS & ~(READ | SEEK_RIGHTS)};
   fds[2] = (Open){&standardError, .rights = fds[1].rights};
   fds[3] = (Open){&root, 0, FOLDER_RIGHTS, FOLDER_RIGHTS | FILE_RIGHTS, .isPreopen = 1};
 }
+
+static Node *entryOf(Node *folder, Bytes name) {
+  Node *node = childOf(folder, name);
+  if (node || folder != &root) return node;
+  return compare(name, TEXT("tmp")) == 0 ? &temporary : compare(name, TEXT("dev")) == 0 ? &devices : 0;
+}
+
+static int isFixed(Node *node) { return node == &temporary || node == &devices || node->parent == &devices; }
 
 /* Where a path leads. `node` is null if only its last name is missing; `name` is empty for . and .. */
 typedef struct { Node *folder, *node; Bytes name; u8 endsInSlash; } Found;
@@ -105,7 +118,7 @@ static u32 find(Found *found, u32 fd, u8 *at, u32 length) {
     if (compare(name, TEXT("..")) == 0) {
       if (folder == open->node) return NOTCAPABLE;
       found->node = folder->parent;
-    } else if (compare(name, TEXT(".")) != 0) found->name = name, found->node = childOf(folder, name);
+    } else if (compare(name, TEXT(".")) != 0) found->name = name, found->node = entryOf(folder, name);
   }
   return found->node && found->endsInSlash && found->node->type != FOLDER ? NOTDIR : 0;
 }
@@ -137,13 +150,14 @@ EXPORT(u32, path_open)(u32 base, u32 lookup, u8 *path, u32 length, u32 how, u64 
   if (node && how & CREATE && how & EXCLUSIVE) return EXIST;
   if (!node && !(how & CREATE)) return NOENT;
   if (!node && found.endsInSlash) return ISDIR;
+  if (!node && found.folder == &devices) return NOTCAPABLE;
   if (!node) node = create(found.folder, found.name, REGULAR);
   if (node->type == FOLDER) {
     if (how & (CREATE | TRUNCATE) || rights & WRITE) return ISDIR;
     fds[fd] = (Open){node, 0, FOLDER_RIGHTS, FOLDER_RIGHTS | FILE_RIGHTS, flags};
   } else {
     if (how & DIRECTORY) return NOTDIR;
-    if (how & TRUNCATE) resize(node, 0);
+    if (how & TRUNCATE && node->type == REGULAR) resize(node, 0);
     fds[fd] = (Open){node, 0, FILE_RIGHTS & (rights | ~(READ | WRITE)), 0, flags};
   }
   node->opened++;
@@ -194,7 +208,7 @@ static u32 writeAt(Open *open, Part *parts, u32 count, u64 offset, u32 *done) {
     else if (node == &standardOutput) {
       if ((u64)data->length + part.length > VALUE_MAX) failTooLarge();
       put(data, part);
-    } else {
+    } else if (node != &nowhere) {
       if (offset > FILE_MAX || offset + part.length > FILE_MAX) return FBIG;
       if (offset > data->length) resize(node, offset);
       reserve(data, offset + part.length);
@@ -371,6 +385,7 @@ EXPORT(u32, path_create_directory)(u32 fd, u8 *path, u32 length) {
   Found found;
   TRY(find(&found, fd, path, length));
   if (found.node) return EXIST;
+  if (found.folder == &devices) return NOTCAPABLE;
   create(found.folder, found.name, FOLDER);
   return 0;
 }
@@ -380,6 +395,7 @@ EXPORT(u32, path_remove_directory)(u32 fd, u8 *path, u32 length) {
   TRY(findExisting(&found, fd, path, length));
   if (found.node->type != FOLDER) return NOTDIR;
   if (found.name.length == 0) return INVAL;
+  if (isFixed(found.node)) return NOTCAPABLE;
   if (found.node->first) return NOTEMPTY;
   removeNode(found.node);
   return 0;
@@ -389,6 +405,7 @@ EXPORT(u32, path_unlink_file)(u32 fd, u8 *path, u32 length) {
   Found found;
   TRY(findExisting(&found, fd, path, length));
   if (found.node->type == FOLDER) return ISDIR;
+  if (isFixed(found.node)) return NOTCAPABLE;
   removeNode(found.node);
   return 0;
 }
@@ -405,6 +422,7 @@ EXPORT(u32, path_rename)(u32 fromFd, u8 *fromPath, u32 fromLength, u32 toFd, u8 
   TRY(find(&to, toFd, toPath, toLength));
   if (from.name.length == 0 || to.name.length == 0) return INVAL;
   if (from.node == to.node) return 0;
+  if (isFixed(from.node) || to.folder == &devices || (to.node && isFixed(to.node))) return NOTCAPABLE;
   u8 isFolder = from.node->type == FOLDER;
   if (!isFolder && to.endsInSlash) return NOTDIR;
   for (Node *above = to.folder; above != &root; above = above->parent)
