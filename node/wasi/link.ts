@@ -5,7 +5,8 @@
  * It has the calls of WASI, over files in memory, and the functions of the ABI: `anw_map` runs the
  * guest on one item, and `anw_combine` is the *combiner* that the user chose.
  *
- * - `guest.ts` checks the guest and changes its functions; `module.ts` has the means for that.
+ * - `guest.ts` checks the guest and changes its functions; `shim.ts` changes the shim's. `module.ts`
+ *   has the means for that.
  * - This file lays out the memory and writes the module. The guest keeps all its indexes: stubs take
  *   the places of its imports, and the shim's functions come last.
  * - `origin.ts` records what was linked, so that a reader can link the same module again and compare.
@@ -14,21 +15,19 @@
  * Receipts are tied to modules by these bytes, so they never change: not here, not in the shim, and
  * not in `../linker/`. Other bytes need another `linkerVersion`, beside this one.
  */
-import { concatBytes, utf8 } from '../../protocol/brand.ts';
+import { utf8 } from '../../protocol/brand.ts';
 import { packForm } from '../../protocol/input/form.ts';
 import { shownName } from '../../protocol/wasm/imports.ts';
+import { protocolLimits } from '../../protocol/wasm/limits.ts';
 import { packProgram } from '../../protocol/wasm/manifest.ts';
-import { form } from '../../protocol/wasm/opcodes.ts';
 import { moduleMagic } from '../../protocol/wasm/outline.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';
 import { packOutput } from '../program/output.ts';
 import { notWasi, tooLarge } from './error.ts';
 import { type Guest, guestBodies, openGuest } from './guest.ts';
 import {
-  bodyOf,
   call,
   constant,
-  edited,
   type Instructions,
   type OpenedModule,
   openModule,
@@ -42,9 +41,17 @@ import {
   packOrigin,
   type SideFile,
 } from './origin.ts';
+import { isAddress, shimBodies, shimData } from './shim.ts';
 
 const pageBytes = 65_536;
 const shimStackBytes = 65_536;
+/** `BASE` of the shim. */
+const shimBase = 2 ** 30;
+/**
+ * Pages that the guest and the arena find free. Few enough that a host can reset the instance of a
+ * small command for the next item, which is many times cheaper than a new one.
+ */
+const sparePages = { guest: 8, arena: 4 };
 /** The errno of a call that the shim lacks. */
 const notImplemented = 52;
 const i32 = 0x7f;
@@ -64,8 +71,9 @@ export type CommandParts = {
 export function linkCommand({ module, shim, setting, files }: CommandParts): Uint8Array {
   const guest = openGuest(module);
   const { name, cut, combine, memoryMiB } = setting;
-  const pages = memoryMiB * 16;
-  const linked = assemble(guest, openModule(shim), pages, settingBytes(guest, setting, files));
+  if (guest.pages > memoryMiB * 16)
+    throw tooLarge(`it begins with ${Math.ceil(guest.pages / 16)} MiB of memory: raise --memory`);
+  const linked = assemble(guest, openModule(shim), settingBytes(guest, setting, files));
   const rule = { kind: cut === 'lines' ? cut : 'whole' } as const;
   const named = packProgram(linked, { abi: 1, name, version: '', cut: rule });
   const formed = packForm(named, { kind: cut === 'each' ? 'files' : 'numbered' });
@@ -91,8 +99,9 @@ export function linkedFiles(program: Uint8Array, { files }: CommandOrigin): Side
 function settingBytes(guest: Guest, setting: CommandSetting, files: readonly SideFile[]) {
   const out = new Writer();
   const word = (value: number): void => out.op(value, value >> 8, value >> 16, value >> 24);
-  const { combine, cut, okStatuses, extension } = setting;
-  [guest.pages, combiners.indexOf(combine), +(cut === 'each'), files.length].forEach(word);
+  const { combine, cut, okStatuses, extension, memoryMiB } = setting;
+  [0, guest.pages, memoryMiB * 16].forEach(word);
+  [combiners.indexOf(combine), +(cut === 'each'), files.length].forEach(word);
   const statuses = new Uint8Array(32);
   for (const status of okStatuses) statuses[status >> 3]! |= 1 << (status & 7);
   out.copy(statuses);
@@ -101,16 +110,8 @@ function settingBytes(guest: Guest, setting: CommandSetting, files: readonly Sid
     word(part.length);
     out.copy(part);
   }
+  new DataView(out.bytes.buffer).setUint32(0, out.length, true);
   return out.written;
-}
-
-/** The one data segment of the shim, which includes its zeros. */
-function shimData(shim: OpenedModule): Uint8Array {
-  const section = sectionOf(shim, 11);
-  // Its count and kind, and `global.get __memory_base`.
-  section.skip(5);
-  const length = section.u32();
-  return shim.bytes.subarray(section.at, section.at + length);
 }
 
 function stub(code: Instructions): Uint8Array {
@@ -118,7 +119,7 @@ function stub(code: Instructions): Uint8Array {
 }
 
 /** The bodies that take the places of the guest's imports. */
-function importStubs(guest: Guest, shim: OpenedModule): Uint8Array[] {
+function importStubs(guest: Guest, shim: OpenedModule, shift: Instructions): Uint8Array[] {
   return guest.imports.map(({ name }, index) => {
     const { parameters, results, key } = guest.types[guest.functions[index]!]!;
     const own = /^(anw_|guest_|explain_|__)/.test(name) ? undefined : shim.exported.get(name);
@@ -126,25 +127,31 @@ function importStubs(guest: Guest, shim: OpenedModule): Uint8Array[] {
       return stub(constant(notImplemented));
     if (own === undefined || shim.types[shim.functions[own]!]!.key !== key)
       throw notWasi(`it imports ${shownName(name)} with a type that WASI preview 1 does not have`);
-    const passed = [...parameters].flatMap((_, at) => [0x20, at]);
+    const passed = [...parameters].flatMap((_, at) => [
+      0x20,
+      at,
+      ...(isAddress(name, at) ? [...shift, 0x6b] : []),
+    ]);
     return stub([...passed, ...call(guest.functions.length + own)]);
   });
 }
 
-function assemble(guest: Guest, shim: OpenedModule, pages: number, setting: Uint8Array) {
+function assemble(guest: Guest, shim: OpenedModule, setting: Uint8Array): Uint8Array {
   const data = shimData(shim);
-  const dataAt = (pages * pageBytes - data.length) & ~15;
-  const settingAt = (dataAt - shimStackBytes - setting.length) & ~15;
-  if (guest.pages > settingAt / pageBytes - 1)
-    throw tooLarge(`it begins with ${Math.ceil(guest.pages / 16)} MiB of memory: raise --memory`);
+  const dataAt = (guest.pages + sparePages.guest) * pageBytes;
+  const settingOffset = (data.length + shimStackBytes + 15) & ~15;
+  const pages = Math.ceil((dataAt + settingOffset + setting.length) / pageBytes) + sparePages.arena;
 
   const base = guest.functions.length;
   const own = (name: string): number => base + shim.exported.get(name)!;
-  const [stackPointer, left] = [guest.globals, guest.globals + 1];
+  const [stackPointer, left, shift] = [guest.globals, guest.globals + 1, guest.globals + 2];
+  const getShift = [0x23, ...unsigned(shift)];
   const leaveIfLeft = [0x23, ...unsigned(left), 0x0d, 0];
   const started = guest.start === null ? [] : [...call(guest.start), ...leaveIfLeft];
   const links: Readonly<Record<string, Instructions>> = {
-    setting: constant(settingAt),
+    setting: constant(shimBase + settingOffset),
+    shift: getShift,
+    set_shift: [0x20, 0, 0x24, ...unsigned(shift)],
     // Returning from `_start` is the exit status 0.
     guest_start: [...started, ...call(guest.entry), ...leaveIfLeft].concat(
       constant(0),
@@ -152,21 +159,11 @@ function assemble(guest: Guest, shim: OpenedModule, pages: number, setting: Uint
     ),
     guest_leave: [...constant(1), 0x24, ...unsigned(left)],
   };
-  const shimBodies = shim.bodies.map((_, at) => {
-    const body = bodyOf(shim, shim.importedFunctions + at);
-    const { locals, code } = edited(body, ({ kind, index, code: old }) => {
-      if (kind === form.call) return call(base + index);
-      if (kind !== form.globalIndex) return undefined;
-      // It imports the stack pointer, then the address of its data.
-      return index === 0 ? [old[0]!, ...unsigned(stackPointer)] : constant(dataAt);
-    });
-    return concatBytes(locals, code);
-  });
   const bodies = [
-    ...importStubs(guest, shim),
+    ...importStubs(guest, shim, getShift),
     ...guestBodies(guest, { left, size: own('guest_size'), grow: own('guest_grow') }),
     ...shim.imports.flatMap(({ name, isFunction }) => (isFunction ? [stub(links[name]!)] : [])),
-    ...shimBodies,
+    ...shimBodies(shim, { base, stackPointer, data: constant(shimBase), shift: getShift }),
   ];
 
   const out = new Writer(1 << 20);
@@ -192,9 +189,12 @@ function assemble(guest: Guest, shim: OpenedModule, pages: number, setting: Uint
     for (const type of shim.functions) to.unsigned(guest.types.length + type);
   });
   section(4, true, 0);
-  section(5, false, 1, (to) => to.op(1, ...unsigned(pages), ...unsigned(pages)));
-  section(6, true, 2, (to) => {
-    for (const value of [dataAt, 0]) to.op(i32, 1, ...constant(value), end);
+  section(5, false, 1, (to) =>
+    to.op(1, ...unsigned(pages), ...unsigned(protocolLimits.memoryPages)),
+  );
+  section(6, true, 3, (to) => {
+    for (const value of [shimBase + settingOffset, 0, dataAt - shimBase])
+      to.op(i32, 1, ...constant(value), end);
   });
   const abi = [...shim.exported.keys()].filter((name) => /^(anw_|explain_trap$)/.test(name));
   section(7, false, abi.length + 1, (to) => {
@@ -213,7 +213,7 @@ function assemble(guest: Guest, shim: OpenedModule, pages: number, setting: Uint
   section(11, true, 2, (to) => {
     to.op(0, ...constant(dataAt), end);
     to.sized(data.subarray(0, data.findLastIndex((byte) => byte !== 0) + 1));
-    to.op(0, ...constant(settingAt), end);
+    to.op(0, ...constant(dataAt + settingOffset), end);
     to.sized(setting);
   });
   return out.written;

@@ -17,10 +17,13 @@ export function unsigned(value: number): Instructions {
   return value < 0x80 ? [value] : [(value & 0x7f) | 0x80, ...unsigned(value >>> 7)];
 }
 
+function signed(value: number): Instructions {
+  const isLast = value >> 6 === 0 || value >> 6 === -1;
+  return isLast ? [value & 0x7f] : [(value & 0x7f) | 0x80, ...signed(value >> 7)];
+}
+
 export function constant(value: number): Instructions {
-  const out = new Writer(8);
-  out.signed(value);
-  return [0x41, ...out.written];
+  return [0x41, ...signed(value)];
 }
 
 export function call(index: number): Instructions {
@@ -91,7 +94,7 @@ export function shallowBody(module: ParsedModule, index: number, room: number): 
   return body;
 }
 
-/** An instruction that names a function, a type or a global, or concerns the size of the memory. */
+/** An instruction that names a function, a type or a global, or uses the memory. */
 export type Reference = {
   /** One of `form`. */
   readonly kind: number;
@@ -103,6 +106,7 @@ export type Reference = {
 
 const referring = new Set<number>([
   ...[form.call, form.callIndirect, form.globalIndex, form.memorySize, form.memoryGrow],
+  ...[form.memory, form.memoryCopy, form.memoryFill],
 ]);
 
 /** The locals of a body, and its instructions with those replaced for which `change` has code. */

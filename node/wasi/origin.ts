@@ -30,8 +30,8 @@ export type CommandOrigin = CommandSetting & {
   readonly files: readonly { name: string; bytes: number; sha256: string }[];
 };
 
-/** Two values of 16 MiB and their merge must fit; a program may have no more than the maximum. */
-export const memoryMiBRange = { min: 64, usual: 128, max: 256 } as const;
+/** What the memory of a command may grow to. With its files it has no more than a program may. */
+export const memoryMiBRange = { min: 1, max: 256 } as const;
 
 export const linkerVersion = 1;
 const originSection = 'anwansi.origin';

@@ -40,8 +40,8 @@ export const execOptions = {
   memory: {
     kind: 'text',
     placeholder: 'SIZE',
-    describe: `Memory of the command with its files, ${memoryMiBRange.min}M to ${memoryMiBRange.max}M.`,
-    default: `${memoryMiBRange.usual}M`,
+    describe: `Most memory that the command may take, ${memoryMiBRange.min}M to ${memoryMiBRange.max}M.`,
+    default: `${memoryMiBRange.max}M`,
   },
   okStatus: {
     kind: 'text',

@@ -1,28 +1,21 @@
 /* The functions that a network calls: run the command on an item, merge values, render the result. */
 #include "shim.h"
 
-enum { PARAMETERS_MAX = 32768, PATH_MAX = 1024, BOTTOM = 8 };
+enum { PATH_MAX = 1024 };
 
 EXPORT(void, anw_abi_v1)(void) {}
-
-/* A first argument that is too long for parameters is the left value of a combine. No command runs
- * then, so it gets the command's memory, where it can grow in place: a left fold copies it once. */
-EXPORT(u8 *, anw_alloc)(u32 length) {
-  static u8 isLater;
-  if (isLater++ || length <= PARAMETERS_MAX) return take(length);
-  return (u8 *)BOTTOM;
-}
+EXPORT(u32, anw_alloc)(u32 length) { return outer(take(length)); }
 
 static u64 fitting(Bytes bytes) {
   if (bytes.length > VALUE_MAX) failTooLarge();
   return result(bytes);
 }
 
-EXPORT(u64, anw_combine)(u8 *a, u32 aLength, u8 *b, u32 bLength) {
-  Bytes out = {a, 0, aLength + bLength};
-  if ((u32)a == BOTTOM) guestPages = (BOTTOM + out.room) / PAGE + 1;
-  else out.at = take(out.room);
-  merge(&out, (Bytes){a, aLength, 0}, (Bytes){b, bLength, 0});
+/* The host has put b behind a, so the value grows in place: a left fold does not copy it again. */
+EXPORT(u64, anw_combine)(u32 aAt, u32 aLength, u32 bAt, u32 bLength) {
+  Bytes a = {inner(aAt), aLength, 0}, b = {inner(bAt), bLength, 0};
+  Bytes out = {a.at, 0, bAt + bLength - aAt};
+  merge(&out, a, b);
   return fitting(out);
 }
 
@@ -110,7 +103,8 @@ static void renderFiles(Bytes *out, Bytes value) {
 }
 
 /* An item begins with a line: its index, and for the form `files` a space and its path. */
-EXPORT(u64, anw_map)(u8 *parameters, u32 parametersLength, u8 *item, u32 itemLength) {
+EXPORT(u64, anw_map)(u32 parametersAt, u32 parametersLength, u32 itemAt, u32 itemLength) {
+  u8 *parameters = inner(parametersAt), *item = inner(itemAt);
   if (parametersLength == 0) fail(TEXT("this is a linked command: run its module with `anwansi exec`"));
   u8 *at = item, *end = item + itemLength, *rest = setting()->rest;
   u32 index = 0;
@@ -120,7 +114,6 @@ EXPORT(u64, anw_map)(u8 *parameters, u32 parametersLength, u8 *item, u32 itemLen
   if (at == end) fail(TEXT("the item has no index"));
   Bytes path = span(from, at), input = span(at + 1, end), extension = nextSized(&rest);
 
-  guestPages = setting()->guestPages;
   openStandardFiles(input);
   u8 *contents = rest;
   for (u32 i = 0; i < setting()->fileCount; i++) nextSized(&contents);
@@ -130,8 +123,6 @@ EXPORT(u64, anw_map)(u8 *parameters, u32 parametersLength, u8 *item, u32 itemLen
   }
   if (path.length) addFile(path, input);
   runCommand((Bytes){parameters, parametersLength, 0}, span(item, end), path);
-  /* The command has ended, and its memory is free for the value. */
-  guestPages = 0;
 
   Bytes output = standardOutput.data, key = {0};
   switch (setting()->combiner) {
@@ -143,7 +134,8 @@ EXPORT(u64, anw_map)(u8 *parameters, u32 parametersLength, u8 *item, u32 itemLen
   return fitting(sortedEntries());
 }
 
-EXPORT(u64, anw_render)(u8 *parameters, u32 parametersLength, u8 *at, u32 length) {
+EXPORT(u64, anw_render)(u32 parametersAt, u32 parametersLength, u32 valueAt, u32 length) {
+  u8 *at = inner(valueAt);
   Bytes out = {0}, value = {at, length, 0};
   reserve(&out, length);
   switch (setting()->combiner) {

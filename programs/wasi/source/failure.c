@@ -43,7 +43,7 @@ void failTooLarge(void) { fail(TEXT("the output has more than the 16 MiB that a 
 EXPORT(u64, explain_trap)(void) {
   if (lacksMemory) {
     if (messageLength) say(TEXT("; "));
-    say(TEXT("the memory was full, see --memory"));
+    say(TEXT("the memory was full"));
   }
   if (errorLength) {
     if (messageLength) say(TEXT("; "));

@@ -8,7 +8,7 @@ enum { READ = 1 << 1, WRITE = 1 << 6, TRUNCATE_PATH = 1 << 19 };
 enum { FILE_RIGHTS = 0x8e001ff, FOLDER_RIGHTS = 0x7bffe19, SEEK_RIGHTS = 1 << 2 | 1 << 5 };
 
 typedef struct { Node *node; u64 offset; u32 rights, inherited; u16 flags; u8 isPreopen; } Open;
-typedef struct { u8 *at; u32 length; } Part;
+typedef struct { u32 at, length; } Part;
 typedef struct { u64 device, inode, type, links, size, accessed, modified, changed; } Status;
 
 Node root, standardOutput;
@@ -71,7 +71,7 @@ void addFile(Bytes path, Bytes content) {
 }
 
 void openStandardFiles(Bytes input) {
-  /* No command has run yet, so the arena holds zeros. */
+  /* The arena gives zeros. */
   fds = (Open *)take(FD_COUNT * sizeof(Open));
   standardInput.type = REGULAR, standardInput.data = input;
   root.type = FOLDER, root.parent = &root;
@@ -189,7 +189,7 @@ static u32 readAt(Open *open, Part *parts, u32 count, u64 offset, u32 *done) {
   u32 total = 0;
   for (; count-- && offset < data.length; parts++) {
     u32 left = data.length - offset, length = parts->length < left ? parts->length : left;
-    copy(parts->at, data.at + offset, length);
+    copy(inner(parts->at), data.at + offset, length);
     offset += length, total += length;
   }
   *done = total;
@@ -202,7 +202,7 @@ static u32 writeAt(Open *open, Part *parts, u32 count, u64 offset, u32 *done) {
   Bytes *data = &node->data;
   u32 total = 0;
   for (; count--; parts++) {
-    Bytes part = {parts->at, parts->length, 0};
+    Bytes part = {inner(parts->at), parts->length, 0};
     if (part.length == 0) continue;
     if (node == &standardError) keepError(part);
     else if (node == &standardOutput) {
@@ -358,7 +358,7 @@ EXPORT(u32, fd_prestat_dir_name)(u32 fd, u8 *to, u32 length) {
 }
 
 /* As much of an entry as fits: a full buffer tells the caller that there is more. */
-static void listEntry(Part *left, Node *node, Bytes name, u32 place) {
+static void listEntry(Bytes *left, Node *node, Bytes name, u32 place) {
   struct { u64 next, inode; u32 length, type; } entry = {place + 1, (u32)node, name.length, node->type};
   Bytes pieces[] = {{(u8 *)&entry, sizeof entry, 0}, name};
   for (u32 i = 0; i < 2; i++) {
@@ -372,7 +372,7 @@ EXPORT(u32, fd_readdir)(u32 fd, u8 *to, u32 length, u64 from, u32 *done) {
   OPEN(open, fd);
   Node *folder = open->node;
   if (folder->type != FOLDER) return NOTDIR;
-  Part left = {to, length};
+  Bytes left = {to, length, 0};
   if (from == 0) listEntry(&left, folder, TEXT("."), 0);
   if (from <= 1) listEntry(&left, folder->parent ? folder->parent : folder, TEXT(".."), 1);
   for (Node *node = folder->first; node && left.length; node = node->next)
@@ -418,8 +418,9 @@ static void markWritten(Node *node) {
 
 EXPORT(u32, path_rename)(u32 fromFd, u8 *fromPath, u32 fromLength, u32 toFd, u8 *toPath, u32 toLength) {
   Found from, to;
-  TRY(findExisting(&from, fromFd, fromPath, fromLength));
+  TRY(find(&from, fromFd, fromPath, fromLength));
   TRY(find(&to, toFd, toPath, toLength));
+  if (!from.node) return NOENT;
   if (from.name.length == 0 || to.name.length == 0) return INVAL;
   if (from.node == to.node) return 0;
   if (isFixed(from.node) || to.folder == &devices || (to.node && isFixed(to.node))) return NOTCAPABLE;
@@ -427,6 +428,8 @@ EXPORT(u32, path_rename)(u32 fromFd, u8 *fromPath, u32 fromLength, u32 toFd, u8 
   if (!isFolder && to.endsInSlash) return NOTDIR;
   for (Node *above = to.folder; above != &root; above = above->parent)
     if (above == from.node) return INVAL;
+  for (Node *above = from.folder; above != &root; above = above->parent)
+    if (above == to.node) return NOTEMPTY;
   if (to.node) {
     if (isFolder != (to.node->type == FOLDER)) return isFolder ? NOTDIR : ISDIR;
     if (to.node->first) return NOTEMPTY;

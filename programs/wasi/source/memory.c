@@ -1,25 +1,50 @@
 /* The arena, buffers that grow in it, and the memory as the command sees it. */
 #include "shim.h"
 
-u32 guestPages;
-static u32 arena;
+enum { PAGES_MAX = 4096, SPARE_PAGES_MAX = 128 };
+
+static u32 grownPages, arena;
 /* Released buffers, by the logarithm of their room. Each begins with the address of the next. */
 static u8 *released[32];
 
-static u32 arenaStart(void) { return arena ? arena : (u32)setting(); }
+static u32 arenaEnd(void) { return arena ? arena : (u32)setting() + setting()->bytes; }
+static u32 least(u32 a, u32 b) { return a < b ? a : b; }
 
-u8 *take(u32 length) {
-  if ((u64)guestPages * PAGE + length + 16 > arenaStart()) lacksMemory = 1, __builtin_trap();
-  arena = (arenaStart() - length) & ~7u;
-  return (u8 *)arena;
+/* Whether the memory reaches `end`. Growing costs a million units of fuel, so it takes more at once. */
+static int reaches(u64 end) {
+  u32 pages = __builtin_wasm_memory_size(0), needed = (end + PAGE - 1) / PAGE;
+  if (needed > PAGES_MAX) return 0;
+  if (needed > pages) __builtin_wasm_memory_grow(0, least(needed + 32 + needed / 8, PAGES_MAX) - pages);
+  return 1;
 }
 
-EXPORT(u32, guest_size)(void) { return guestPages; }
+u8 *take(u32 length) {
+  u8 *at = (u8 *)((arenaEnd() + 7) & ~7u);
+  if (!reaches((u64)outer(at) + length)) lacksMemory = 1, __builtin_trap();
+  arena = (u32)at + length;
+  return at;
+}
+
+EXPORT(u32, guest_size)(void) { return setting()->guestPages + grownPages; }
+
+/* Moves the shim to a page, and leaves zeros where it was. */
+static int moveUp(u32 page) {
+  u32 used = arenaEnd() - BASE, by = page * PAGE - outer((u8 *)BASE);
+  if (!reaches((u64)page * PAGE + used)) return 0;
+  copy((u8 *)BASE + by, (u8 *)BASE, used);
+  set_shift(shift() + by);
+  clear((u8 *)BASE - by, least(by, used));
+  return 1;
+}
 
 EXPORT(u32, guest_grow)(u32 more) {
-  if (((u64)guestPages + more) * PAGE > arenaStart()) return lacksMemory = 1, -1;
-  guestPages += more;
-  return guestPages - more;
+  u32 pages = guest_size(), wanted = pages + more;
+  int fits = (u64)pages + more <= setting()->guestPagesMax;
+  if (fits && wanted * PAGE > outer((u8 *)BASE))
+    fits = moveUp(wanted + least(wanted + 16, SPARE_PAGES_MAX)) || moveUp(wanted);
+  if (!fits) return lacksMemory = 1, -1;
+  grownPages += more;
+  return pages;
 }
 
 void release(Bytes *bytes) {

@@ -69,17 +69,17 @@ static u32 measureTexts(Texts *texts, u32 *count, u32 *bytes) {
   return 0;
 }
 
-static u32 giveTexts(Texts *texts, u8 **list, u8 *to) {
+static u32 giveTexts(Texts *texts, u32 *list, u8 *to) {
   copy(to, texts->bytes.at, texts->bytes.length);
   for (u32 i = 0; i < texts->count; i++)
-    for (list[i] = to; *to++;) {}
+    for (list[i] = outer(to); *to++;) {}
   return 0;
 }
 
 EXPORT(u32, args_sizes_get)(u32 *count, u32 *bytes) { return measureTexts(&arguments, count, bytes); }
-EXPORT(u32, args_get)(u8 **list, u8 *to) { return giveTexts(&arguments, list, to); }
+EXPORT(u32, args_get)(u32 *list, u8 *to) { return giveTexts(&arguments, list, to); }
 EXPORT(u32, environ_sizes_get)(u32 *count, u32 *bytes) { return measureTexts(&environment, count, bytes); }
-EXPORT(u32, environ_get)(u8 **list, u8 *to) { return giveTexts(&environment, list, to); }
+EXPORT(u32, environ_get)(u32 *list, u8 *to) { return giveTexts(&environment, list, to); }
 EXPORT(u32, sched_yield)(void) { return 0; }
 
 enum { CLOCK_COUNT = 4, TICK = 1000 };

@@ -1,8 +1,9 @@
 /* The shim: WASI preview 1 inside a program, and the ABI around a command.
  *
- * node/wasi/link.ts appends this code to a command. The memory has a fixed size; from its top down
- * it holds the shim's data, its stack, the Setting and an arena. The command is shown a smaller
- * memory, which grows up towards the arena. */
+ * node/wasi/link.ts appends this code to a command. The command has the memory from 0 up, without a
+ * gap, as many count on that. Above it lie the shim's data, its stack, the Setting and an arena.
+ * When the command grows into them, they move up. The shim does not notice: its addresses begin at
+ * BASE, and the linker adds `shift` to each one that it reads or writes. */
 #pragma once
 #pragma GCC visibility push(hidden)
 
@@ -18,26 +19,27 @@ typedef long long i64;
 #define clear(at, length) __builtin_memset(at, 0, length)
 #define TEXT(literal) ((Bytes){(u8 *)literal, sizeof literal - 1, 0})
 
-enum { PAGE = 65536, VALUE_MAX = 16 << 20 };
+enum { BASE = 1 << 30, PAGE = 65536, VALUE_MAX = 16 << 20 };
 enum { CONCAT, SUM, JSON, FILES };
 
 /* With a room of 0 the bytes belong to another, and are copied before they are changed. */
 typedef struct { u8 *at; u32 length, room; } Bytes;
 
 typedef struct {
-  u32 guestPages, combiner, isEach, fileCount;
+  u32 bytes, guestPages, guestPagesMax, combiner, isEach, fileCount;
   u8 okStatuses[32];
   /* Each behind its length: the extension, the names of the files, their contents. */
   u8 rest[];
 } Setting;
 
 LINKED(Setting *, setting)(void);
+LINKED(u32, shift)(void);
+LINKED(void, set_shift)(u32 shift);
 LINKED(void, guest_start)(void);
 /* Makes every function of the command return to its caller. */
 LINKED(void, guest_leave)(void);
 
 /* memory.c */
-extern u32 guestPages;
 u8 *take(u32 length);
 void reserve(Bytes *bytes, u32 length);
 void release(Bytes *bytes);
@@ -48,7 +50,10 @@ void putSized(Bytes *to, Bytes from);
 Bytes nextSized(u8 **at);
 int compare(Bytes a, Bytes b);
 static inline Bytes span(const u8 *from, const u8 *to) { return (Bytes){(u8 *)from, to - from, 0}; }
-static inline u64 result(Bytes bytes) { return (u64)(u32)bytes.at << 32 | bytes.length; }
+/* An address of the command or the host as the shim's, and back. Stubs do that for calls of WASI. */
+static inline u8 *inner(u32 address) { return (u8 *)(address - shift()); }
+static inline u32 outer(u8 *at) { return (u32)at + shift(); }
+static inline u64 result(Bytes bytes) { return bytes.length ? (u64)outer(bytes.at) << 32 | bytes.length : 0; }
 
 /* failure.c */
 extern u8 lacksMemory;

@@ -49,7 +49,7 @@ static u8 *skipBelow(u8 *at, u8 *end, Bytes bound) {
   return at;
 }
 
-/* `out` has room for both lists. It may begin where `a` does: then what precedes `b` stays in place. */
+/* `out` has room for both lists. It may lie over `a` and a `b` behind it: what sorts before `b` then stays. */
 void merge(Bytes *out, Bytes a, Bytes b) {
   u8 *x = a.at, *xEnd = x + a.length, *y = b.at, *yEnd = y + b.length;
   if (out->at == a.at) {

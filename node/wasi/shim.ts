@@ -1,0 +1,106 @@
+/** Changes the functions of the shim, so that its memory can move while it runs. */
+import { concatBytes } from '../../protocol/brand.ts';
+import { form } from '../../protocol/wasm/opcodes.ts';
+import { Reader } from '../../protocol/wasm/reader.ts';
+import {
+  bodyOf,
+  call,
+  edited,
+  type Instructions,
+  type OpenedModule,
+  sectionOf,
+  unsigned,
+} from './module.ts';
+
+/** The parameters of each call of WASI that are addresses in the guest's memory. */
+const addresses: Readonly<Record<string, readonly number[]>> = {
+  args_get: [0, 1],
+  args_sizes_get: [0, 1],
+  clock_res_get: [1],
+  clock_time_get: [2],
+  environ_get: [0, 1],
+  environ_sizes_get: [0, 1],
+  fd_fdstat_get: [1],
+  fd_filestat_get: [1],
+  fd_pread: [1, 4],
+  fd_prestat_dir_name: [1],
+  fd_prestat_get: [1],
+  fd_pwrite: [1, 4],
+  fd_read: [1, 3],
+  fd_readdir: [1, 4],
+  fd_seek: [3],
+  fd_tell: [1],
+  fd_write: [1, 3],
+  path_create_directory: [1],
+  path_filestat_get: [2, 4],
+  path_filestat_set_times: [2],
+  path_link: [2, 5],
+  path_open: [2, 8],
+  path_readlink: [1, 3, 5],
+  path_remove_directory: [1],
+  path_rename: [1, 4],
+  path_symlink: [0, 3],
+  path_unlink_file: [1],
+  poll_oneoff: [0, 1, 3],
+  random_get: [0],
+};
+
+export function isAddress(name: string, parameter: number): boolean {
+  return addresses[name]?.includes(parameter) === true;
+}
+
+/** The one data segment of the shim, which includes its zeros. */
+export function shimData(shim: OpenedModule): Uint8Array {
+  const section = sectionOf(shim, 11);
+  // Its count and kind, and `global.get __memory_base`.
+  section.skip(5);
+  const length = section.u32();
+  return shim.bytes.subarray(section.at, section.at + length);
+}
+
+export type ShimLinks = {
+  /** The index that its first function gets, and the global of its stack pointer. */
+  readonly base: number;
+  readonly stackPointer: number;
+  /** Code for the address of its data, and for what is added to each of its addresses. */
+  readonly data: Instructions;
+  readonly shift: Instructions;
+};
+
+const [firstStore, add] = [0x36, 0x6a];
+const wideStores = [0x37, 0x3c, 0x3d, 0x3e];
+
+/** The shim has neither floats nor vectors. Three more locals hold the operands above an address. */
+export function shimBodies(shim: OpenedModule, links: ShimLinks): Uint8Array[] {
+  const shifted = [...links.shift, add];
+  return shim.bodies.map((_, at) => {
+    const body = bodyOf(shim, shim.importedFunctions + at);
+    const first = body.locals.reduce((sum, [count]) => sum + count, body.parameters);
+    const [narrow, length, wide] = [first, first + 1, first + 2];
+    const below = (local: number, code: Instructions): Instructions => [
+      ...[0x21, ...unsigned(local), ...code, 0x20, ...unsigned(local)],
+    ];
+    const { locals, code } = edited(body, ({ kind, index, code: old }) => {
+      const opcode = old[0]!;
+      switch (kind) {
+        case form.call:
+          return call(links.base + index);
+        case form.globalIndex:
+          // It imports the stack pointer, then the address of its data.
+          return index === 0 ? [opcode, ...unsigned(links.stackPointer)] : links.data;
+        case form.memory:
+          if (opcode < firstStore) return [...shifted, ...old];
+          return [...below(wideStores.includes(opcode) ? wide : narrow, shifted), ...old];
+        case form.memoryFill:
+          return [...below(length, below(narrow, shifted)), ...old];
+        case form.memoryCopy:
+          return [...below(length, [...shifted, ...below(narrow, shifted)]), ...old];
+        default:
+          return undefined;
+      }
+    });
+    const groups = new Reader(locals);
+    const count = Uint8Array.from(unsigned(groups.u32() + 2));
+    return concatBytes(count, locals.subarray(groups.at), Uint8Array.of(2, 0x7f, 1, 0x7e), code);
+  });
+}

@@ -1,0 +1,98 @@
+// Goal: commands get the bytes of their input unchanged and numbered; output that will not fit is
+// refused; and the files of a result stay below their folder.
+// Method: files in memory; made-up measurements; listings with odd paths, into folders with links.
+import * as fs from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
+import { afterAll, expect, test } from 'vitest';
+import { checkFolder, writeFolder } from '../../../node/cli/shared/result-folder.ts';
+import { refuseOverflow } from '../../../node/program/forecast.ts';
+import { filesInput, memoryFile } from '../../../node/program/input.ts';
+import type { Measured } from '../../../node/program/measure.ts';
+import { commandProgram } from '../../../node/wasi/command.ts';
+import type { CommandSetting } from '../../../node/wasi/origin.ts';
+import { utf8 } from '../../../protocol/brand.ts';
+import { linesBut } from '../../support/execution-lines.ts';
+import { reachEveryLine } from '../../support/lines.ts';
+import { catGuest, usualSetting } from '../../support/wasi-guests.ts';
+
+reachEveryLine('execution', linesBut([127, 129]));
+
+const programOf = async (setting: Partial<CommandSetting>) =>
+  (await commandProgram(catGuest, { ...usualSetting, ...setting }, [])).bytes;
+
+async function itemsOf(cut: CommandSetting['cut'], texts: Readonly<Record<string, string>>) {
+  const files = Object.entries(texts).map(([name, text]) =>
+    memoryFile(name, Buffer.from(text, 'latin1')),
+  );
+  const items: string[] = [];
+  const job = { program: await programOf({ cut }), parameters: utf8('') };
+  await filesInput(files).read(job, async ({ bytes }) =>
+    items.push(Buffer.from(bytes).toString('latin1')),
+  );
+  return items;
+}
+
+test('numbered items are unchanged bytes, counted over all files, and cut only at line ends', async () => {
+  const [long, packed] = [`${'a b'.repeat(400_000)}\n`, gzipSync('text').toString('latin1')];
+  const texts = { a: `${long}\xef\xbb\xbfx\r\nend`, b: '', c: packed };
+  expect(await itemsOf('lines', texts)).toEqual([
+    ...[`0\n${long}`, '1\n\xef\xbb\xbfx\r\nend', `2\n${packed}`],
+  ]);
+  expect(await itemsOf('whole', texts)).toEqual([`0\n${texts.a}`, `1\n${packed}`]);
+});
+
+test('each file is an item with its path, also an empty one', async () => {
+  expect(await itemsOf('each', { 'd/e\u0301': '', b: 'x' })).toEqual(['0 d/\xc3\xa9\n', '1 b\nx']);
+  await expect(itemsOf('each', { 'a\nb': '' })).rejects.toThrow('has a control character');
+  await expect(itemsOf('each', { big: 'x'.repeat(2 ** 24) })).rejects.toThrow(
+    'big does not fit into an item of 16 MiB',
+  );
+});
+
+test('output that grows beyond 16 MiB is refused, and a sum is not', async () => {
+  const measured = { items: [{ bytes: 2 ** 20, valueBytes: 2 ** 19 }] } as unknown as Measured;
+  const jobOf = (items: number) => ({ measured, items, inputBytes: items * 2 ** 20 });
+  const [concat, sum] = [await programOf({}), await programOf({ combine: 'sum' })];
+  expect(() => refuseOverflow(concat, jobOf(40))).toThrow('about 20 MiB');
+  expect(() => refuseOverflow(concat, jobOf(32))).not.toThrow();
+  expect(() => refuseOverflow(sum, jobOf(40))).not.toThrow();
+});
+
+const root = fs.mkdtempSync(join(tmpdir(), 'anwansi-results-'));
+afterAll(() => fs.rmSync(root, { recursive: true }));
+const listing = (...paths: string[]) =>
+  utf8(paths.map((path) => `==> ${path} (3 bytes) <==\nnew\n`).join(''));
+
+test('files are written with their folders, and a reader keeps his own', async () => {
+  const folder = join(root, 'made', 'here');
+  await checkFolder(folder);
+  const coded = utf8('==> a/b (4 bytes, base64) <==\nAP8=\n');
+  expect(await writeFolder(folder, coded, false)).toBe(1);
+  expect(await writeFolder(folder, coded, false)).toBe(1);
+  expect([...fs.readFileSync(join(folder, 'a/b'))]).toEqual([0, 255]);
+  await expect(writeFolder(folder, listing('a/b'), false)).rejects.toThrow('is kept');
+  await writeFolder(folder, listing('a/b'), true);
+  expect(fs.readFileSync(join(folder, 'a/b'), 'utf8')).toBe('new');
+  await expect(checkFolder(join(folder, 'a/b'))).rejects.toThrow('is a file');
+});
+
+test('nothing outside of the folder changes', async () => {
+  const [folder, outside] = [join(root, 'out'), join(root, 'outside')];
+  for (const one of [folder, outside]) fs.mkdirSync(one);
+  const own = join(outside, 'own');
+  fs.writeFileSync(own, 'old');
+  fs.symlinkSync(outside, join(folder, 'folder'));
+  fs.symlinkSync(own, join(folder, 'file'));
+  fs.symlinkSync(join(outside, 'missing'), join(folder, 'dangling'));
+  fs.linkSync(own, join(folder, 'hard'));
+  const paths = ['../outside/own', own, 'a/../../outside/x', 'folder/own', 'file', 'dangling'];
+  const odd = ['a//b', '.', 'a\u001b', 'x (9 bytes) <==\n'].map((path) => listing(path));
+  for (const bad of [...paths.map((path) => listing(path)), ...odd, listing('f', 'f/g')])
+    await expect(writeFolder(folder, bad, true)).rejects.toMatchObject({
+      code: 'OUTPUT_UNWRITABLE',
+    });
+  await writeFolder(folder, listing('hard'), true);
+  expect([fs.readdirSync(outside), fs.readFileSync(own, 'utf8')]).toEqual([['own'], 'old']);
+});
