@@ -33,7 +33,9 @@ export async function loadProgram(
     bytes = new Uint8Array(await readFile(file));
   } catch (cause) {
     if (cause instanceof ProgramError) {
-      const hint = (await importsWasi(file)) ? '; run a WASI command with `anwansi exec`' : '';
+      const hint = (await importsWasi(file))
+        ? '; it was built for WASI: run a command with `anwansi exec`'
+        : '';
       throw rejected(program, { ...cause.detail, reason: `${cause.detail.reason}${hint}` });
     }
     const reason = `it cannot be read: ${systemReason(cause)}`;

@@ -15,15 +15,16 @@
  * Receipts are tied to modules by these bytes, so they never change: not here, not in the shim, and
  * not in `../linker/`. Other bytes need another `linkerVersion`, beside this one.
  */
-import { utf8 } from '../../protocol/brand.ts';
+import { sameBytes, utf8 } from '../../protocol/brand.ts';
 import { packForm } from '../../protocol/input/form.ts';
+import { ProgramError } from '../../protocol/wasm/error.ts';
 import { shownName } from '../../protocol/wasm/imports.ts';
 import { protocolLimits } from '../../protocol/wasm/limits.ts';
 import { packProgram } from '../../protocol/wasm/manifest.ts';
 import { moduleMagic } from '../../protocol/wasm/outline.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';
 import { packOutput } from '../program/output.ts';
-import { notWasi, tooLarge } from './error.ts';
+import { CommandError, notWasi, tooLarge } from './error.ts';
 import { type Guest, guestBodies, openGuest } from './guest.ts';
 import {
   call,
@@ -38,7 +39,9 @@ import {
   type CommandOrigin,
   type CommandSetting,
   combiners,
+  linkerVersion,
   packOrigin,
+  programOrigin,
   type SideFile,
 } from './origin.ts';
 import { isAddress, shimBodies, shimData } from './shim.ts';
@@ -84,8 +87,27 @@ export function linkCommand({ module, shim, setting, files }: CommandParts): Uin
   return packOrigin(program, module, setting, files);
 }
 
+/**
+ * What a reader's copy is to be compared with the program that ran: linked as that one claims to be.
+ * It stays as it is if the program claims nothing, or it cannot be linked.
+ * @throws CommandError if that would say nothing of the claim
+ */
+export function linkedAgain(module: Uint8Array, ran: Uint8Array, shim: Uint8Array): Uint8Array {
+  const origin = programOrigin(ran);
+  if (origin === null) return module;
+  if (origin.linker !== linkerVersion)
+    throw notWasi(`the job has version ${origin.linker} of the linker: update Anwansi to compare`);
+  if (sameBytes(module, ran)) throw notWasi('it is already linked: give the original module');
+  try {
+    return linkCommand({ module, shim, setting: origin, files: linkedFiles(ran, origin) });
+  } catch (error) {
+    if (error instanceof CommandError || error instanceof ProgramError) return module;
+    throw error;
+  }
+}
+
 /** The files in a program, where its origin says that they are: at the end of its data. */
-export function linkedFiles(program: Uint8Array, { files }: CommandOrigin): SideFile[] {
+function linkedFiles(program: Uint8Array, { files }: CommandOrigin): SideFile[] {
   let at = openModule(program).sections.get(11)?.end ?? 0;
   const backwards = files.toReversed().map(({ name, bytes }) => {
     const content = program.subarray(at - bytes, at);

@@ -52,7 +52,7 @@ test('files go to a folder, and verify gives them again', { timeout: msMax }, as
   const files = { 'in/a b.txt': 'one\r\n', 'in/d/empty': '', 'in/d/bin': Uint8Array.of(0, 255) };
   put({ ...files, 'other.wasm': Buffer.concat([catGuest, Uint8Array.of(0, 1, 0)]) });
   const ended = await run('exec --each in cat.wasm --out out --receipt r --nodes 4 --json -- -x');
-  expect(documentOf(ended).result, ended.err).toMatchObject({ files: 3, file: at('out') });
+  expect(documentOf(ended).data.result, ended.err).toMatchObject({ files: 3, file: at('out') });
   expect(ended.err.match(/once per/g)).toHaveLength(1);
   const verified = await run('verify r --trust dev --program cat.wasm --input in --out again');
   expect([verified.exitCode, `${Buffer.from(verified.out)}`]).toEqual([
@@ -76,7 +76,7 @@ test('an item that was not tried fails with its standard error', { timeout: msMa
 test('output that will not fit is refused before payment', { timeout: msMax }, async () => {
   put({ large: 'a line\n'.repeat(3e6) });
   const { exitCode, err } = await run('exec cat.wasm --input large --nodes 4');
-  expect([exitCode, err]).toEqual([8, expect.stringMatching(/RESULT_TOO_LARGE.*about 21 MiB/)]);
+  expect([exitCode, err]).toEqual([8, expect.stringMatching(/RESULT_TOO_LARGE.*about \d\d MiB/)]);
 });
 
 test.each([

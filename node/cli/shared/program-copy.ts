@@ -8,7 +8,8 @@ import { loadProgram } from '../../authoring/load-program.ts';
 import { openProject } from '../../authoring/project.ts';
 import { isFile, projectFile } from '../../authoring/project-folder.ts';
 import { KitError } from '../../program/error.ts';
-import { linkedAgain, readCommand } from '../../wasi/command.ts';
+import { readCommand, readShim } from '../../wasi/command.ts';
+import { linkedAgain } from '../../wasi/link.ts';
 import { programOrigin } from '../../wasi/origin.ts';
 import type { Context } from '../frame/command.ts';
 import type { ProgramCopy } from './audit-files.ts';
@@ -24,9 +25,8 @@ export async function programCopy(
   { resolvePath, output, signal }: Context,
 ): Promise<ProgramCopy> {
   const folder = resolvePath(name);
-  const origin = programOrigin(ran);
-  if (origin !== null && (await isFile(folder)))
-    return { name, bytes: await linkedAgain(await readCommand(folder, name), ran, origin) };
+  if (programOrigin(ran) !== null && (await isFile(folder)))
+    return { name, bytes: linkedAgain(await readCommand(folder, name), ran, await readShim()) };
   if (!existsSync(join(folder, projectFile))) {
     const { bytes, bundled } = await loadProgram(name, resolvePath);
     return { name, bytes: bundled && isSameExample(bytes, ran) ? ran : bytes };

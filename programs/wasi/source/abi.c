@@ -73,7 +73,7 @@ static u32 addWritten(Node *folder, Bytes *path, u32 index) {
 }
 
 static void addFiles(Bytes inputPath, Bytes extension, u32 index) {
-  Bytes path = {0}, output = standardOutput.data;
+  Bytes path = {0}, output = writtenOutput();
   u32 written = addWritten(&root, &path, index);
   if (output.length == 0 && (written || !setting()->isEach)) return;
   if (!setting()->isEach) put(&path, TEXT("stdout"));
@@ -102,6 +102,13 @@ static void renderFiles(Bytes *out, Bytes value) {
   }
 }
 
+static Bytes entryAround(Bytes output, u32 index) {
+  Bytes key = {0}, entry = {output.at - OUTPUT_HEAD, 0, OUTPUT_HEAD};
+  putIndex(&key, index), putSized(&entry, key);
+  put(&entry, (Bytes){(u8 *)&output.length, 4, 0});
+  return span(entry.at, output.at + output.length);
+}
+
 /* An item begins with a line: its index, and for the form `files` a space and its path. */
 EXPORT(u64, anw_map)(u32 parametersAt, u32 parametersLength, u32 itemAt, u32 itemLength) {
   u8 *parameters = inner(parametersAt), *item = inner(itemAt);
@@ -124,9 +131,9 @@ EXPORT(u64, anw_map)(u32 parametersAt, u32 parametersLength, u32 itemAt, u32 ite
   if (path.length) addFile(path, input);
   runCommand((Bytes){parameters, parametersLength, 0}, span(item, end), path);
 
-  Bytes output = standardOutput.data, key = {0};
+  Bytes output = writtenOutput();
   switch (setting()->combiner) {
-    case CONCAT: if (output.length) putIndex(&key, index), addEntry(key, output); break;
+    case CONCAT: return output.length ? fitting(entryAround(output, index)) : 0;
     case SUM: addWords(output); break;
     case JSON: addJson(output, index); break;
     case FILES: addFiles(path, extension, index);

@@ -11,8 +11,8 @@ typedef struct { Node *node; u64 offset; u32 rights, inherited; u16 flags; u8 is
 typedef struct { u32 at, length; } Part;
 typedef struct { u64 device, inode, type, links, size, accessed, modified, changed; } Status;
 
-Node root, standardOutput;
-static Node standardInput, standardError, nowhere;
+Node root;
+static Node standardInput, standardOutput, standardError, nowhere;
 /* /tmp and /dev. They are found, but not listed, and so no part of a result. */
 static Node temporary, devices;
 static Open *fds;
@@ -70,11 +70,16 @@ void addFile(Bytes path, Bytes content) {
   node->data = content, node->isWritten = 0;
 }
 
+Bytes writtenOutput(void) {
+  return span(standardOutput.data.at + OUTPUT_HEAD, standardOutput.data.at + standardOutput.data.length);
+}
+
 void openStandardFiles(Bytes input) {
   /* The arena gives zeros. */
   fds = (Open *)take(FD_COUNT * sizeof(Open));
   standardInput.type = REGULAR, standardInput.data = input;
   root.type = FOLDER, root.parent = &root;
+  reserve(&standardOutput.data, OUTPUT_HEAD), standardOutput.data.length = OUTPUT_HEAD;
   temporary = devices = root;
   attach(&nowhere, &devices, TEXT("null")), attach(&standardInput, &devices, TEXT("stdin"));
   attach(&standardOutput, &devices, TEXT("stdout")), attach(&standardError, &devices, TEXT("stderr"));
@@ -185,7 +190,7 @@ EXPORT(u32, fd_renumber)(u32 from, u32 to) {
 static u32 readAt(Open *open, Part *parts, u32 count, u64 offset, u32 *done) {
   if (open->node->type == FOLDER) return ISDIR;
   if (!(open->rights & READ)) return BADF;
-  Bytes data = open->node->data;
+  Bytes data = open->node->type == PIPE ? (Bytes){0} : open->node->data;
   u32 total = 0;
   for (; count-- && offset < data.length; parts++) {
     u32 left = data.length - offset, length = parts->length < left ? parts->length : left;
@@ -207,6 +212,8 @@ static u32 writeAt(Open *open, Part *parts, u32 count, u64 offset, u32 *done) {
     if (node == &standardError) keepError(part);
     else if (node == &standardOutput) {
       if ((u64)data->length + part.length > VALUE_MAX) failTooLarge();
+      /* A long output is mostly about as long as the input. */
+      if (data->length + part.length > PAGE) reserve(data, standardInput.data.length * 5 / 4);
       put(data, part);
     } else if (node != &nowhere) {
       if (offset > FILE_MAX || offset + part.length > FILE_MAX) return FBIG;
@@ -261,7 +268,7 @@ EXPORT(u32, fd_tell)(u32 fd, u64 *to) { return fd_seek(fd, 0, 1, to); }
 
 u32 readableBytes(u32 fd, u64 *count) {
   OPEN(open, fd);
-  u32 length = open->node->data.length;
+  u32 length = open->node->type == PIPE ? 0 : open->node->data.length;
   *count = open->offset < length ? length - open->offset : 0;
   return 0;
 }

@@ -1,7 +1,7 @@
 /* The arena, buffers that grow in it, and the memory as the command sees it. */
 #include "shim.h"
 
-enum { PAGES_MAX = 4096, SPARE_PAGES_MAX = 128 };
+enum { PAGES_MAX = 4096, SPARE_PAGES_MAX = 384 };
 
 static u32 grownPages, arena;
 /* Released buffers, by the logarithm of their room. Each begins with the address of the next. */
@@ -14,7 +14,7 @@ static u32 least(u32 a, u32 b) { return a < b ? a : b; }
 static int reaches(u64 end) {
   u32 pages = __builtin_wasm_memory_size(0), needed = (end + PAGE - 1) / PAGE;
   if (needed > PAGES_MAX) return 0;
-  if (needed > pages) __builtin_wasm_memory_grow(0, least(needed + 32 + needed / 8, PAGES_MAX) - pages);
+  if (needed > pages) __builtin_wasm_memory_grow(0, least(needed + 8 + needed / 8, PAGES_MAX) - pages);
   return 1;
 }
 
@@ -40,8 +40,10 @@ static int moveUp(u32 page) {
 EXPORT(u32, guest_grow)(u32 more) {
   u32 pages = guest_size(), wanted = pages + more;
   int fits = (u64)pages + more <= setting()->guestPagesMax;
+  /* The more there is to move, the further, so that moving stays a small part of the work. */
+  u32 spare = least(wanted / 2 + (arenaEnd() - BASE) / (PAGE / 8), SPARE_PAGES_MAX);
   if (fits && wanted * PAGE > outer((u8 *)BASE))
-    fits = moveUp(wanted + least(wanted + 16, SPARE_PAGES_MAX)) || moveUp(wanted);
+    fits = moveUp(wanted + spare) || moveUp(wanted + spare / 8) || moveUp(wanted);
   if (!fits) return lacksMemory = 1, -1;
   grownPages += more;
   return pages;

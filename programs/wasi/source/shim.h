@@ -65,6 +65,8 @@ _Noreturn void fail(Bytes text);
 _Noreturn void failTooLarge(void);
 
 /* files.c */
+/* Free bytes before the standard output, so that it becomes an entry of CONCAT without a copy. */
+enum { OUTPUT_HEAD = 16 };
 enum { PIPE = 0, FOLDER = 3, REGULAR = 4 };
 typedef struct Node {
   Bytes name, data;
@@ -74,7 +76,8 @@ typedef struct Node {
   u32 place, opened;
   u8 type, isWritten;
 } Node;
-extern Node root, standardOutput;
+extern Node root;
+Bytes writtenOutput(void);
 void openStandardFiles(Bytes input);
 void addFile(Bytes path, Bytes content);
 u32 readableBytes(u32 fd, u64 *count);

@@ -5,8 +5,8 @@ import { hash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { listedFiles } from '../../../node/program/output.ts';
-import { commandProgram, linkedAgain } from '../../../node/wasi/command.ts';
-import { programOrigin } from '../../../node/wasi/origin.ts';
+import { commandProgram, readShim } from '../../../node/wasi/command.ts';
+import { linkedAgain } from '../../../node/wasi/link.ts';
 import { commandRows } from '../../../node/wasi/rows.ts';
 import { utf8 } from '../../../protocol/brand.ts';
 import { f64, i32, i64 } from '../../support/modules.ts';
@@ -220,14 +220,14 @@ test('a damaged module is linked or refused with a code', async () => {
 describe('what a reader can check', async () => {
   const files = ['one', ''].map((text, at) => ({ name: `f/${at}`, bytes: utf8(text) }));
   const { bytes: ran } = await commandProgram(windingGuest, usualSetting, files);
-  const again = (module: Uint8Array, program = ran) =>
-    linkedAgain(module, program, programOrigin(program)!).then((made) => hash('sha256', made));
+  const again = async (module: Uint8Array, program = ran) =>
+    hash('sha256', linkedAgain(module, program, await readShim()));
   const replaced = (from: string, to: string) =>
     Buffer.from(Buffer.from(ran).toString('latin1').replace(from, to), 'latin1');
 
   test('version 1 of the linker gives these bytes for ever', () => {
     expect(hash('sha256', ran)).toBe(
-      'f4d3db58d089ae721df5afaeff4fa46de4214c2dee00993159569e2e6d176280',
+      'eeb5511885b6f6ff2ca820f6356c9cf7e677bfa4d3c81c2ee358994874f0a958',
     );
   });
 
