@@ -358,15 +358,17 @@ function drawing(stream: TextStream): Progress {
 
 function listing(stream: TextStream): Progress {
   let last = '';
+  let lastLine = '';
   let dueMs = 0;
   const show = (view: ProgressView): void => {
     const accepted = view.lanes.filter((lane) => lane.accepted).length;
     const stage = `${view.state} ${accepted} ${view.guess}`;
     const { work, elapsedMs } = view;
-    if (stage === last && (work === undefined || elapsedMs < dueMs)) return;
-    last = stage;
+    const text = progressLine(view);
+    if (stage === last && (work === undefined || elapsedMs < dueMs || text === lastLine)) return;
+    [last, lastLine] = [stage, text];
     dueMs = elapsedMs + Math.min(Math.max(elapsedMs, lineMsMin), lineMsMax);
-    stream.write(`${progressLine(view)}\n`);
+    stream.write(`${text}\n`);
   };
   return { show, clear: () => {}, end: () => {} };
 }

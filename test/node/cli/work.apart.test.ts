@@ -1,7 +1,12 @@
 // Goal: long work shows its bytes, items and the time left; short work shows nothing.
 // Method: an input that takes its time on a faked clock; the real display on a stream of the test.
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { openOutput, progressLine, renderProgress } from '../../../node/cli/frame/output.ts';
+import {
+  openOutput,
+  progressLine,
+  renderProgress,
+  startProgress,
+} from '../../../node/cli/frame/output.ts';
 import { executionWork, shortWorkMs, shownInput } from '../../../node/cli/print/work.ts';
 import { type JobInput, memoryFile, type ReadInput } from '../../../node/program/input.ts';
 
@@ -61,6 +66,28 @@ test.each([false, true])('on a terminal it is a bar that goes again (fails: %s)'
       '  input     ████████████░░░░░░░░░░░░  150 of 300 MB, 50 items\n\x1b[2A\x1b[0J',
   );
   expect(written.endsWith('\x1b[2A\x1b[0J')).toBe(true);
+});
+
+test('work that has not moved is not listed again', () => {
+  const lines: unknown[] = [];
+  const progress = startProgress({ write: (line) => lines.push(line) }, false);
+  for (const [elapsedMs, share] of [
+    [3e3, 0],
+    [1e4, 0],
+    [1e5, 0],
+    [2e5, 0.5],
+  ] as const) {
+    const work = executionWork({ items: 10, inputBytes: 0, share, isSteady: false, elapsedMs });
+    const nothing = { lanes: [], bound: null, guess: null, awaited: null };
+    progress.show({
+      state: 'running',
+      elapsedMs,
+      subtasks: { done: 0, total: 0 },
+      work,
+      ...nothing,
+    });
+  }
+  expect(lines).toEqual(['running, 0 of 10 items\n', 'running, 5 of 10 items\n']);
 });
 
 test('an execution tells the time left only where its items are counted', () => {
