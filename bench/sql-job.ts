@@ -1,0 +1,132 @@
+/** Measure `anwansi sql` on a large CSV file, as a process, against the `sqlite3` shell. */
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { readdirSync, readFileSync } from 'node:fs';
+import { mkdtemp, open, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import type { Benchmark, Effort, Row } from './benchmark.ts';
+import { growthRow, paired, processor, spread, type Taken, take, wall } from './measure.ts';
+
+const megabyte = 1_000_000;
+const sizesMb = [30, 300];
+const groupCount = 50;
+const commandMsMax = 900_000;
+/** Milliseconds between two looks at the memory of a command. */
+const lookMs = 100;
+const main = fileURLToPath(new URL('../node/anwansi.mjs', import.meta.url));
+
+const queryOf = (table: string): string =>
+  `select g, count(*), avg(x) from ${table} group by g order by g`;
+
+type Ended = { readonly output: string; readonly peakMb: number };
+
+async function run(effort: Effort): Promise<readonly Row[]> {
+  if (spawnSync('sqlite3', ['-version']).status !== 0)
+    throw new Error('the sqlite3 shell is needed: apt-get install sqlite3');
+  const folder = await mkdtemp(join(tmpdir(), 'anwansi-bench-'));
+  try {
+    const rows: Row[] = [];
+    const costs: [number, number][] = [];
+    for (const size of sizesMb) {
+      await writeTable(join(folder, 'big.csv'), size * megabyte);
+      const ours: Taken<Ended>[] = [];
+      const theirs: Taken<Ended>[] = [];
+      for (let left = effort.runs(3); left > 0; left--) {
+        const shell = ['-csv', ':memory:', '.import big.csv big', queryOf('big')];
+        theirs.push(await take(() => command('sqlite3', shell, folder)));
+        const words = [main, 'sql', queryOf("'big.csv'"), '--nodes', '4', '--format', 'csv'];
+        ours.push(await take(() => command(process.execPath, words, folder)));
+        checkSame(ours.at(-1)!.value.output, theirs.at(-1)!.value.output);
+      }
+      const row = (what: string, unit: string, of: (taken: typeof ours) => number[]): Row =>
+        paired(`${size} MB, ${what}`, unit, of(ours), { name: 'sqlite3', values: of(theirs) });
+      rows.push(
+        row('wall time', 'ms', wall),
+        row('processor time', 'ms', processor),
+        row('peak memory of all processes', 'MB', (taken) =>
+          taken.map(({ value }) => value.peakMb),
+        ),
+      );
+      costs.push([size, spread(wall(ours)).median]);
+    }
+    return [...rows, growthRow('wall time, as the file grows', costs)];
+  } finally {
+    await rm(folder, { recursive: true, force: true });
+  }
+}
+
+/** Rows of about 48 bytes: a number, a group, an amount, a date and a text. */
+async function writeTable(path: string, bytes: number): Promise<void> {
+  const file = await open(path, 'w');
+  try {
+    let state = 1;
+    const below = (end: number): number => {
+      state = (state * 48_271) % 2_147_483_647;
+      return state % end;
+    };
+    let written = (await file.write('id,g,x,day,note\n')).bytesWritten;
+    for (let id = 0; written < bytes; ) {
+      const lines = Array.from({ length: 10_000 }, () => {
+        const [group, amount] = [`g${below(groupCount)}`, (below(100_000) / 100).toFixed(2)];
+        return `${id++},${group},${amount},2024-01-${10 + below(19)},note number ${below(100_000)}\n`;
+      });
+      written += (await file.write(lines.join(''))).bytesWritten;
+    }
+  } finally {
+    await file.close();
+  }
+}
+
+async function command(program: string, words: readonly string[], cwd: string): Promise<Ended> {
+  const child = spawn(program, words, { cwd, timeout: commandMsMax });
+  let [output, errors, peakBytes] = ['', '', 0];
+  child.stdout.on('data', (text: Buffer) => (output += text));
+  child.stderr.on('data', (text: Buffer) => (errors += text));
+  const looks = setInterval(() => {
+    peakBytes = Math.max(peakBytes, residentBytes(String(child.pid)));
+  }, lookMs);
+  const [code] = await once(child, 'close').finally(() => clearInterval(looks));
+  if (code !== 0) throw new Error(`${program} ended with ${code}: ${errors}`);
+  return { output, peakMb: peakBytes / megabyte };
+}
+
+/** Of a process and all its descendants, on Linux. Pages that they share count for each. */
+function residentBytes(pid: string): number {
+  try {
+    const own = /^VmRSS:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'));
+    return readdirSync(`/proc/${pid}/task`)
+      .flatMap(
+        (task) => readFileSync(`/proc/${pid}/task/${task}/children`, 'utf8').match(/\d+/g) ?? [],
+      )
+      .reduce((sum, child) => sum + residentBytes(child), Number(own?.[1] ?? 0) * 1024);
+  } catch {
+    return 0; // It has just ended.
+  }
+}
+
+/** The shell adds floats, so its averages may differ in their last digits. */
+function checkSame(ours: string, theirs: string): void {
+  const [found, expected] = [ours, theirs].map((text) =>
+    text
+      .split(/\r?\n/)
+      .filter((line) => /^g\d/.test(line))
+      .map((line) => line.split(',')),
+  ) as [string[][], string[][]];
+  const isSame = ([group, count, mean]: string[], at: number): boolean => {
+    const other = found[at] ?? [];
+    return (
+      group === other[0] && count === other[1] && Math.abs(Number(mean) - Number(other[2])) < 1e-6
+    );
+  };
+  if (found.length !== groupCount || expected.length !== groupCount || !expected.every(isSame))
+    throw new Error(`the results differ:\n${ours}\n${theirs}`);
+}
+
+export const sqlJob: Benchmark = {
+  name: 'sqlJob',
+  question:
+    'How long does SQL take from a CSV file to a verified result on four seats, against the sqlite3 shell that imports the file into memory and queries it?',
+  run,
+};
