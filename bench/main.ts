@@ -21,6 +21,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   executor: async () => (await import('./executor.ts')).executor,
   metering: async () => (await import('./metering.ts')).metering,
   languages: async () => (await import('./languages.ts')).programLanguages,
+  commands: async () => (await import('./commands.ts')).commands,
   hostile: async () => (await import('./hostile.ts')).hostile,
   processes: async () => (await import('./processes.ts')).processes,
   errors: async () => (await import('./errors.ts')).errorRates,

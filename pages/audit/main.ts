@@ -13,13 +13,17 @@ import { foldAndRender } from '../../node/browser/executor.ts';
 import { readInputCopy } from '../../node/client/input-copy.ts';
 import { memoryFile } from '../../node/program/input.ts';
 import { savedText } from '../../node/saved-text.ts';
+import { linkedAgain } from '../../node/wasi/link.ts';
+import { moduleBytesMax } from '../../node/wasi/module.ts';
+import shim from '../../programs/wasi/shim-1.wasm';
 import { hex, sameBytes, utf8 } from '../../protocol/brand.ts';
+import { tryDecode } from '../../protocol/codec/codec.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
-import { programBytesMax } from '../../protocol/params.ts';
 import { isAnswerProof } from '../../protocol/receipt/answer-proof.ts';
 import { auditReceipt, concludeAudit } from '../../protocol/receipt/audit.ts';
 import { TrustError } from '../../protocol/receipt/error.ts';
 import { proofKindOf } from '../../protocol/receipt/kind.ts';
+import { receiptCodec } from '../../protocol/receipt/receipt.ts';
 import { auditStateProof } from '../../protocol/receipt/state-audit.ts';
 import {
   devTrust,
@@ -80,7 +84,7 @@ async function takeFile(file: File, given: Copies, as?: keyof Copies): Promise<s
   const start = new Uint8Array(await file.slice(0, trustTextLengthMax + 1).arrayBuffer());
   const isProgram = sameBytes(start.subarray(0, moduleMagic.length), moduleMagic);
   if (as === 'program' || (as === undefined && isProgram)) {
-    if (!isProgram || file.size > programBytesMax) return 'is no built program (.wasm)';
+    if (!isProgram || file.size > moduleBytesMax) return 'is no built program (.wasm)';
     given.program = file;
     return null;
   }
@@ -160,7 +164,9 @@ async function reportOf(name: string, bytes: Uint8Array, given: Copies): Promise
       bytes,
       given.input.map((file) => memoryFile(file.name, file)),
     ));
-  const program = given.program && new Uint8Array(await given.program.arrayBuffer());
+  const module = given.program && new Uint8Array(await given.program.arrayBuffer());
+  const ran = module && tryDecode(receiptCodec, bytes)?.program;
+  const program = module && ran ? linkedAgain(module, ran, shim) : module;
   const found = auditReceipt(bytes, believed, { ...clock, input, program });
   const fold = await foldAndRender(found.work, { workerSource });
   return receiptReport(found, concludeAudit(found, { fold }), name, {

@@ -257,7 +257,7 @@ describe('a failure in the sandbox', () => {
     );
   });
 
-  test('is a line without control characters, at most 200 letters long', async () => {
+  test('is a line without control characters, with the names cut short', async () => {
     const raw = [named([[2, '\u001b[31mred\n\u202eevil'.padEnd(5_000, 'x')]])];
     const line = (await said(op.unreachable, { raw }))!;
     expect(line).toMatch(/^anw_map trapped: unreachable in +\[31mred +evilx+$/);
