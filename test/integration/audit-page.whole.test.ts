@@ -34,8 +34,8 @@ import { scene } from '../support/receipt-scene.ts';
 import { fixtures } from '../support/released.ts';
 import { renewalScene } from '../support/renewal-scene.ts';
 
-/** Bytes of the page, compressed, with the readers of all inputs, also of Parquet, and the parser of SQL. */
-const pageBytesMax = 280 * 1000;
+/** Bytes of the page, compressed, with the readers of all inputs, the parser of SQL and the linker of commands. */
+const pageBytesMax = 310 * 1000;
 
 const patience = { timeout: 20_000 };
 
