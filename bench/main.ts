@@ -14,6 +14,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   traffic: async () => (await import('./traffic.ts')).traffic,
   receipt: async () => (await import('./receipts.ts')).receipts,
   wordcount: async () => (await import('./wordcount.ts')).wordcount,
+  sqlJob: async () => (await import('./sql-job.ts')).sqlJob,
   items: async () => (await import('./items.ts')).items,
   accept: async () => (await import('./accept.ts')).accept,
   state: async () => (await import('./state.ts')).state,
