@@ -89,7 +89,7 @@ export function utf8Text(bytes: Uint8Array): string | null {
 /** A stranger's text on one line, with its invisible characters written out. */
 export function oneLine(text: string): string {
   return text.replace(
-    /[\p{C}\u2028\u2029]/gu,
+    /[\p{C}\p{Default_Ignorable_Code_Point}]|[^\P{Z} ]/gu,
     (character) => `\\u{${character.codePointAt(0)!.toString(16)}}`,
   );
 }

@@ -26,7 +26,7 @@ export async function readInputCopy(
   try {
     const sql = sqlQuestionOf(receipt.program, parameters);
     const copy =
-      sql === null ? filesInput(files) : (await import('../sql/job.ts')).sqlInputCopy(sql, files);
+      sql === null ? filesInput(files) : (await import('../sql/copy.ts')).sqlInputCopy(sql, files);
     const read = await copy.read(
       { program: receipt.program, parameters, signal },
       async ({ bytes }) => {

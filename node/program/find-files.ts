@@ -34,7 +34,8 @@ export async function findFiles(
     const own = found === null ? await matches(path) : await filesBelow(path, path, []);
     if (own.length === 0)
       throw new ClientError({ code: found ? 'INPUT_IS_DIRECTORY' : 'INPUT_NOT_FOUND', path });
-    for (const file of own.sort((a, b) => (a.name < b.name ? -1 : 1))) files.push(file);
+    for (const file of own.sort((a, b) => (a.name < b.name ? -1 : 1)))
+      files.push({ ...file, isFound: true });
   }
   if (!mayBeEmpty && files.every(({ bytes }) => bytes === 0))
     throw new ClientError({ code: 'INPUT_EMPTY', path: pathsOf(files) });

@@ -17,6 +17,8 @@ export type InputFile = {
   readonly path: string;
   /** Its path below the folder that was given, with slashes; the base name of a single file. */
   readonly name: string;
+  /** Whether it was found in a folder or by a pattern, and not named itself. */
+  readonly isFound?: boolean;
   /** Null for a stream. */
   readonly bytes: number | null;
   readonly open: (signal?: AbortSignal) => AsyncIterable<Uint8Array>;

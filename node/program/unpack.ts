@@ -64,14 +64,15 @@ export async function peeked(
 }
 
 /** That of browsers refuses a file of several members, as bgzip and `cat` make them. */
-function gzipStream(): DecompressionStream {
+async function* gunzip(pieces: Pieces): Pieces {
   const builtIn = globalThis.process?.getBuiltinModule;
-  if (builtIn === undefined) return new DecompressionStream('gzip');
+  if (builtIn === undefined) return yield* webGunzip(pieces);
   const stream = builtIn('node:zlib').createGunzip({ chunkSize: pieceBytes });
-  return builtIn('node:stream').Duplex.toWeb(stream) as DecompressionStream;
+  // An error of either ends the loop over the stream.
+  yield* builtIn('node:stream').pipeline(pieces, stream, () => undefined);
 }
 
-async function* gunzip(pieces: Pieces): Pieces {
+async function* webGunzip(pieces: Pieces): Pieces {
   const source = new ReadableStream({
     pull: async (controller) => {
       const next = await pieces.next();
@@ -80,7 +81,7 @@ async function* gunzip(pieces: Pieces): Pieces {
     },
     cancel: async () => void (await pieces.return()),
   });
-  const reader = source.pipeThrough<Uint8Array>(gzipStream()).getReader();
+  const reader = source.pipeThrough<Uint8Array>(new DecompressionStream('gzip')).getReader();
   try {
     for (let next = await reader.read(); !next.done; next = await reader.read()) yield next.value;
   } finally {

@@ -1,6 +1,6 @@
-/** Makes a job of a query and its files, and compares a reader's own files with the job of a receipt. */
+/** Makes a job of a query and its files. */
 
-import { joinBytes, sameBytes, utf8 } from '../../protocol/brand.ts';
+import { joinBytes, utf8 } from '../../protocol/brand.ts';
 import { InputError } from '../../protocol/input/error.ts';
 import { lineEnds } from '../../protocol/input/text.ts';
 import {
@@ -10,14 +10,13 @@ import {
   itemCountMax,
   programBytesMax,
 } from '../../protocol/params.ts';
-import { type InputFile, type InputOf, type JobInput, pathsOf } from '../program/input.ts';
+import { type InputFile, type JobInput, pathsOf } from '../program/input.ts';
 import { SqlError } from './error.ts';
 import { type Columns, checkColumn } from './input/columns.ts';
 import { type ReadTable, readTable, type TableOptions } from './input/read-table.ts';
 import { withTables } from './linked-tables.ts';
 import { planQuery, type SqlPlan } from './plan.ts';
-import { parseQuery, type SqlQuery, whyUnsplittable } from './query.ts';
-import type { SqlQuestion } from './question.ts';
+import { type SqlQuery, whyUnsplittable } from './query.ts';
 import { type LinkedTable, sqlTypes } from './table.ts';
 
 /** A table of a query, with its files. */
@@ -76,7 +75,7 @@ function bytesOf(files: readonly InputFile[]): number {
   return files.reduce((sum, { bytes }) => sum + (bytes ?? Number.POSITIVE_INFINITY), 0);
 }
 
-async function smallTable(
+export async function smallTable(
   { name, files }: SqlSource,
   options: TableOptions,
   signal: AbortSignal | undefined,
@@ -92,7 +91,7 @@ async function smallTable(
   return { name, columns: read.columns.typed(), rows: joinBytes(items), read };
 }
 
-function sqlInput(
+export function sqlInput(
   query: SqlQuery,
   { name, files }: SqlSource,
   linked: readonly SmallTable[],
@@ -168,66 +167,6 @@ function checkTables(
     return (tally && checkColumn(tally, use)) ?? [];
   });
   return [...tables.flatMap(({ read }) => read?.notes ?? []), ...warnings];
-}
-
-/**
- * A reader's files as the input of the job. Those that give a linked table are taken for it.
- * Reading it throws SqlError unless they have the titles and types that the job says.
- */
-export function sqlInputCopy(question: SqlQuestion, given: readonly InputFile[]): JobInput {
-  const read: JobInput['read'] = async (job, keep) => {
-    const options = knownOptions(question.options);
-    if (question.query === null || options === null)
-      throw new SqlError('SQL_TABLE', 'the job is not one that this version makes of a query');
-    let files = given;
-    const notes: string[] = [];
-    for (const table of question.linked) {
-      const own = await filesOfTable(table, given, options, job);
-      files = files.filter((file) => !own.includes(file));
-      notes.push(
-        own.length === 0
-          ? `${table.name} was not compared`
-          : `${table.name} is the same as ${pathsOf(own)}`,
-      );
-    }
-    const source = { name: question.input.name, files };
-    if (files.length === 0) throw new SqlError('SQL_TABLE', `no file was given for ${source.name}`);
-    const own = await sqlInput(parseQuery(question.query), source, question.linked, options).read(
-      job,
-      keep,
-    );
-    if (!sameBytes(own.parameters, job.parameters))
-      throw new SqlError(
-        'SQL_TABLE',
-        `${pathsOf(files)} has other column titles or types than the table of the job`,
-      );
-    return { ...own, notes: [...notes, ...own.notes] };
-  };
-  return { files: given, read };
-}
-
-/** The file, or the files of one folder, that give a linked table; none if no such were given. */
-async function filesOfTable(
-  { name, columns, rows }: LinkedTable,
-  given: readonly InputFile[],
-  options: TableOptions,
-  { signal }: InputOf,
-): Promise<readonly InputFile[]> {
-  const rootOf = (file: InputFile): string => file.path.slice(0, -file.name.length);
-  const folders = [...new Set(given.map(rootOf))].map((root) =>
-    given.filter((file) => rootOf(file) === root),
-  );
-  for (const files of [...given.map((file) => [file]), ...folders]) {
-    const own = await smallTable({ name, files }, options, signal).catch(() => null);
-    signal?.throwIfAborted();
-    if (
-      own !== null &&
-      sameBytes(own.rows, rows) &&
-      JSON.stringify(own.columns) === JSON.stringify(columns)
-    )
-      return files;
-  }
-  return [];
 }
 
 /** The options in a stranger's parameters; null unless they are such as a user can give. */

@@ -182,7 +182,7 @@ function facts(rows: readonly Fact[]): HTMLElement {
       'dd',
       {},
       element('span', { className: doubtful ? 'doubtful' : '' }, visible(text)),
-      ...details.map((one) => element('div', { className: 'hint' }, one)),
+      ...details.map((one) => element('div', { className: name === 'Query' ? '' : 'hint' }, one)),
     ),
   ]);
   return element('dl', {}, ...cells);

@@ -3,8 +3,11 @@
 import { type RunEvent, runJob } from '../../node/client/run.ts';
 import { runSql, type SqlRequest } from '../../node/client/sql.ts';
 import { threadExecutor } from '../../node/executor/thread.ts';
+import { memoryFile } from '../../node/program/input.ts';
 import { foldWork, type SettledReceipt, settleReceipt } from '../../node/program/result.ts';
+import { SqlError } from '../../node/sql/error.ts';
 import { parseQuery } from '../../node/sql/query.ts';
+import { filesNamed } from '../../node/sql/table-files.ts';
 import { concatBytes, utf8 } from '../../protocol/brand.ts';
 import { portableKeys, portableSuite } from '../../protocol/crypto/signature.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
@@ -114,16 +117,24 @@ async function guess({
   return fold.kind === 'rendered' ? fold.result : null;
 }
 
-/** A table is the file of its name, with or without its ending; the only table is all files. */
+/** A table is the files of its name or pattern, or the one that has its name before an ending. */
 function sqlRequest({ query, files }: Extract<PageWork, { readonly query: string }>): SqlRequest {
   const { tables: names } = parseQuery(query);
   const sorted = files.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  const all = sorted.map((file) => memoryFile(file.name, file));
   const tables = names.map((table) => {
-    const wanted = table.split('/').at(-1)!.toLowerCase();
-    const own = sorted.filter(({ name }) =>
-      [name, name.split('.')[0]!].some((one) => one.toLowerCase() === wanted),
+    if (names.length === 1 && files.length === 1) return [table, files] as const;
+    const named = filesNamed(table, all);
+    const own = named.length > 0 ? named : filesNamed(`${table}.*`, all);
+    const isShared = names.some(
+      (other) => other !== table && other.split('/').at(-1) === table.split('/').at(-1),
     );
-    return [table, own.length === 0 && names.length === 1 ? sorted : own] as const;
+    if (isShared || (named.length === 0 && own.length > 1))
+      throw new SqlError(
+        'SQL_TABLE',
+        `the names of the chosen files do not tell which is ${table}`,
+      );
+    return [table, own.map((file) => sorted[all.indexOf(file)]!)] as const;
   });
   const engine = Uint8Array.from(atob(sqlEngineText), (character) => character.charCodeAt(0));
   return { query, tables: Object.fromEntries(tables), engine };

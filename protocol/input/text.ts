@@ -125,7 +125,8 @@ export class TextReader {
     let from = text.indexOf(carriageReturn);
     if (from < 0) return text.subarray(skipped);
     mark('X106');
-    const lines = text.slice();
+    // The slice of a Node Buffer would be no copy.
+    const lines = new Uint8Array(text);
     let to = from;
     for (; from < text.length; from++) {
       const byte = text[from]!;

@@ -177,7 +177,7 @@ describe('real files', () => {
     [
       'a folder of several formats',
       () => {
-        put('parts/_SUCCESS', '');
+        put('parts/_committed_1', '{"added":[]}');
         put(
           'parts/2013/a.csv',
           Papa.unparse(weather.slice(0, 900), { columns: fields.toReversed() }),
@@ -214,9 +214,12 @@ describe('real files', () => {
     );
     expect([both.exitCode, both.out]).toEqual([
       0,
-      expect.stringContaining(`a is the same as ${airports}`),
+      expect.stringContaining(`the table a is ${airports}`),
     ]);
-    expect((await told(flights)).out).toContain('a was not compared');
+    expect(await told(flights)).toMatchObject({
+      exitCode: 5,
+      out: expect.stringContaining('give that one too'),
+    });
     const moved = put('moved.csv', readFileSync(airports, 'utf8').replace(',TX,', ',CA,'));
     expect((await told(moved, flights)).exitCode).toBe(5);
   });
@@ -253,6 +256,36 @@ describe('a receipt', () => {
     ])
       expect(await exitCodeFor(other), other).toBe(5);
     expect((await told('--input', 'pay.csv', '--reexecute', '1')).out).toMatch(/^run again /m);
+  });
+
+  test('is not compared with tables that are swapped, forged or hidden', async () => {
+    const [a, b] = [put('y/a.csv', 'k,x\n1,10\n2,20\n'), put('y/b.csv', 'k,x\n1,7\n')];
+    const forged = put('forged.csv', 'k,x\n1,8\n');
+    const exitCodeOf = async (query: string, tables: readonly string[], ...copies: string[]) => {
+      await rowsOf(query, ...tables.flatMap((one) => ['--table', one]), '--receipt', 'y.receipt');
+      return (await anwansi(['verify', 'y.receipt', '--trust', 'dev', '--input', ...copies]))
+        .exitCode;
+    };
+    const join = "select sum(l.x - r.x) from 'a.csv' l join 'b.csv' r using (k)";
+    expect(await exitCodeOf(join, [`a.csv=${a}`, `b.csv=${b}`], 'y')).toBe(0);
+    expect(await exitCodeOf(join, [`a.csv=${b}`, `b.csv=${a}`], a, b)).toBe(5);
+    expect(await exitCodeOf(join, [`a.csv=${a}`, `a.csv=${b}`, `b.csv=${forged}`], a, b)).toBe(5);
+    const hiding = 'with x as (select * from notes) select sum(x) from t';
+    expect(await exitCodeOf(hiding, [`t=${a}`, `notes=${b}`], 'y')).toBe(5);
+    const twice = "select count(*) from 'y/*.csv' join 'y/b.csv' using (k)";
+    expect(await exitCodeOf(twice, [], 'y')).toBe(0);
+  });
+
+  test('shows what is invisible in a query', async () => {
+    await rowsOf(
+      "select count(*) -- it's all\n\tfrom 'pay.csv' where k <> 'a\u034f\u00a0\t\n'",
+      '--receipt',
+      'i.receipt',
+    );
+    const { out } = await anwansi(['verify', 'i.receipt', '--trust', 'dev']);
+    expect(out).toContain(
+      "it's all\n              from 'pay.csv' where k <> 'a\\u{34f}\\u{a0}\\u{9}\\u{a}'\n",
+    );
   });
 
   test('does not show a query whose statements did not run', async () => {

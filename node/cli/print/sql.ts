@@ -34,8 +34,14 @@ function withoutQuery(parameters: string): string {
   return parameters.replace(/"query"\s*:\s*"(?:[^"\\]|\\.)*"/g, '"query":…');
 }
 
+/** Within quotes a line end is a part of a text, and is written out like any invisible character. */
 function linesOf(query: string): string[] {
-  return query.trim().replaceAll('\t', '  ').split(/\r?\n/);
+  const lines = [''];
+  const tokens = /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--[^\r\n]*|\/\*[\s\S]*?\*\/|\r?\n|[\s\S]/g;
+  for (const [token] of query.trim().matchAll(tokens))
+    if (/^\r?\n$/.test(token)) lines.push('');
+    else lines[lines.length - 1] += token === '\t' ? '  ' : token;
+  return lines;
 }
 
 /** The same in a JSON document. */

@@ -10,6 +10,7 @@ import { type SqlJob, type SqlSource, sqlFuel, sqlJob } from '../../sql/job.ts';
 import { parseQuery } from '../../sql/query.ts';
 import { readSqlResult } from '../../sql/result.ts';
 import { type SqlType, sqlTypes } from '../../sql/table.ts';
+import { dataFiles } from '../../sql/table-files.ts';
 import { oneLine } from '../../text.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes, usageError } from '../frame/error.ts';
@@ -159,10 +160,7 @@ async function sourcesOf(
   );
   for (const name of tables) {
     const found = await findFiles(readable.filter((_, at) => named[at]!.name === name));
-    // Spark and Hive put files such as _SUCCESS and _metadata beside the data.
-    const data = found.filter(
-      (file) => !/(^|\/)_(SUCCESS|(common_)?metadata|(started|committed)_)/.test(file.name),
-    );
+    const data = dataFiles(found);
     const files = data.length > 0 ? data : found;
     await checkApart(
       targets,

@@ -45,6 +45,10 @@ export class Columns {
   readonly all: ColumnTally[] = [];
   /** Whether a later row of the same file may bring a new column. */
   mayGrow = false;
+  /** A number such as 1.234 in a file that shows no decimal sign, and whether any has decimal commas. */
+  doubtful: NamedCell | null = null;
+  hasCommas = false;
+  readonly #spelt = new Map<string, number>();
   readonly #places = new Map<string, number>();
   readonly #given: ReadonlyMap<string, SqlType>;
 
@@ -54,12 +58,23 @@ export class Columns {
 
   /** The place of each title of a file in the rows. New ones are appended, doubled ones numbered. */
   placesOf(titles: readonly string[]): number[] {
-    const taken = new Set<string>();
+    const taken = new Set<number | undefined>();
+    const free = (place: number | undefined): number | undefined => {
+      if (taken.has(place)) return undefined;
+      taken.add(place);
+      return place;
+    };
+    // `t` and `T` keep their places, in whichever order they come again.
+    const known = titles.map((title) => free(this.#spelt.get(title)));
     return titles.map((title, at) => {
       let name = title.trim().normalize('NFC') || `column${at + 1}`;
-      while (taken.has(keyOf(name))) name = `${name}_${at + 1}`;
-      taken.add(keyOf(name));
-      return this.#place(name);
+      let place = known[at] ?? free(this.#place(name));
+      while (place === undefined) {
+        name = `${name}_${at + 1}`;
+        place = free(this.#place(name));
+      }
+      if (title.trim() !== '' && !this.#spelt.has(title)) this.#spelt.set(title, place);
+      return place;
     });
   }
 
@@ -109,7 +124,11 @@ export function checkColumn(column: ColumnTally, use: ColumnUse): string | null 
       text ?? column.code ?? huge!,
       `which has numbers such as ${JSON.stringify(rewritten.text)}: ${remedy}`,
     );
-  if (text === null) return null;
+  const code = column.code ?? huge;
+  if (text === null)
+    return code === null || use === 'plain'
+      ? null
+      : said(code, 'so it is text, and is compared and ordered as text; for numbers, add --type');
   if (use === 'arithmetic' || (use === 'order' && isMostlyNumbers))
     return refuse(text, `which the query takes for numbers: ${remedy}`);
   return isMostlyNumbers ? said(text, 'so all of it is read as text') : null;

@@ -9,7 +9,7 @@ import { type ColumnTally, fits64Bits, missingWord, type NamedCell } from './col
 import type { RowSource, SourceOptions } from './source.ts';
 
 const [tab, lineFeed, blank, minus, point, zero, nine] = [9, 10, 32, 45, 46, 48, 57];
-const [semicolon, backslash] = [59, 92];
+const [comma, semicolon, backslash] = [44, 59, 92];
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 const plainNumber = /^-?\d+(\.\d+)?([eE][+-]?\d{1,3})?$/;
 
@@ -44,6 +44,9 @@ class RowScanner {
   readonly #isPadded: boolean;
   readonly #hasSemicolons: boolean;
   #sign: DecimalSign | null;
+  /** The first number such as 1.234, while no other has shown the decimal sign. */
+  #doubtful: NamedCell | null = null;
+  readonly #hasCommaCells: boolean;
   #totals: RecordFilter | null;
   #totalsBytes = 0;
   #header: Uint8Array | null = null;
@@ -68,12 +71,10 @@ class RowScanner {
     this.#isPadded = titles.length > 1 && titles.slice(1).every((title) => title.startsWith(' '));
     this.#isRebuilt = this.#isPadded || this.#places.some((place, at) => place !== at);
     this.#hasSemicolons = reader.separator() === semicolon;
+    this.#hasCommaCells = reader.separator() === comma;
     const numbers = data.flatMap((row) => row.filter((_, at) => this.#isNumeric[at]));
     this.#sign = decimal ?? numbers.map(clearSign).find((sign) => sign !== null) ?? null;
     this.#totals = new RecordFilter(layout, { action: 'report', plain: [], keepsTotals: false });
-    const doubtful = numbers.find((cell) => /^-?[1-9]\d{0,2}\.\d{3}$/.test(cell));
-    if (this.#sign === null && this.#hasSemicolons && doubtful !== undefined)
-      options.note(`${doubtful} is read with three decimals; if it has none, add --decimal comma`);
     const line = layout.lines[layout.header ?? 0]!;
     if (layout.doubtful !== null)
       options.note(
@@ -109,6 +110,19 @@ class RowScanner {
   }
 
   finish(): void {
+    const { columns, note } = this.#options;
+    const doubtful = this.#sign === null && !this.#hasCommaCells ? this.#doubtful : null;
+    columns.doubtful ??= doubtful;
+    columns.hasCommas ||= this.#sign === ',';
+    if (columns.doubtful !== null && columns.hasCommas) {
+      const { place, text } = columns.doubtful;
+      throw new SqlError(
+        'SQL_CELL',
+        `${place} has "${text}", and another file has decimal commas: if all have, add --decimal comma`,
+      );
+    }
+    if (doubtful !== null && this.#hasSemicolons)
+      note(`${doubtful.text} is read with three decimals; if it has none, add --decimal comma`);
     this.#totals?.finish();
     for (const note of this.#totals?.notes() ?? [])
       this.#options.note(note.replace('program', 'query'));
@@ -126,7 +140,7 @@ class RowScanner {
   #scan(bytes: Uint8Array, start: number): number {
     const tallies = this.#tallies;
     const kinds = this.#kinds;
-    const takesPoints = this.#sign !== ',';
+    const takesPoints = this.#sign === '.' || (this.#sign === null && this.#doubtful !== null);
     let at = start;
     let column = 0;
     let byte = 0;
@@ -153,7 +167,7 @@ class RowScanner {
     }
     const length = at - 1 - start;
     if (column < tallies.length || length < column || bytes[start] === blank) return -1;
-    if (this.#isHeader(bytes, start, length)) return -1;
+    if (this.#mayBeHeader(bytes, start, length)) return -1;
     for (let place = 0; place < column; place++) {
       const kind = kinds[place];
       if (kind === 1) tallies[place]!.integers++;
@@ -163,13 +177,13 @@ class RowScanner {
     return at - 1;
   }
 
-  /** Files that were joined repeat their titles, perhaps behind a byte-order mark. */
-  #isHeader(bytes: Uint8Array, start: number, length: number): boolean {
+  /** Whether a record may repeat the titles, as files do that were joined: perhaps behind a byte-order mark. */
+  #mayBeHeader(bytes: Uint8Array, start: number, length: number): boolean {
     const header = this.#header;
     if (header === null) return false;
-    const from = bytes[start] === 0xef && length === header.length + 3 ? start + 3 : start;
-    const isAlike = start + length - from === header.length && bytes[from] === header[0];
-    return isAlike && sameBytes(bytes.subarray(from, start + length), header);
+    if (bytes[start] === 0xef && bytes[start + 1] === 0xbb) return true;
+    const isAlike = length === header.length && bytes[start] === header[0];
+    return isAlike && sameBytes(bytes.subarray(start, start + length), header);
   }
 
   /** Any record as its row; null if it is no data. */
@@ -181,7 +195,8 @@ class RowScanner {
     const cells = decoder.decode(record).split('\t');
     const filled = cells.findLastIndex((cell) => cell.trim() !== '') + 1;
     if (filled === 0) return null;
-    if (this.#isHeader(record, 0, record.length))
+    const unmarked = (): string => cells.join('\t').replace(/^\ufeff(?:"([^"]*)")?/, '$1');
+    if (this.#mayBeHeader(record, 0, record.length) && unmarked() === decoder.decode(this.#header!))
       return this.#noted('repeats the column titles, and is left out');
     if (filled > width) {
       const reason = `${this.#place()} has ${filled} cells, and the table ${width} titles: put a cell with a separator in quotes, or name the line of the titles with --header-line`;
@@ -211,6 +226,10 @@ class RowScanner {
       tally.text ??= named();
       return text;
     }
+    if (isPlain && isNumeric && this.#sign === null && text.includes('.')) {
+      this.#sign = clearSign(text);
+      if (this.#sign === null) this.#doubtful ??= named();
+    }
     if (plain !== text) tally.rewritten ??= named();
     if (/^-?0\d/.test(bare)) tally.code ??= named();
     if (/[.eE]/.test(plain)) {
@@ -227,9 +246,8 @@ class RowScanner {
   #plain(text: string): string | null {
     const read = isCode(text) ? null : readDecimal(text);
     if (read === null) return null;
-    const hadPoints = (): boolean => this.#tallies.some(({ real }) => real?.text.includes('.'));
     const shown = clearSign(text) ?? (this.#hasSemicolons && text.includes(',') ? ',' : null);
-    this.#sign ??= shown === ',' && hadPoints() ? '.' : shown;
+    this.#sign ??= shown === ',' && this.#doubtful !== null ? '.' : shown;
     if (this.#sign === null && text.includes(',')) {
       const reason = `${this.#place()} has "${text}", which is ${read['.']?.text} or ${read[',']?.text}: say which with --decimal point or --decimal comma`;
       throw new SqlError('SQL_CELL', reason);

@@ -63,26 +63,17 @@ export async function* jsonRows(
 }
 
 /** A number whose digits a double would lose, or that it would make an integer. */
-const needsSource = /\d{16}|\.0+[\s,}]/;
+const needsSource = /\d{16}|\.0+[\s,}\]]/;
 
-class Digits {
-  readonly source: string;
-  constructor(source: string) {
-    this.source = source;
-  }
-  toJSON(): number {
-    return Number(this.source);
-  }
-}
+const textOrNumber = /"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g;
+/** Begins a text that stands for a number. It is half a character, so no real text has it. */
+const mark = '\ud800';
 
-function withDigits(_: string, value: unknown, context?: { readonly source?: string }): unknown {
-  if (typeof value !== 'number') return value;
-  if (context?.source !== undefined) return new Digits(context.source);
-  if (Number.isSafeInteger(Math.trunc(value))) return value;
-  throw new SqlError(
-    'SQL_TABLE',
-    `${value} can be read exactly only by Node 22 or a newer browser`,
-  );
+/** The object, with such numbers as marked texts. Not every host tells a reviver their digits. */
+function withDigits(text: string): Readonly<Record<string, unknown>> {
+  const marked = (token: string): string =>
+    token[0] !== '"' && needsSource.test(`${token} `) ? `"${mark}${token}"` : token;
+  return JSON.parse(text.replace(textOrNumber, marked));
 }
 
 function rowWriter({ path, columns }: SourceOptions): (text: string, line: number) => string {
@@ -91,9 +82,9 @@ function rowWriter({ path, columns }: SourceOptions): (text: string, line: numbe
     const place = (): string => `line ${line} of ${path}`;
     let object: Readonly<Record<string, unknown>>;
     try {
-      object = needsSource.test(text) ? JSON.parse(text, withDigits) : JSON.parse(text);
+      object = JSON.parse(text);
+      if (needsSource.test(text)) object = withDigits(text);
     } catch (cause) {
-      if (cause instanceof SqlError) throw cause;
       throw new SqlError('SQL_TABLE', `the object in ${place()} is not JSON`, { cause });
     }
     const own = Object.keys(object);
@@ -103,9 +94,17 @@ function rowWriter({ path, columns }: SourceOptions): (text: string, line: numbe
     for (const [at, key] of own.entries()) {
       const [value, tally] = [object[key], columns.all[places[at]!]!];
       row[places[at]!] =
-        value instanceof Digits
-          ? numberCell(value.source, tally, place)
-          : valueCell(value, tally, place);
+        typeof value === 'string' &&
+        value[0] === mark &&
+        /^.-?\d+(\.\d+)?([eE][+-]?\d+)?$/.test(value)
+          ? numberCell(value.slice(1), tally, place)
+          : valueCell(
+              typeof value === 'object' && value !== null
+                ? JSON.stringify(value).replace(/"\\ud800([\d.eE+-]+)"/g, '$1')
+                : value,
+              tally,
+              place,
+            );
     }
     return `${row.join('\t')}\n`;
   };

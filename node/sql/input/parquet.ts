@@ -1,9 +1,11 @@
 /** Reads a Parquet file into rows, one row group at a time. */
+import type { SchemaElement } from 'hyparquet';
 import { parquetMetadataAsync, parquetRead, parquetSchema } from 'hyparquet';
 import { compressors } from 'hyparquet-compressors';
 import { hex, utf8 } from '../../../protocol/brand.ts';
 import { ClientError } from '../../program/error.ts';
 import { SqlError } from '../error.ts';
+import type { ColumnTally } from './columns.ts';
 import { numberCell, type RowSource, type SourceOptions, valueCell } from './source.ts';
 
 const pieceRows = 1_024;
@@ -27,9 +29,7 @@ export async function* parquetRows(
   const metadata = await parquetMetadataAsync(file, { parsers }).catch(damaged);
   const fields = parquetSchema(metadata).children.map(({ element }) => element);
   const places = columns.placesOf(fields.map(({ name }) => name));
-  const areReal = fields.map(
-    ({ type, scale = 0 }) => type === 'FLOAT' || type === 'DOUBLE' || scale > 0,
-  );
+  const cells = fields.map(cellWriter);
   let number = 0;
   const place = (): string => `row ${number} of ${path}`;
   for (const { num_rows: count } of metadata.row_groups) {
@@ -38,7 +38,7 @@ export async function* parquetRows(
       (): { readonly from: number; readonly values: ArrayLike<unknown> }[] => [],
     );
     await parquetRead({
-      ...{ file, metadata, compressors, parsers, rowStart, rowEnd },
+      ...{ file, metadata, compressors, parsers, rowStart, rowEnd, utf8: false },
       onChunk: ({ columnName, columnData: values, rowStart: from }) =>
         chunks[fields.findIndex(({ name }) => name === columnName)]!.push({ from, values }),
     }).catch(damaged);
@@ -52,10 +52,7 @@ export async function* parquetRows(
         const { from, values } = own[0] ?? damaged('a column is shorter than its row group');
         const value = values[at - from];
         const tally = columns.all[places[column]!]!;
-        row[places[column]!] =
-          areReal[column] && Number.isSafeInteger(value)
-            ? numberCell(`${value}.0`, tally, place)
-            : valueCell(value instanceof Uint8Array ? hex(value) : value, tally, place);
+        row[places[column]!] = value == null ? '' : cells[column]!(value, tally, place);
       }
       rows += `${row.join('\t')}\n`;
       if (number % pieceRows > 0 && number < rowEnd) continue;
@@ -63,6 +60,34 @@ export async function* parquetRows(
       rows = '';
     }
   }
+}
+
+type CellWriter = (value: unknown, tally: ColumnTally, place: () => string) => string;
+
+/** For a decimal it takes the annotation off the field: the library would round its digits. */
+function cellWriter(field: SchemaElement): CellWriter {
+  const { type, converted_type: converted, logical_type: logical } = field;
+  if (converted === 'DECIMAL' || logical?.type === 'DECIMAL') {
+    const scale = logical?.type === 'DECIMAL' ? logical.scale : (field.scale ?? 0);
+    Object.assign(field, { converted_type: undefined, logical_type: undefined });
+    return (value, ...rest) => {
+      const digits =
+        value instanceof Uint8Array
+          ? BigInt.asIntN(8 * value.length, BigInt(`0x0${hex(value)}`))
+          : value;
+      return numberCell(scale === 0 ? `${digits}` : `${digits}e${-scale}`, ...rest);
+    };
+  }
+  const unit = logical?.type === 'TIME' ? logical.unit : /^TIME_(\w+)/.exec(converted ?? '')?.[1];
+  if (unit !== undefined) {
+    const perSecond = unit === 'MILLIS' ? 1_000n : unit === 'MICROS' ? 1_000_000n : 1_000_000_000n;
+    return (value, ...rest) =>
+      valueCell(timeText(BigInt(value as bigint), perSecond)?.slice(11), ...rest);
+  }
+  if (type === 'FLOAT' || type === 'DOUBLE')
+    return (value, ...rest) =>
+      Number.isSafeInteger(value) ? numberCell(`${value}.0`, ...rest) : valueCell(value, ...rest);
+  return valueCell;
 }
 
 /** Neighbouring rows are mostly of one day. */

@@ -1,5 +1,7 @@
 /** What the readers of all formats are given, and how those with typed values write a cell. */
+import { hex } from '../../../protocol/brand.ts';
 import type { DecimalSign } from '../../../protocol/input/decimal.ts';
+import { utf8Text } from '../../text.ts';
 import { type Columns, type ColumnTally, fits64Bits, missingWord } from './columns.ts';
 
 export type SourceOptions = {
@@ -59,11 +61,18 @@ export function valueCell(value: unknown, tally: ColumnTally, place: () => strin
       return numberCell(value ? '1' : '0', tally, place);
     default:
       if (value === null || value === undefined) return '';
-      return textCell(JSON.stringify(value, withoutBigInts), tally, place);
+      if (value instanceof Uint8Array) return textCell(bytesText(value), tally, place);
+      return textCell(JSON.stringify(value, inJson), tally, place);
   }
 }
 
-function withoutBigInts(_: string, value: unknown): unknown {
+/** Older writers of Parquet do not mark their texts as such. */
+function bytesText(bytes: Uint8Array): string {
+  return utf8Text(bytes) ?? `0x${hex(bytes)}`;
+}
+
+function inJson(_: string, value: unknown): unknown {
+  if (value instanceof Uint8Array) return bytesText(value);
   if (typeof value !== 'bigint') return value;
   return Number.isSafeInteger(Number(value)) ? Number(value) : `${value}`;
 }

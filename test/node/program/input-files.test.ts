@@ -82,6 +82,12 @@ test.each([gzipSync, zstdCompressSync])(
   },
 );
 
+test('line ends of Windows are single ones in all of a large file', async () => {
+  const lines = (end: string): string => `a line${end}`.repeat(300_000);
+  const { items } = await read('wordcount', '', put('windows', lines('\r\n')));
+  expect(items.join('') === lines('\n')).toBe(true);
+});
+
 test('tables of one job share their column, and get the most decimal places', async () => {
   const [a, b] = [put('a.csv', 'id,x\n1,1.5\n'), put('b.csv', 'id,x\n2,2.125\n')];
   const { parameters } = await read('mean', '{"column":"x"}', a, b, a);

@@ -107,7 +107,7 @@ test.each(Object.entries(forms))(
       const table = await read(write(rows), {}, size);
       expect(table.types).toEqual(['name text', 'count integer', 'price real', 'zip text']);
       expect(table.rows).toEqual(rows.map(Object.values));
-      expect(table.check('order')).toEqual([]);
+      expect(table.check('plain')).toEqual([]);
     });
     await fc.assert(law, { numRuns: 25 });
   },
@@ -218,6 +218,63 @@ test('what is no data is left out or named', async () => {
   expect((await read('1,2\n3,4\n', { headerLine: 0 })).types).toEqual([
     'column1 integer',
     'column2 integer',
+  ]);
+});
+
+test('no digit of a number is lost, in JSON or in Parquet', async () => {
+  const id = 1234567890123456789n;
+  const json = await read(`{"id":${id},"x":1.0,"user":{"ids":[${id},2.0],"s":"${id}"}}`);
+  expect(json.types).toEqual(['id integer', 'x real', 'user text']);
+  expect(json.rows).toEqual([[id, 1, `{"ids":[${id},2.0],"s":"${id}"}`]]);
+  const decimal = { converted_type: 'DECIMAL', precision: 38 } as const;
+  const fields = [
+    { name: 'id', type: 'FIXED_LEN_BYTE_ARRAY', type_length: 16, ...decimal, scale: 0 },
+    { name: 'price', type: 'INT64', ...decimal, precision: 18, scale: 2 },
+    { name: 'at', type: 'INT32', converted_type: 'TIME_MILLIS' },
+    { name: 'hash', type: 'BYTE_ARRAY' },
+  ] as const;
+  const data = [[-id], [12.34], [3_723_500], [Uint8Array.of(0xff)]];
+  const file = parquetWriteBuffer({
+    columnData: fields.map(({ name }, at) => ({ name, data: data[at]! })),
+    schema: [
+      { name: 'root', num_children: 4 },
+      ...fields.map((one) => ({ ...one, repetition_type: 'REQUIRED' as const })),
+    ],
+  });
+  expect((await read(new Uint8Array(file))).rows).toEqual([[-id, 12.34, '01:02:03.5', '0xff']]);
+});
+
+test('keys that differ in letter case alone keep their columns', async () => {
+  const { rows } = await read('{"t":1,"T":2}\n{"T":4,"t":3}\n{"T":6}');
+  expect(rows).toEqual([
+    [1n, 2n],
+    [3n, 4n],
+    [null, 6n],
+  ]);
+});
+
+test('what could mislead is told: codes that are ordered, and points that may part thousands', async () => {
+  const { check } = await read('month,k\n12,a\n05,b\n');
+  expect([check('plain'), check('order')]).toEqual([
+    [],
+    [expect.stringMatching(/^line 3 .* as text/)],
+  ]);
+  expect((await read(`k;x\n${many('a;12')}b;1.234\n`)).notes).toEqual([
+    expect.stringContaining('--decimal comma'),
+  ]);
+  const files = ['k\tx\na\t1.234\n', 'k\tx\nb\t1.234,50\n'];
+  await expect(read(files)).rejects.toThrow(/^line 2 of f1 has "1.234"/);
+  expect((await read(files, { decimal: ',' })).rows).toEqual([
+    ['a', 1_234],
+    ['b', 1_234.5],
+  ]);
+});
+
+test('titles in quotes behind a byte-order mark are left out where files were joined', async () => {
+  const one = '\ufeff"name","city"\n"a","b"\n';
+  expect((await read(one + one)).rows).toEqual([
+    ['a', 'b'],
+    ['a', 'b'],
   ]);
 });
 

@@ -1,0 +1,53 @@
+/** Tells which of some files a table of a query means, where its name cannot be looked up on a disk. */
+import type { InputFile } from '../program/input.ts';
+
+/** Spark and Hive put files such as _SUCCESS and _metadata beside the data. */
+export function dataFiles(files: readonly InputFile[]): readonly InputFile[] {
+  const beside = /(^|\/)_(SUCCESS|(common_)?metadata|(started|committed)_)/;
+  return files.filter(({ name, isFound }) => !(isFound && beside.test(name)));
+}
+
+/** The folder that was given for a file. */
+export function rootOf({ path, name }: InputFile): string {
+  return path.slice(0, -name.length);
+}
+
+/** The files whose paths, or whose folders, end in the most parts of the name; each once. */
+export function filesNamed(table: string, files: readonly InputFile[]): readonly InputFile[] {
+  const wanted = partsOf(table);
+  const score = (path: string): number => {
+    const parts = partsOf(path);
+    const other = wanted.findIndex(
+      (pattern, at) => at >= parts.length || !fits(pattern, parts[at]!),
+    );
+    return other < 0 ? wanted.length : other;
+  };
+  const scores = files.map((file) =>
+    Math.max(score(file.path), file.isFound ? score(rootOf(file)) : 0),
+  );
+  const best = scores.reduce((most, one) => Math.max(most, one), 1);
+  const found = files.filter((_, at) => scores[at] === best);
+  return [...new Map(found.map((file) => [file.path, file])).values()];
+}
+
+/** The last first. */
+function partsOf(path: string): string[] {
+  return path
+    .split(/[/\\]/)
+    .filter((part) => part !== '' && part !== '.')
+    .reverse();
+}
+
+/** A pattern with `*`, which may be a stranger's: so no regular expression is made of it. */
+function fits(pattern: string, name: string): boolean {
+  const [first, ...others] = pattern.split('*') as [string, ...string[]];
+  const last = others.pop();
+  if (last === undefined) return name === first;
+  let at = first.length;
+  for (const part of others) {
+    at = name.indexOf(part, at);
+    if (at < 0) return false;
+    at += part.length;
+  }
+  return name.startsWith(first) && name.endsWith(last) && at + last.length <= name.length;
+}
