@@ -116,7 +116,12 @@ function guardedBodies(sqlite: ParsedModule, overflow: number): Uint8Array[] {
   const least = pointer.u32() - stackBytes + stackReserveBytes;
   expect(least > stackReserveBytes, 'a stack of 512 KiB');
   const guard = [0x24, 0, 0x23, 0, ...constant(least), 0x49, 0x04, 0x40, ...call(overflow), 0x0b];
-  return sqlite.bodies.map((_, at) => {
+  return sqlite.bodies.map(({ start: from, end }, at) => {
+    const body = bytes.subarray(from, end);
+    // Parsing is most of the time of linking, and many bodies do not even have these two bytes.
+    let set = body.indexOf(0x24);
+    while (set >= 0 && body[set + 1] !== 0) set = body.indexOf(0x24, set + 1);
+    if (set < 0) return body;
     let isFirst = true;
     return changedBody(sqlite, at, (kind, start) => {
       if (kind !== form.globalIndex || bytes[start] !== 0x24 || !isFirst) return null;
@@ -257,7 +262,8 @@ export function linkEngine(published: Uint8Array, ours: Uint8Array): Uint8Array 
   memory.fill(0, dataAt, dataAt + dataBytes).set(ours.subarray(at, end), dataAt);
   run('relocate');
   run('__wasm_call_ctors');
-  expect(run('set_up', tablesAddress) < tablesAddress - 2 ** 17, 'a heap below the linked tables');
+  expect(run('set_up', tablesAddress) < tablesAddress - 2 ** 14, 'a heap below the linked tables');
+  const data = nonZero(memory.subarray(0, tablesAddress));
   const abi = [...exported].filter(([name]) => /^(anw_|explain_trap$)/.test(name));
-  return link(engine, { pages: enginePages, exported: new Map(abi), data: nonZero(memory) });
+  return link(engine, { pages: enginePages, exported: new Map(abi), data });
 }

@@ -1,7 +1,7 @@
 /**
  * Links small tables into the engine, and takes them out again.
  *
- * They are one more data segment, in a memory that is larger by their size. The segment holds its
+ * They are one more data segment, in a memory that is large enough for it. The segment holds its
  * length, then for each table its name and columns as JSON, and its rows, each behind its length.
  */
 import { joinBytes, sameBytes, utf8 } from '../../protocol/brand.ts';
@@ -15,7 +15,7 @@ import { type LinkedTable, type SqlTable, sqlTypes } from './table.ts';
 /** Pages of the engine's memory: with more, the executor would not reuse its instances. */
 export const enginePages = 32;
 /** The address of the segment, behind all that the engine has at its start. */
-export const tablesAddress = 2 ** 20;
+export const tablesAddress = 14 * 65_536;
 
 const [memorySection, dataSection] = [5, 11];
 
@@ -48,7 +48,7 @@ export function withTables(engine: Uint8Array, tables: readonly LinkedTable[]): 
   segment.signed(tablesAddress);
   segment.byte(0x0b);
   segment.sized(joinBytes([word(length), ...parts]));
-  const pages = enginePages + Math.ceil(length / 65_536);
+  const pages = Math.max(enginePages, Math.floor((tablesAddress + length) / 65_536) + 2);
   return rewritten(engine, pages, (segments) => [...segments, segment.written]);
 }
 

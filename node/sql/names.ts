@@ -20,7 +20,7 @@ import type {
   Span,
 } from 'sqlite3-parser';
 import { cutText, nearestWord } from '../text.ts';
-import type { SqlError } from './error.ts';
+import { SqlError } from './error.ts';
 import { choosing, computing, functionName, tableFunctionColumns } from './functions.ts';
 import {
   argumentsOf,
@@ -95,6 +95,8 @@ export function fileName({ dbName, objName }: QualifiedName): string {
 const columnCountMax = 2_000;
 /** Of expressions and queries inside each other, through WITH too; bounds the stack of this code. */
 export const depthMax = 500;
+/** Columns and tables that are looked at; a short query can refer to very many, and verifiers wait. */
+const stepCountMax = 2_000_000;
 
 type FromSource = SqlFields & {
   readonly qualifiers: readonly string[];
@@ -120,7 +122,10 @@ type Resolver = SqlNames & {
   readonly origins: readonly (readonly SqlOrigin[])[];
   /** Fields of files whose columns are not known: one for each name. */
   readonly guessed: Map<string, SqlField>;
+  /** For each alias that was looked up, whether its expression has a column of its name. */
+  readonly shadowed: Map<SqlOutput, boolean>;
   depth: number;
+  steps: number;
 };
 
 /**
@@ -136,7 +141,8 @@ export function resolveNames(
     columns.map(({ name, type }, index) => ({ name, type, table, index })),
   );
   const names: Resolver = {
-    ...{ text, tables, origins, guessed: new Map(), depth: 0, usesOuterAlias: false },
+    ...{ text, tables, origins, guessed: new Map(), shadowed: new Map() },
+    ...{ depth: 0, steps: 0, usesOuterAlias: false },
     ...{ references: [], fields: new Map(), aliases: new Map(), edits: [], uses: new Map() },
     outputs: { all: [], isOpen: false },
   };
@@ -144,13 +150,21 @@ export function resolveNames(
   return names;
 }
 
+function spend(names: Resolver, steps: number): void {
+  names.steps += steps;
+  if (names.steps > stepCountMax)
+    throw new SqlError('SQL_TOO_LARGE', 'the query refers to columns too many times');
+}
+
 function use(names: Resolver, origins: readonly SqlOrigin[], how: SqlColumnUse): void {
+  spend(names, origins.length);
   for (const origin of origins)
     if (columnUses.indexOf(how) >= columnUses.indexOf(names.uses.get(origin) ?? 'plain'))
       names.uses.set(origin, how);
 }
 
-function union(lists: readonly (readonly SqlOrigin[])[]): SqlOrigin[] {
+function union(names: Resolver, lists: readonly (readonly SqlOrigin[])[]): SqlOrigin[] {
+  for (const list of lists) spend(names, list.length);
   return [...new Set(lists.flat())];
 }
 
@@ -184,7 +198,7 @@ function resolveSelect(
     const more = resolveCore(names, next, scope).outputs.all;
     all = all.map((one, at) => ({
       ...one,
-      origins: union([one.origins, more[at]?.origins ?? []]),
+      origins: union(names, [one.origins, more[at]?.origins ?? []]),
     }));
   }
   for (const { expr } of select.orderBy ?? []) {
@@ -295,7 +309,10 @@ function resolveOutputs(names: Resolver, core: SelectFrom, scope: NameScope): Sq
       for (const field of source.all) {
         if (column.type === 'StarResultColumn' && source.merged.has(folded(field.name))) continue;
         use(names, field.origins, 'plain');
-        all.push(field);
+        // After a RIGHT JOIN, a column of USING has the value of the other table.
+        const named = fieldsNamed(sources, folded(field.name));
+        spend(names, sources.length);
+        all.push(named.length === 1 && sources.length > 1 ? named[0]! : field);
       }
     }
     if (all.length > columnCountMax)
@@ -355,10 +372,11 @@ function mergeColumn(
   name: string,
   type: number,
 ): void {
+  spend(names, sides.left.length);
   const source = sides.right.find(({ byName }) => byName.has(name));
   const [left, right] = [fieldsNamed(sides.left, name)[0], source?.byName.get(name)];
   if (source === undefined || left === undefined || right === undefined) return;
-  const origins = union([left.origins, right.origins]);
+  const origins = union(names, [left.origins, right.origins]);
   use(names, origins, 'plain');
   const preserved = type & joinBits.left ? { name: left.name, origins } : right;
   source.merged.set(name, type & joinBits.right ? preserved : left);
@@ -367,6 +385,7 @@ function mergeColumn(
 function resolveTable(names: Resolver, table: SelectTable, draft: FromDraft): void {
   const alias = table.alias?.name.text;
   const add = (fields: SqlFields, qualifiers: readonly string[], renamed?: string): void => {
+    spend(names, fields.all.length);
     const byName = new Map(fields.all.toReversed().map((field) => [folded(field.name), field]));
     draft.sources.push({
       ...{ ...fields, byName, merged: new Map(), ...(renamed !== undefined && { renamed }) },
@@ -451,6 +470,7 @@ function resolveColumn(names: Resolver, node: Id | QualifiedExpr, from: NameScop
     const all = scope.sources ?? [];
     const sources = qualifier === null ? all : qualified(all, qualifier);
     searched.push(...sources);
+    spend(names, 1 + all.length);
     const isOpen = sources.some((source) => source.isOpen) && !isTruth;
     const [known, second] = fieldsNamed(sources, name);
     if (second !== undefined && !isOpen) {
@@ -458,7 +478,11 @@ function resolveColumn(names: Resolver, node: Id | QualifiedExpr, from: NameScop
       throw errorAt('SQL_UNKNOWN_NAME', node.span, reason);
     }
     const output = qualifier === null ? scope.aliases?.get(name) : undefined;
-    if (known === undefined && output !== undefined && !(isOpen && mentions(output.expr!, name))) {
+    if (
+      known === undefined &&
+      output !== undefined &&
+      !(isOpen && isShadowed(names, output, name))
+    ) {
       names.aliases.set(node, output.expr!);
       names.usesOuterAlias ||= scope !== from;
       return output;
@@ -483,11 +507,12 @@ function resolveColumn(names: Resolver, node: Id | QualifiedExpr, from: NameScop
 }
 
 /** In `lower(name) as name`, the name must also be that of a column, which then takes precedence. */
-function mentions(expr: Expr, name: string): boolean {
+function isShadowed({ shadowed }: Resolver, output: SqlOutput, name: string): boolean {
   const isIt = (node: AstNode): boolean =>
     (node.type === 'Id' && folded(node.name) === name) ||
     (node.type === 'QualifiedExpr' && folded(node.column.text) === name);
-  return findNode(expr, isIt) !== undefined;
+  if (!shadowed.has(output)) shadowed.set(output, findNode(output.expr!, isIt) !== undefined);
+  return shadowed.get(output)!;
 }
 
 function unknownColumn(
@@ -522,7 +547,13 @@ function resolveBelow(names: Resolver, node: AstNode, scope: NameScope): Map<Ast
   for (const child of childrenOf(node)) {
     if (isExpr(child)) found.set(child, resolveExpr(names, child, scope));
     else if (child.type === 'Select')
-      found.set(child, union(resolveSelect(names, child, scope).all.map(({ origins }) => origins)));
+      found.set(
+        child,
+        union(
+          names,
+          resolveSelect(names, child, scope).all.map(({ origins }) => origins),
+        ),
+      );
     else
       for (const [below, origins] of resolveBelow(names, child, scope)) found.set(below, origins);
   }
@@ -536,7 +567,10 @@ function resolveExpr(names: Resolver, expr: Expr, scope: NameScope): SqlOrigin[]
     return [...resolveColumn(names, expr, scope).origins];
   const below = deeper(names, expr.span, () => resolveBelow(names, expr, scope));
   const of = (nodes: readonly (AstNode | undefined)[]): SqlOrigin[] =>
-    union(nodes.map((node) => (node && below.get(node)) ?? []));
+    union(
+      names,
+      nodes.map((node) => (node && below.get(node)) ?? []),
+    );
   const compared = (operands: readonly Expr[]): void => {
     if (operands.some((one) => numberText(one) !== null)) use(names, of(operands), 'order');
   };
@@ -569,6 +603,7 @@ function resolveExpr(names: Resolver, expr: Expr, scope: NameScope): SqlOrigin[]
       return [];
     case 'InTableExpr': {
       const { fields, engineName } = findTable(names, expr.rhs, scope);
+      spend(names, fields.all.length);
       for (const { origins } of fields.all) use(names, origins, 'plain');
       if (engineName) names.edits.push({ span: expr.rhs.span, text: ` ${engineName} ` });
       return [];

@@ -12,7 +12,7 @@ import { type LinkedTable, type SqlTable, sqlTypes } from './table.ts';
 
 /** The released engines by their content ids. Entries are only ever added. */
 export const knownEngines: ReadonlyMap<string, string> = new Map([
-  ['bafyreidwwwvyjxwp3crnaeewjtp74iwlwk6ncve55i4cie3i24jpvxnz3i', 'SQLite 3.55.0'],
+  ['bafyreihee6amn7vsaoqmow7zlbn2wxknqriuopuzbeeleldy27auhdnhiq', 'SQLite 3.55.0'],
 ]);
 
 export type SqlQuestion = {

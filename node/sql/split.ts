@@ -58,7 +58,17 @@ export function splitQuery(
     checkJoins(core, names, input);
     const splitter = newSplitter(text, select, core, names);
     const isGrouped = core.groupBy !== undefined || core.columns.some(hasAggregate);
-    return isGrouped ? splitGroups(splitter) : splitRows(splitter);
+    if (isGrouped) return splitGroups(splitter, groupKeys(splitter));
+    if (core.having !== undefined || select.orderBy?.some(hasAggregate))
+      refuse('it has HAVING or sorts by an aggregate, but selects none and has no GROUP BY');
+    // Groups are found by hash, which is faster than to sort; but they cannot stop at a limit.
+    const isListed = core.columns.every(({ type }) => type === 'ExprResultColumn');
+    if (core.distinctness !== 'Distinct' || select.limit !== undefined || !isListed)
+      return splitRows(splitter);
+    return splitGroups(
+      splitter,
+      names.outputs.all.map(({ expr }) => expr!),
+    );
   } catch (error) {
     if (error instanceof Unsplittable) return error.message;
     throw error;
@@ -214,9 +224,7 @@ function titled(printed: string, name: string): string {
 }
 
 function splitRows(splitter: Splitter): SqlSplit {
-  const { core, select, names, print } = splitter;
-  if (core.having !== undefined || select.orderBy?.some(hasAggregate))
-    refuse('it has HAVING or sorts by an aggregate, but selects none and has no GROUP BY');
+  const { core, names, print } = splitter;
   const { shape, hidden } = orderOf(splitter);
   const { filters, clauses, told } = sourceOf(splitter);
   const titles = new Map(names.outputs.all.map(({ expr, name }) => [expr, name]));
@@ -284,8 +292,7 @@ function aggregatePart(splitter: Splitter, call: SqlCall): GroupPart {
 }
 
 function readOrComputed(splitter: Splitter, expr: Expr, isComputed = false) {
-  const isAlone = splitter.core.from!.joins === undefined;
-  const source = isAlone && !isComputed ? inputColumn(splitter, expr) : -1;
+  const source = isComputed ? -1 : inputColumn(splitter, expr);
   return { source, computed: source < 0 ? splitter.print(expr.span) : null };
 }
 
@@ -297,15 +304,19 @@ function keyParameter({ names, meaning, text }: Splitter, key: Expr, place: numb
   return type === undefined ? `(?${place})` : `(cast(?${place} as ${type}))`;
 }
 
-function splitGroups(splitter: Splitter): SqlSplit {
+function groupKeys({ core, names }: Splitter): Expr[] {
+  const { all } = names.outputs;
+  return (core.groupBy ?? []).map((term) => all[(positionOf(term) ?? 0) - 1]?.expr ?? term);
+}
+
+function splitGroups(splitter: Splitter, groupBy: readonly Expr[]): SqlSplit {
   const { core, names, text, identity, meaning } = splitter;
   if (core.columns.some(({ type }) => type !== 'ExprResultColumn'))
     refuse('it selects * from groups; name the columns');
   const { all } = names.outputs;
   const parts: GroupPart[] = [];
   const parameters = new Map<number, string>();
-  for (const term of core.groupBy ?? []) {
-    const key = all[(positionOf(term) ?? 0) - 1]?.expr ?? term;
+  for (const key of groupBy) {
     if (parameters.has(identity(key))) continue;
     parts.push({ state: '', ...readOrComputed(splitter, key), written: textOf(text, key.span) });
     parameters.set(identity(key), keyParameter(splitter, key, parts.length));

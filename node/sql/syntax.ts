@@ -92,5 +92,5 @@ export function textOf(text: string, range: SqlRange, edits: readonly SqlEdit[] 
 }
 
 export function errorAt(code: string, { line, col }: Span, reason: string): SqlError {
-  return new SqlError(code, `${reason} (line ${line}, column ${col} of the query)`);
+  return new SqlError(code, `${reason} (line ${line}, column ${col + 1} of the query)`);
 }

@@ -58,10 +58,10 @@ Cell cellOf(sqlite3_value *value) {
   return (Cell){type == SQLITE_TEXT ? TEXT : BLOB, length, .bytes = bytes ? bytes : (u8 *)""};
 }
 
-/* A merge sort: no input makes it slow. */
-void sortRanked(Ranked *list, u32 count, int (*compare)(const void *, const void *)) {
-  if (count < 2) return;
-  Ranked *spare = allocate((u64)count * sizeof(Ranked)), *from = list, *to = spare;
+typedef int (*Compare)(const void *, const void *);
+
+static void mergeSort(Ranked *list, Ranked *spare, u32 count, Compare compare) {
+  Ranked *from = list, *to = spare;
   for (u32 width = 1; width < count; width *= 2) {
     Ranked *out = to;
     for (u32 start = 0; start < count; start += 2 * width) {
@@ -82,5 +82,38 @@ void sortRanked(Ranked *list, u32 count, int (*compare)(const void *, const void
     from = sorted;
   }
   if (from != list) memcpy(list, from, count * sizeof(Ranked));
+}
+
+/* One pass for each byte in which ranks differ; equal ranks stay unsorted. */
+static void radixSort(Ranked *list, Ranked *spare, u32 count) {
+  u64 different = 0;
+  for (u32 at = 1; at < count; at++) different |= list[at].rank ^ list->rank;
+  Ranked *from = list, *to = spare;
+  while (different) {
+    int shift = __builtin_ctzll(different);
+    different &= ~(255ull << shift);
+    u32 places[256] = {0};
+    for (u32 at = 0; at < count; at++) places[(u8)(from[at].rank >> shift)]++;
+    for (u32 byte = 256, end = count; byte-- > 0;) places[byte] = end -= places[byte];
+    for (u32 at = 0; at < count; at++)
+      *(Sixteen *)(to + places[(u8)(from[at].rank >> shift)]++) = *(Sixteen *)(from + at);
+    Ranked *sorted = to;
+    to = from;
+    from = sorted;
+  }
+  if (from != list) memcpy(list, from, count * sizeof(Ranked));
+}
+
+void sortRanked(Ranked *list, u32 count, Compare compare) {
+  if (count < 2) return;
+  Ranked *spare = allocate((u64)count * sizeof(Ranked));
+  if (count < 200) mergeSort(list, spare, count, compare);
+  else {
+    radixSort(list, spare, count);
+    for (u32 start = 0, end = 1; start < count; start = end++) {
+      while (end < count && list[end].rank == list[start].rank) end++;
+      if (end - start > 1) mergeSort(list + start, spare, end - start, compare);
+    }
+  }
   free(spare);
 }

@@ -44,6 +44,9 @@ INLINE u64 mix(u64 hash, u64 word) {
   return hash ^ hash >> 32;
 }
 
+/* A product carries only upwards, so the highest bytes of the last word need a second round. */
+INLINE u32 finishHash(u64 hash) { return mix(hash, 0); }
+
 /* The same for cells that compare as equal. */
 INLINE u64 hashCell(u64 hash, const Cell *cell) {
   if (cell->type >= TEXT) {

@@ -76,11 +76,11 @@ void openGroups(void) {
   resize(&groups, 512);
   resize(&members, 512);
   // Without GROUP BY there is one group, even of no rows.
-  if (shape.keyCount == 0) findGroup(0, 0);
+  if (shape.keyCount == 0) findGroup(finishHash(0), 0);
 }
 
 static void addMember(Member **set, const Cell *cell) {
-  u32 hash = hashCell(mix(0, (u32)set), cell);
+  u32 hash = finishHash(hashCell(mix(0, (u32)set), cell));
   for (u32 place = hash;; place++) {
     Slot *slot = members.slots + (place & members.mask);
     Member *member = slot->thing;
@@ -119,7 +119,7 @@ INLINE void gatherRow(Scan *scan, sqlite3_value **values, bool hasValues) {
     keys[at] = hasValues && *source < 0 ? cellOf(*values++) : readCell(scan, *source);
     hash = hashCell(hash, keys + at);
   }
-  u8 *group = (u8 *)findGroup(hash, keyCount);
+  u8 *group = (u8 *)findGroup(finishHash(hash), keyCount);
   for (u32 at = 0; at < shape.stateCount; at++, source++) {
     char kind = shape.states[at];
     void *state = group + offsets[at];

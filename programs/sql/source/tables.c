@@ -108,7 +108,7 @@ static void buildIndex(Index *index, Scan *scan) {
       if (index->numeric >> at & 1 && cell.type == TEXT) cell = asNumber(cell);
       hash = hashCell(hash, &cell);
     }
-    *(Entry *)roomFor(&entries, sizeof(Entry)) = (Entry){scan->row, hash, 0};
+    *(Entry *)roomFor(&entries, sizeof(Entry)) = (Entry){scan->row, finishHash(hash), 0};
     entries.length += sizeof(Entry);
     count++;
   }
@@ -172,7 +172,7 @@ static int startSearch(sqlite3_vtab_cursor *base, int number, const char *text, 
     hash = hashCell(hash, &cell);
   }
   cursor->index = count ? findIndex(table, &cursor->scan, keys, numeric) : 0;
-  cursor->hash = hash;
+  cursor->hash = finishHash(hash);
   if (cursor->index) cursor->entry = cursor->index->heads[cursor->hash & cursor->index->mask];
   cursor->scan.next = table->rows;
   return nextRow(base);

@@ -1,0 +1,21 @@
+// Goal: 10,000 generated queries equal SQLite on the whole input, and the built module is that of its sources.
+// Method: as in generated.test.ts, with other linked tables for each thousand; a build here.
+import { readFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { hasClang } from '../../../programs/build.ts';
+import { buildSqlSide, sqlSidePath } from '../../../programs/sql/build.ts';
+import { drawing, linkedTables, tryQuery } from './generated.ts';
+import { openEngine } from './run-query.ts';
+
+test.for([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])('thousand %i', async (round) => {
+  const linked = linkedTables(drawing(round));
+  const program = await openEngine(linked);
+  const seeds = Array.from({ length: 1_000 }, (_, at) => 1_000 * round + at);
+  const faults = seeds.flatMap((seed) => tryQuery(program, linked, seed).fault ?? []);
+  expect(faults.slice(0, 2)).toEqual([]);
+});
+
+test('side.wasm is built from its sources', async (context) => {
+  if (!hasClang()) context.skip('clang is missing');
+  expect(Buffer.compare(await buildSqlSide(), readFileSync(sqlSidePath))).toBe(0);
+});
