@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createExecutor } from '../node/executor/pool.ts';
+import { mapItem, openProgram } from '../node/executor/program.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../node/temporary.ts';
 import { commandProgram } from '../node/wasi/command.ts';
 import { commandParameters, memoryMiBRange } from '../node/wasi/origin.ts';
@@ -37,17 +38,17 @@ async function rowsOf(title: string, command: RealCommand, folder: string, effor
   const [programPath, path, plain] = ['wasm', 'item', 'txt'].map((end) =>
     join(folder, `${title}.${end}`),
   ) as [string, string, string];
-  writeFileSync(
-    programPath,
-    (await commandProgram(readFileSync(command.module), setting, [])).bytes,
-  );
+  const { bytes: linked } = await commandProgram(readFileSync(command.module), setting, []);
+  const program = openProgram(linked);
+  writeFileSync(programPath, linked);
   const executor = await createExecutor({ readable: [folder], children: 1 });
   const { signal } = new AbortController();
   const rows: Row[] = [];
   try {
     for (const { count, bytes, name } of loads) {
       writeFileSync(plain, markdown(bytes));
-      writeFileSync(path, numberedItem(0, markdown(bytes)));
+      const item = numberedItem(0, markdown(bytes));
+      writeFileSync(path, item);
       const items = [{ kind: 'file', path } as const];
       const mapped = async (): Promise<Uint8Array> => {
         const run = { programPath, parameters, items, plan: [0], fuel };
@@ -62,13 +63,20 @@ async function rowsOf(title: string, command: RealCommand, folder: string, effor
       if (shown.kind !== 'ok' || !sameBytes(shown.value, readFileSync(`${plain}.out`)))
         throw new Error(`${title} gives other bytes than its native build`);
       const taken = await interleave(effort.runs(7), {
-        own: async () => {
+        calls: () => {
+          for (let at = 0; at < count; at++) mapItem(program, parameters, item, limit);
+        },
+        child: async () => {
           for (let at = 0; at < count; at++) await mapped();
         },
         native: () => native(count),
       });
       const peer = { name: 'native, a process each', values: processor(taken.native) };
-      rows.push(paired(`${title}, ${name}: processor time`, 'ms', processor(taken.own), peer));
+      const what = `${title}, ${name}: processor time`;
+      rows.push(
+        paired(`${what} of the calls`, 'ms', processor(taken.calls), peer),
+        paired(`${what} through a sandboxed child`, 'ms', processor(taken.child), peer),
+      );
     }
     return rows;
   } finally {
