@@ -60,8 +60,8 @@ test('files go to a folder, and verify gives them again', { timeout: msMax }, as
   ]);
   for (const folder of ['out', 'again']) execFileSync('diff', ['-r', at('in'), at(folder)]);
   expect(`${Buffer.from((await run('verify r --trust dev')).out)}`).toContain('claimed: cat -x');
-  const refuted = await run('verify r --trust dev --program other.wasm --out not');
-  expect([refuted.exitCode, existsSync(at('not'))]).toEqual([4, false]);
+  const other = await run('verify r --trust dev --program other.wasm --out not');
+  expect([other.exitCode, existsSync(at('not'))]).toEqual([5, false]);
 });
 
 test('an item that was not tried fails with its standard error', { timeout: msMax }, async () => {
