@@ -23,6 +23,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   metering: async () => (await import('./metering.ts')).metering,
   languages: async () => (await import('./languages.ts')).programLanguages,
   commands: async () => (await import('./commands.ts')).commands,
+  sql: async () => (await import('./sql.ts')).sql,
   hostile: async () => (await import('./hostile.ts')).hostile,
   processes: async () => (await import('./processes.ts')).processes,
   errors: async () => (await import('./errors.ts')).errorRates,
