@@ -77,7 +77,7 @@ const sqlQueries: readonly { what: string; text: string; goals?: readonly string
   { what: 'top 5 rows', text: 'select * from orders order by x desc limit 5' },
   {
     what: 'expressions',
-    text: "select substr(day, 1, 7), sum(n * x) from orders where path like '%/1%' group by 1",
+    text: "select substr(path, 1, 12), sum(n * x) from orders where uid like 'u1%' group by 1",
   },
   { what: '20,000 groups', text: 'select uid, sum(x) from orders group by uid', goals: ['1'] },
   { what: 'count(distinct)', text: 'select g, count(distinct n) from orders group by g' },
