@@ -186,6 +186,21 @@ test('arguments and variables arrive as they were given', async () => {
   expect([texts(0), texts(2)]).toEqual([`${args.join('\0')}\0`, 'A=[1]\0']);
 });
 
+test('a whole file lies at its path, for which {} and {.} stand', async () => {
+  const job = { args: ['guest', '{}', 'o/{.}.png'], paths: ['-d/a.b.jpg'] };
+  const [sizes, args, , content] = await answers(
+    [
+      ['args_sizes_get', far, out],
+      ['args_get', out, far],
+      open('./-d/a.b.jpg'),
+      ['fd_read', 4, { read: 9 }, out],
+    ],
+    job,
+  );
+  const given = args!.toString('utf8', far.at, far.at + size(sizes!));
+  expect([given, got(content!)]).toEqual(['guest\0./-d/a.b.jpg\0o/-d/a.b.png\0', 'input']);
+});
+
 test('random bytes depend on the item and the arguments alone', async () => {
   const drawn = async (job: GuestJob, item: string) =>
     (await answers([['random_get', out, 20]], job, item))[0]!.toString('hex');
