@@ -15,7 +15,7 @@ import { withTables } from '../node/sql/linked-tables.ts';
 import { planQuery } from '../node/sql/plan.ts';
 import { parseQuery } from '../node/sql/query.ts';
 import { readSqlResult } from '../node/sql/result.ts';
-import type { SqlTable, SqlType } from '../node/sql/table.ts';
+import type { LinkedTable, SqlType } from '../node/sql/table.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../node/temporary.ts';
 import { utf8 } from '../protocol/brand.ts';
 import { fuelCallMax, itemBytesTarget } from '../protocol/params.ts';
@@ -24,13 +24,20 @@ import { interleave, paired, processor, spread } from './measure.ts';
 
 const [orderCount, userCount] = [1_000_000, 20_000];
 
-type Sample = SqlTable & { readonly lines: readonly string[] };
-
-function sample(name: string, types: Readonly<Record<string, SqlType>>, lines: string[]): Sample {
-  return { name, columns: Object.entries(types).map(([name, type]) => ({ name, type })), lines };
+/** It keeps bytes: a million strings would make each collection of old instances slow. */
+function sample(
+  name: string,
+  types: Readonly<Record<string, SqlType>>,
+  lines: string[],
+): LinkedTable {
+  return {
+    name,
+    columns: Object.entries(types).map(([name, type]) => ({ name, type })),
+    rows: utf8(`${lines.join('\n')}\n`),
+  };
 }
 
-function sqlSamples(): { orders: Sample; users: Sample } {
+function sqlSamples(): { orders: LinkedTable; users: LinkedTable } {
   let state = 1;
   const draw = (below: number): number => {
     state = (state * 48_271) % 2_147_483_647;
@@ -87,11 +94,9 @@ const sqlQueries: readonly { what: string; text: string; goals?: readonly string
   },
 ];
 
-const textOf = (lines: readonly string[]): string => `${lines.join('\n')}\n`;
-
-function itemsOf({ lines }: Sample): Uint8Array[] {
+function itemsOf({ rows }: LinkedTable): Uint8Array[] {
   const items: Uint8Array[] = [];
-  for (let rest = utf8(textOf(lines)); rest.length > 0; rest = rest.subarray(items.at(-1)!.length))
+  for (let rest = rows; rest.length > 0; rest = rest.subarray(items.at(-1)!.length))
     items.push(rest.subarray(0, rest.lastIndexOf(10, itemBytesTarget - 1) + 1));
   return items;
 }
@@ -116,20 +121,21 @@ function execute(
 }
 
 /** The commands with which each peer reads the files of the tables, and answers the query. */
-const peers: Readonly<Record<string, (tables: readonly Sample[], text: string) => string[]>> = {
-  sqlite3: (tables, text) => [
-    ...['-csv', ':memory:'],
-    ...tables.flatMap(({ name, columns }) => [
-      `create table ${name} (${columns.map((column) => `${column.name} ${column.type}`)})`,
-      `.import --skip 1 ${name}.csv ${name}`,
-    ]),
-    text,
-  ],
-  duckdb: (tables, text) => {
-    const files = tables.map(({ name }) => `${name} as (from '${name}.csv')`);
-    return ['-csv', '-noheader', '-c', `set threads = 1; with ${files} ${text}`];
-  },
-};
+const peers: Readonly<Record<string, (tables: readonly LinkedTable[], text: string) => string[]>> =
+  {
+    sqlite3: (tables, text) => [
+      ...['-csv', ':memory:'],
+      ...tables.flatMap(({ name, columns }) => [
+        `create table ${name} (${columns.map((column) => `${column.name} ${column.type}`)})`,
+        `.import --skip 1 ${name}.csv ${name}`,
+      ]),
+      text,
+    ],
+    duckdb: (tables, text) => {
+      const files = tables.map(({ name }) => `${name} as (from '${name}.csv')`);
+      return ['-csv', '-noheader', '-c', `set threads = 1; with ${files} ${text}`];
+    },
+  };
 
 async function run(effort: Effort): Promise<readonly Row[]> {
   const { orders, users } = sqlSamples();
@@ -140,12 +146,15 @@ async function run(effort: Effort): Promise<readonly Row[]> {
   );
   const engine = await sqlEngine();
   const alone = openProgram(engine);
-  const joined = openProgram(withTables(engine, [{ ...users, rows: utf8(textOf(users.lines)) }]));
+  const joined = openProgram(withTables(engine, [users]));
   const cwd = temporaryFolder('sql');
   try {
-    for (const { name, columns, lines } of [orders, users]) {
-      const titles = columns.map((column) => column.name).join('\t');
-      await writeFile(join(cwd, `${name}.csv`), textOf([titles, ...lines]).replaceAll('\t', ','));
+    for (const { name, columns, rows } of [orders, users]) {
+      const titles = columns.map((column) => column.name).join(',');
+      await writeFile(join(cwd, `${name}.csv`), [
+        `${titles}\n`,
+        rows.map((byte) => (byte === 9 ? 44 : byte)),
+      ]);
     }
     const rows: Row[] = [];
     for (const { what, text, goals = [] } of sqlQueries) {
