@@ -10,13 +10,13 @@ import {
   itemCountMax,
   programBytesMax,
 } from '../../protocol/params.ts';
-import { type InputFile, type JobInput, pathsOf } from '../program/input.ts';
+import { type InputFile, type JobInput, pathsOf, type ReadItem } from '../program/input.ts';
 import { SqlError } from './error.ts';
 import { type Columns, checkColumn } from './input/columns.ts';
 import { type ReadTable, readTable, type TableOptions } from './input/read-table.ts';
 import { withTables } from './linked-tables.ts';
 import { planQuery, type SqlPlan } from './plan.ts';
-import { type SqlQuery, whyUnsplittable } from './query.ts';
+import type { SqlQuery } from './query.ts';
 import { type LinkedTable, sqlTypes } from './table.ts';
 
 /** A table of a query, with its files. */
@@ -98,34 +98,57 @@ export function sqlInput(
   options: TableOptions,
   planned: (plan: SqlPlan) => void = () => {},
 ): JobInput {
-  const whyWhole = whyUnsplittable(query, name);
   const planFor = (columns: Columns): SqlPlan =>
     planQuery(query, { input: { name, columns: columns.typed() }, linked, options });
+  const checkSplit = (whyWhole: string | null): void => {
+    if (whyWhole === null) return;
+    const reason = `the query cannot be split (${whyWhole}), and ${pathsOf(files)} has more than the ${itemBytesMax / 2 ** 20} MiB of rows that can run whole`;
+    throw new SqlError('SQL_TOO_LARGE', reason);
+  };
+  const whyWholeSoFar = (columns: Columns): string | null => {
+    try {
+      return planFor(columns).whyWhole;
+    } catch (error) {
+      // Later rows may bring the column that is missing; the last plan tells.
+      if (error instanceof SqlError) return null;
+      throw error;
+    }
+  };
   const read: JobInput['read'] = async (job, keep) => {
-    const whole: Uint8Array[] = [];
+    // Whether a query is split depends on the columns, so items wait while they could still be one.
+    const held: ReadItem[] = [];
+    const release = async (): Promise<void> => {
+      for (const item of held.splice(0))
+        if ((await keep(item)) === false)
+          throw new SqlError(
+            'SQL_TABLE',
+            `${pathsOf(files)} has more rows than the table of the job`,
+          );
+    };
     let [count, start, rows] = [0, 0, 0];
+    let isSplit = false;
     const table = await readTable(files, options, job, async (bytes, columns) => {
       // A misspelt column is told before gigabytes are read.
-      if (count === 0 && files.length === 1 && !columns.mayGrow) planFor(columns);
+      if (count === 0 && files.length === 1 && !columns.mayGrow)
+        isSplit = planFor(columns).whyWhole === null;
       if (++count > itemCountMax)
         throw new InputError({ code: 'INPUT_TOO_MANY_ITEMS', itemCountMax });
-      if (whyWhole !== null) whole.push(bytes);
-      else if ((await keep({ bytes, line: rows + 1, start })) === false)
-        throw new SqlError(
-          'SQL_TABLE',
-          `${pathsOf(files)} has more rows than the table of the job`,
-        );
+      held.push({ bytes, line: rows + 1, start });
       start += bytes.length;
       rows += lineEnds(bytes);
-      if (whyWhole === null || start <= itemBytesMax) return;
-      const reason = `the query cannot be split (${whyWhole}), and ${pathsOf(files)} has more than the ${itemBytesMax / 2 ** 20} MiB of rows that can run whole`;
-      throw new SqlError('SQL_TOO_LARGE', reason);
+      if (!isSplit && start > itemBytesMax) {
+        checkSplit(whyWholeSoFar(columns));
+        isSplit = true;
+      }
+      if (isSplit) await release();
     });
     const plan = planFor(table.columns);
+    if (isSplit) checkSplit(plan.whyWhole);
     const tables = [{ name, read: table }, ...linked];
     const notes = checkTables(plan, tables, options);
-    if (count === 0 || whyWhole !== null)
-      await keep({ bytes: count === 0 ? noRows : joinBytes(whole), line: 1, start: 0 });
+    if (count === 0) await keep({ bytes: noRows, line: 1, start: 0 });
+    else if (plan.whyWhole === null) await release();
+    else await keep({ bytes: joinBytes(held.map(({ bytes }) => bytes)), line: 1, start: 0 });
     planned(plan);
     const reading = `${name}: ${rows} ${rows === 1 ? 'row' : 'rows'}${usedColumns(plan, name, table.columns)}`;
     return { parameters: plan.parameters, notes, reading, isReformed: true, bytes: start };

@@ -71,6 +71,8 @@ export type SqlNames = {
   readonly fields: Map<AstNode, SqlField>;
   /** The expressions that names of result columns stand for. */
   readonly aliases: Map<AstNode, Expr>;
+  /** The place in the result of the column that a term of ORDER BY names. */
+  readonly places: Map<Expr, number>;
   /** Whether a subquery uses the name of a result column of the query around it. */
   usesOuterAlias: boolean;
   /** What makes the text fit the engine, whose tables are `t0`, `t1` and so on. */
@@ -120,10 +122,6 @@ type Resolver = SqlNames & {
   readonly text: string;
   readonly tables: readonly SqlTable[] | null;
   readonly origins: readonly (readonly SqlOrigin[])[];
-  /** Fields of files whose columns are not known: one for each name. */
-  readonly guessed: Map<string, SqlField>;
-  /** For each alias that was looked up, whether its expression has a column of its name. */
-  readonly shadowed: Map<SqlOutput, boolean>;
   depth: number;
   steps: number;
 };
@@ -141,7 +139,7 @@ export function resolveNames(
     columns.map(({ name, type }, index) => ({ name, type, table, index })),
   );
   const names: Resolver = {
-    ...{ text, tables, origins, guessed: new Map(), shadowed: new Map() },
+    ...{ text, tables, origins, places: new Map() },
     ...{ depth: 0, steps: 0, usesOuterAlias: false },
     ...{ references: [], fields: new Map(), aliases: new Map(), edits: [], uses: new Map() },
     outputs: { all: [], isOpen: false },
@@ -193,28 +191,62 @@ function resolveSelect(
   for (const table of common.values()) commonFields(names, table, table.node.tblName.span);
   const first = resolveCore(names, select.select, scope);
   if (own !== undefined) own.fields = titled(own.node, first.outputs);
-  let { all } = first.outputs;
-  for (const { select: next } of select.compounds ?? []) {
-    const more = resolveCore(names, next, scope).outputs.all;
-    all = all.map((one, at) => ({
-      ...one,
-      origins: union(names, [one.origins, more[at]?.origins ?? []]),
-    }));
-  }
-  for (const { expr } of select.orderBy ?? []) {
-    const term = bare(expr.type === 'CollateExpr' ? expr.expr : expr);
-    const name = term.type === 'Id' ? folded(term.name) : null;
-    const named = all.find(({ alias }) => alias !== undefined && folded(alias) === name);
-    const output = named ?? outputAt({ ...first.outputs, all }, term, 'ORDER BY');
-    if (named?.expr !== undefined) names.aliases.set(term, named.expr);
-    if (output !== undefined) use(names, output.origins, 'order');
-    // After UNION, a term may be an expression of any of its parts; SQLite looks for it.
-    else if (select.compounds === undefined || term.type === 'QualifiedExpr')
-      use(names, resolveExpr(names, expr, first.scope), 'order');
-    else use(names, all.find((one) => folded(one.name) === name)?.origins ?? [], 'order');
-  }
+  const others = (select.compounds ?? []).map((next) => resolveCore(names, next.select, scope));
+  const all = first.outputs.all.map((one, at) => {
+    const more = others.map(({ outputs }) => outputs.all[at]?.origins ?? []);
+    return more.length === 0 ? one : { ...one, origins: union(names, [one.origins, ...more]) };
+  });
+  for (const { expr } of select.orderBy ?? [])
+    resolveSortTerm(names, expr, [first, ...others], all);
   if (select.limit !== undefined) resolveBelow(names, select.limit, scope);
   return { all, isOpen: first.outputs.isOpen };
+}
+
+type ResolvedCore = { readonly outputs: SqlFields<SqlOutput>; readonly scope: NameScope };
+
+/**
+ * A name alone means the first column of the result that has it as an alias or from `*`. After UNION,
+ * a term may belong to any of the parts.
+ */
+function resolveSortTerm(
+  names: Resolver,
+  expr: Expr,
+  parts: readonly [ResolvedCore, ...ResolvedCore[]],
+  result: readonly SqlOutput[],
+): void {
+  let term = bare(expr);
+  while (term.type === 'CollateExpr') term = bare(term.expr);
+  const name = term.type === 'Id' ? folded(term.name) : null;
+  const isNamed = (one: SqlOutput): boolean =>
+    (one.alias !== undefined || one.expr === undefined) && folded(one.name) === name;
+  checkPosition(parts[0].outputs, term, 'ORDER BY');
+  let place = (positionOf(term) ?? 0) - 1;
+  for (const { outputs } of parts) {
+    if (place >= 0 || name === null) break;
+    spend(names, outputs.all.length);
+    place = outputs.all.findIndex(isNamed);
+  }
+  if (place >= 0) {
+    names.places.set(expr, place);
+    use(names, result[place]?.origins ?? [], 'order');
+    return;
+  }
+  // The name may be one that `*` of a later part stands for.
+  if (parts.length > 1 && name !== null && parts.some(({ outputs }) => outputs.isOpen)) return;
+  const { scope } = parts.find((part) => hasColumnsOf(names, part.scope, term)) ?? parts[0];
+  use(names, resolveExpr(names, expr, scope), 'order');
+}
+
+function hasColumnsOf(names: Resolver, { sources = [], aliases }: NameScope, term: Expr): boolean {
+  const isForeign = (node: AstNode): boolean => {
+    spend(names, 1 + sources.length);
+    if (node.type !== 'Id' && node.type !== 'QualifiedExpr') return false;
+    const { name, qualifier, isTruth } = columnName(names, node);
+    if (isTruth || (qualifier === null && aliases?.has(name))) return false;
+    const meant = qualifier === null ? sources : qualified(sources, qualifier);
+    return !meant.some(({ isOpen }) => isOpen) && fieldsNamed(meant, name).length !== 1;
+  };
+  return findNode(term, isForeign) === undefined;
 }
 
 /** The position, from 1, that a term of ORDER BY or GROUP BY names; null for an expression. */
@@ -223,10 +255,9 @@ export function positionOf(term: Expr): number | null {
   return position !== null && Math.abs(position) < 2 ** 31 ? position : null;
 }
 
-function outputAt({ all, isOpen }: SqlFields, term: Expr, clause: string): SqlField | undefined {
+function checkPosition({ all, isOpen }: SqlFields, term: Expr, clause: string): void {
   const position = positionOf(term);
-  if (position === null) return undefined;
-  if (position >= 1 && (isOpen || position <= all.length)) return all[position - 1];
+  if (position === null || (position >= 1 && (isOpen || position <= all.length))) return;
   const reason = `${clause} ${position} names no column of the result; they count from 1`;
   throw errorAt('SQL_UNKNOWN_NAME', term.span, isOpen ? reason : `${reason} to ${all.length}`);
 }
@@ -262,11 +293,7 @@ function commonFields(names: Resolver, table: CommonTable, span: Span): SqlField
   return table.fields;
 }
 
-function resolveCore(
-  names: Resolver,
-  core: OneSelect,
-  outer: NameScope,
-): { outputs: SqlFields<SqlOutput>; scope: NameScope } {
+function resolveCore(names: Resolver, core: OneSelect, outer: NameScope): ResolvedCore {
   if (core.type === 'SelectValues') {
     resolveBelow(names, core, outer);
     const all = core.values[0]!.values.map((_, at) => ({ name: `column${at + 1}`, origins: [] }));
@@ -280,7 +307,7 @@ function resolveCore(
   for (const output of outputs.all.toReversed())
     if (output.alias !== undefined) aliases.set(folded(output.alias), output);
   const scope = { outer, sources, aliases };
-  for (const term of core.groupBy ?? []) outputAt(outputs, term, 'GROUP BY');
+  for (const term of core.groupBy ?? []) checkPosition(outputs, term, 'GROUP BY');
   for (const expr of [...conditions, core.whereClause, ...(core.groupBy ?? []), core.having])
     if (expr !== undefined) resolveExpr(names, expr, scope);
   for (const window of core.windowClause ?? []) resolveBelow(names, window, scope);
@@ -459,12 +486,17 @@ function fieldsNamed(sources: readonly FromSource[], name: string): SqlField[] {
   return found;
 }
 
-function resolveColumn(names: Resolver, node: Id | QualifiedExpr, from: NameScope): SqlField {
+function columnName(names: Resolver, node: Id | QualifiedExpr) {
   const written = node.type === 'Id' ? node.name : node.column.text;
   const name = folded(written);
   const parts = node.type === 'Id' ? [] : [node.schema ?? [], node.table].flat();
   const qualifier = parts.length === 0 ? null : parts.map(({ text }) => text).join('.');
   const isTruth = /^(true|false)$/i.test(textOf(names.text, node.span));
+  return { written, name, parts, qualifier, isTruth };
+}
+
+function resolveColumn(names: Resolver, node: Id | QualifiedExpr, from: NameScope): SqlField {
+  const { written, name, parts, qualifier, isTruth } = columnName(names, node);
   const searched: FromSource[] = [];
   for (let scope: NameScope | undefined = from; scope; scope = scope.outer) {
     const all = scope.sources ?? [];
@@ -478,18 +510,13 @@ function resolveColumn(names: Resolver, node: Id | QualifiedExpr, from: NameScop
       throw errorAt('SQL_UNKNOWN_NAME', node.span, reason);
     }
     const output = qualifier === null ? scope.aliases?.get(name) : undefined;
-    if (
-      known === undefined &&
-      output !== undefined &&
-      !(isOpen && isShadowed(names, output, name))
-    ) {
+    if (known === undefined && output !== undefined) {
       names.aliases.set(node, output.expr!);
       names.usesOuterAlias ||= scope !== from;
       return output;
     }
     if (known === undefined && !isOpen) continue;
-    if (!names.guessed.has(name)) names.guessed.set(name, { name: written, origins: [] });
-    const field = known ?? names.guessed.get(name)!;
+    const field = known ?? { name: written, origins: [] };
     const { renamed } = sources.find((source) => mayHave(source, name))!;
     if (qualifier !== null && renamed !== undefined) {
       const [{ offset }, last] = [parts[0]!.span, parts.at(-1)!.span];
@@ -504,15 +531,6 @@ function resolveColumn(names: Resolver, node: Id | QualifiedExpr, from: NameScop
   if (qualifier !== null && searched.length === 0) throw unknownTable(from, qualifier, node.span);
   const hint = names.text[node.span.offset] === '"' ? '; a text is written in single quotes' : '';
   throw unknownColumn(searched, written, node.span, hint);
-}
-
-/** In `lower(name) as name`, the name must also be that of a column, which then takes precedence. */
-function isShadowed({ shadowed }: Resolver, output: SqlOutput, name: string): boolean {
-  const isIt = (node: AstNode): boolean =>
-    (node.type === 'Id' && folded(node.name) === name) ||
-    (node.type === 'QualifiedExpr' && folded(node.column.text) === name);
-  if (!shadowed.has(output)) shadowed.set(output, findNode(output.expr!, isIt) !== undefined);
-  return shadowed.get(output)!;
 }
 
 function unknownColumn(

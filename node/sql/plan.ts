@@ -23,13 +23,15 @@ import { SqlError } from './error.ts';
 import { byName } from './linked-tables.ts';
 import { resolveNames, type SqlColumnUse, type SqlNames } from './names.ts';
 import { type SqlPlannedTable, wholeSteps, writeParameters } from './parameters.ts';
-import { type SqlQuery, whyUnsplittable } from './query.ts';
+import type { SqlQuery } from './query.ts';
 import { type SqlSplit, splitQuery } from './split.ts';
 import { folded, textOf } from './syntax.ts';
 import type { SqlTable } from './table.ts';
 
 export type SqlPlan = {
   readonly parameters: Uint8Array;
+  /** Why the query cannot be split, so that its input must be one item; null if it is split. */
+  readonly whyWhole: string | null;
   /** The steps, in words. */
   readonly explanation: readonly string[];
   /** Each column that the query reads, with its strongest use. */
@@ -51,7 +53,9 @@ export type SqlPlanSettings = {
 export function planQuery(query: SqlQuery, { input, linked, options }: SqlPlanSettings): SqlPlan {
   const tables = [input, ...byName(linked)];
   const names = resolveNames(query.text, query.select, tables);
-  const { steps, explanation } = stepsOf(query, names, input.name);
+  const split = splitQuery(query.text, query.select, names, input.name);
+  const whyWhole = typeof split === 'string' ? split : null;
+  const { steps, explanation } = typeof split === 'string' ? unsplit(query, names, split) : split;
   const read = [...names.uses].sort(([a], [b]) => a.table - b.table || a.index - b.index);
   const places = tables.map(() => new Set<number>());
   for (const [{ table, index }] of read) places[table]!.add(index);
@@ -76,22 +80,13 @@ export function planQuery(query: SqlQuery, { input, linked, options }: SqlPlanSe
   const legend = tables.map(({ name }, at) => `t${at} is ${name}${at > 0 ? ', linked' : ''}`);
   const told =
     steps.partial === '' ? explanation : [...explanation, `tables: ${legend.join('; ')}`];
-  return { parameters, explanation: told, uses };
+  return { parameters, whyWhole, explanation: told, uses };
 }
 
-function stepsOf(query: SqlQuery, names: SqlNames, input: string): SqlSplit {
-  const { text, select } = query;
-  const reason = whyUnsplittable(query, input);
-  if (reason !== null) {
-    const statement = textOf(text, { offset: 0, length: text.length }, names.edits);
-    const explanation = [`the query runs whole, since ${reason}`, `one item: ${statement}`];
-    return { steps: wholeSteps(statement), explanation };
-  }
-  const split = splitQuery(text, select, names, input);
-  if (typeof split !== 'string') return split;
-  // Without the columns, it was taken for splittable, so its input may be in many items by now.
-  const advice = 'mind that a name means a column of a file before it means an alias';
-  throw new SqlError('SQL_UNSUPPORTED', `the query cannot be split, since ${split}; ${advice}`);
+function unsplit({ text }: SqlQuery, names: SqlNames, reason: string): SqlSplit {
+  const statement = textOf(text, { offset: 0, length: text.length }, names.edits);
+  const explanation = [`the query runs whole, since ${reason}`, `one item: ${statement}`];
+  return { steps: wholeSteps(statement), explanation };
 }
 
 /** Names that the query does not read may be left empty, so that wide tables fit. */

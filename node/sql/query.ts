@@ -11,7 +11,6 @@ import {
   tableFunctions,
 } from './functions.ts';
 import { depthMax, fileName, resolveNames, tooDeep } from './names.ts';
-import { splitQuery } from './split.ts';
 import { argumentsOf, bare, childrenOf, errorAt, folded, isCall, type SqlCall } from './syntax.ts';
 
 export type SqlQuery = {
@@ -33,8 +32,7 @@ export function parseQuery(text: string): SqlQuery {
   const parsed = parse(text);
   if (parsed.status !== 'ok') {
     const { message, span, hints } = parsed.errors[0]!;
-    const isPath = /\b(from|join)\s+[\w.~-]*$/i.test(text.slice(0, span.offset).slice(-200));
-    const hint = isPath ? "write a file's name in single quotes" : hints?.[0]?.message;
+    const hint = syntaxHint(text, span.offset, hints?.[0]?.message);
     const reason = cutText(message, 200) + (hint === undefined ? '' : `; ${cutText(hint, 200)}`);
     throw errorAt('SQL_SYNTAX', span, reason);
   }
@@ -47,10 +45,13 @@ export function parseQuery(text: string): SqlQuery {
   return { text, tables: [...new Set(resolveNames(text, select, null).references)], select };
 }
 
-/** Why the query cannot be split over the rows of the table `input`; null if it can. */
-export function whyUnsplittable({ text, select }: SqlQuery, input: string): string | null {
-  const split = splitQuery(text, select, resolveNames(text, select, null), input);
-  return typeof split === 'string' ? split : null;
+/** The parser's own hints also offer statements that change tables. */
+function syntaxHint(text: string, offset: number, given: string | undefined): string | undefined {
+  const start = text.replace(/^(\s+|--.*|\/\*[\s\S]*?\*\/)*/, '');
+  if (!/^(select|with|values)\b/i.test(start)) return 'a query begins with SELECT or WITH';
+  if (/\b(from|join)\s+[\w.~-]*$/i.test(text.slice(0, offset).slice(-200)))
+    return "write a file's name in single quotes";
+  return given?.startsWith('expected delete') ? 'a query is one SELECT statement' : given;
 }
 
 function checkTree(select: Select): void {

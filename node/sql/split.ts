@@ -11,6 +11,7 @@ import {
   argumentsOf,
   bare,
   findNode,
+  folded,
   integerOf,
   isCall,
   isExpr,
@@ -43,10 +44,7 @@ function refuse(reason: string): never {
   throw new Unsplittable(reason);
 }
 
-/**
- * The split, or the reason why there is none. With names that were resolved without the columns of
- * the files, only the reason is of use.
- */
+/** The split, or the reason why there is none. */
 export function splitQuery(
   text: string,
   select: Select,
@@ -121,6 +119,9 @@ function bounded(statement: string): string {
   throw new SqlError('SQL_TOO_LARGE', 'the query is too long once its aliases are written out');
 }
 
+/** Such as `TRUE`, `1E3` and `x'AB'`. */
+const caseless = ['Id', 'NumericLiteral', 'BlobLiteral'];
+
 function newSplitter(text: string, select: Select, core: SelectFrom, names: SqlNames): Splitter {
   const written = new Map<Expr, string>();
   const edits: SqlEdit[] = [...names.edits.filter(({ span }) => span.length > 0)];
@@ -142,6 +143,8 @@ function newSplitter(text: string, select: Select, core: SelectFrom, names: SqlN
       if (key === 'span') return undefined;
       if (key === 'name' && isCall(expr)) return functionName(expr);
       const node = value as AstNode | undefined;
+      if (node?.type === 'Type') return folded(node.name);
+      if (typeof value === 'string' && caseless.includes(expr.type)) return folded(value);
       return key !== '' && typeof node?.type === 'string' && isExpr(node) ? identity(node) : value;
     };
     if (!known.has(expr))
@@ -177,11 +180,10 @@ function sourceOf(splitter: Splitter) {
 
 /** The order and the limits of the result, and the expressions of ORDER BY that it does not show. */
 function orderOf({ select, core, names, identity }: Splitter) {
-  const { all, isOpen } = names.outputs;
+  const { all } = names.outputs;
   const hidden: Expr[] = [];
   const sort = (select.orderBy ?? []).map(({ expr, order, nulls }): SqlShape['sort'][number] => {
-    const position = positionOf(expr);
-    let column = position === null ? -1 : position - 1;
+    let column = names.places.get(expr) ?? -1;
     const field = names.fields.get(bare(expr));
     if (column < 0)
       column = all.findIndex((one) =>
@@ -192,7 +194,7 @@ function orderOf({ select, core, names, identity }: Splitter) {
     return [column, order === 'Desc' ? 1 : 0, isLast ? 1 : 0];
   });
   const isDistinct = core.distinctness === 'Distinct';
-  if (isDistinct && hidden.length > 0 && !isOpen)
+  if (isDistinct && hidden.length > 0)
     refuse('it has DISTINCT, and sorts by something that it does not select');
   const count = (expr: Expr | undefined, otherwise: number): number => {
     const value = expr === undefined ? -1 : integerOf(expr);
@@ -210,7 +212,10 @@ function orderOf({ select, core, names, identity }: Splitter) {
 }
 
 function orderText({ select, text }: Splitter, shape: Pick<SqlShape, 'distinct'>): string {
-  const terms = (select.orderBy ?? []).map(({ span }) => `${textOf(text, span).trim()}, then by `);
+  const terms = (select.orderBy ?? []).map(({ expr, order, nulls }) => {
+    const way = `${order === 'Desc' ? ' desc' : ''}${nulls ? ` nulls ${folded(nulls)}` : ''}`;
+    return `${textOf(text, expr.span)}${way}, then by `;
+  });
   return `sort by ${terms.join('')}all columns${shape.distinct ? ', drop repeated rows' : ''}`;
 }
 

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { OpenedProgram } from '../../../node/executor/program.ts';
 import { planQuery } from '../../../node/sql/plan.ts';
-import { parseQuery, whyUnsplittable } from '../../../node/sql/query.ts';
+import { parseQuery } from '../../../node/sql/query.ts';
 import type { SqlResult, SqlValue } from '../../../node/sql/result.ts';
 import { sameBytes } from '../../../protocol/brand.ts';
 import { sqliteAnswer } from './oracle.ts';
@@ -304,10 +304,11 @@ export function tryQuery(
   const draw = drawing(seed);
   const input = inputTable(draw);
   const generated = queryOf(draw);
-  const isWhole = whyUnsplittable(parseQuery(generated.text), input.name) !== null;
+  const plan = (text: string) => planQuery(parseQuery(text), { input, linked, options: null });
+  const isWhole = plan(generated.text).whyWhole !== null;
   const text = isWhole ? generated.ordered : generated.text;
   const expected = sqliteAnswer([input, ...linked], generated.ordered, !hasFloatSums);
-  const { parameters } = planQuery(parseQuery(text), { input, linked, options: null });
+  const { parameters } = plan(text);
   const rows = input.values.slice(losesRow ? 1 : 0);
   const [first, second] = some(isWhole ? 1 : 2, () =>
     runItems(program, parameters, isWhole ? [rowBytes(rows)] : divided(draw, rows), draw),

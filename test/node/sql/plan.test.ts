@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { SqlError } from '../../../node/sql/error.ts';
 import { allowedFunctions } from '../../../node/sql/functions.ts';
 import { planQuery, type SqlPlan } from '../../../node/sql/plan.ts';
-import { parseQuery, whyUnsplittable } from '../../../node/sql/query.ts';
+import { parseQuery } from '../../../node/sql/query.ts';
 import { hex, joinBytes } from '../../../protocol/brand.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { drawing, generatedPlan, linkedTables } from './generated.ts';
@@ -30,6 +30,11 @@ test('the tables of a query are its files, at any depth', () => {
 test.for([
   ['select n\nfrom t wher n > 1', 'SQL_SYNTAX', 'line 2, column 13'],
   ['select * from data/a.csv', 'SQL_SYNTAX', 'in single quotes'],
+  ['selct 1', 'SQL_SYNTAX', 'a query begins with SELECT or WITH (line 1, column 1 '],
+  ['-- all\nfrom t', 'SQL_SYNTAX', 'a query begins with SELECT or WITH (line 2, column 1 '],
+  ['/* a */ with a as (select 1) selct 1', 'SQL_SYNTAX', 'a query is one SELECT'],
+  ['select n from t union select w from u order by x.w', 'SQL_UNKNOWN_NAME', 'no table x'],
+  ['select n from t union select w from u order by z', 'SQL_UNKNOWN_NAME', 'no column z'],
   [' -- nothing', 'SQL_SYNTAX', 'empty'],
   ['delete from t', 'SQL_UNSUPPORTED', 'one SELECT'],
   ["select 1; attach 'x' as x", 'SQL_UNSUPPORTED', 'one SELECT'],
@@ -42,7 +47,6 @@ test.for([
   ["select date(s, 'localtime') from t", 'SQL_UNSUPPORTED', 'time zone'],
   ['select * from t where n = ?', 'SQL_UNSUPPORTED', 'has no value'],
   ["select * from read_csv('a.csv')", 'SQL_UNSUPPORTED', 'no table function'],
-  ['select n as s, count(*) from t group by s', 'SQL_UNSUPPORTED', 'before it means an alias'],
   ['select dealy from t', 'SQL_UNKNOWN_NAME', 'did you mean delay?'],
   [
     'select * from t where s = "Amsterdam"',
@@ -72,6 +76,12 @@ test.for([
 test.for([
   ['select g, count(distinct n), count(distinct s) filter (where n) from t group by 1', null],
   ['select lower(g) as g from t group by g', null],
+  ['select CAST(s AS INTEGER), count(*) from t group by cast(s as integer)', null],
+  ["select iif(TRUE, n * 1E3, x'AB') from t group by IIF(true, N * 1e3, X'ab')", null],
+  ['select cast(s as real) from t group by cast(s as integer)', 's is neither'],
+  ["select s || 'A' from t group by s || 'a'", 's is neither'],
+  ['select n as s, count(*) from t group by s', 'n is neither'],
+  ['select count(*) as s, s from t group by s', null],
   ['select * from t left join u using (g)', null],
   ['select * from u right join t using (g)', null],
   ['select n from t where g in (select g from u)', null],
@@ -86,8 +96,7 @@ test.for([
   ['select n from t limit 1 + 1', 'LIMIT'],
   ['select n from t union select 1', 'UNION'],
 ] as const)('%s: %s', ([text, words]) => {
-  const reason = whyUnsplittable(parseQuery(text), 't');
-  expect(reason).toEqual(words && expect.stringContaining(words));
+  expect(plan(text).whyWhole).toEqual(words && expect.stringContaining(words));
   expect(plan(text).explanation[0]!.includes('runs whole')).toBe(words !== null);
 });
 
@@ -102,6 +111,12 @@ test.for([
       .uses.map(({ column, use }) => `${column} ${use}`)
       .join(', '),
   ).toBe(uses);
+});
+
+test('the explanation names each sort term once', () => {
+  expect(plan('select g, n from t order by g, n DESC NULLS FIRST, s').explanation).toContain(
+    'merge: sort by g, then by n desc nulls first, then by s, then by all columns',
+  );
 });
 
 test('the reference lists the allowed functions', () => {

@@ -11,7 +11,7 @@ import {
 import { sqlEngine } from '../../../node/sql/engine.ts';
 import { withTables } from '../../../node/sql/linked-tables.ts';
 import { planQuery } from '../../../node/sql/plan.ts';
-import { parseQuery, whyUnsplittable } from '../../../node/sql/query.ts';
+import { parseQuery } from '../../../node/sql/query.ts';
 import { readSqlResult, type SqlResult, type SqlValue } from '../../../node/sql/result.ts';
 import type { LinkedTable, SqlTable, SqlType } from '../../../node/sql/table.ts';
 import { utf8 } from '../../../protocol/brand.ts';
@@ -79,9 +79,8 @@ export function runQuery(
   input: Table,
   linked: readonly Table[] = [],
 ): SqlResult {
-  const query = parseQuery(text);
-  const { parameters } = planQuery(query, { input, linked, options: null });
-  const isWhole = whyUnsplittable(query, input.name) !== null || input.values.length === 0;
+  const { parameters, whyWhole } = planQuery(parseQuery(text), { input, linked, options: null });
+  const isWhole = whyWhole !== null || input.values.length === 0;
   const items = isWhole ? [input.values] : input.values.map((row) => [row]);
   return runItems(program, parameters, items.map(rowBytes)).result;
 }
