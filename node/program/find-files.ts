@@ -1,7 +1,10 @@
 /** Finds the files of an input on this machine: single ones, those in folders, those of patterns. */
+
 import { constants, createReadStream, type Stats } from 'node:fs';
 import { access, open, readdir, stat } from 'node:fs/promises';
 import { basename, dirname, join, relative, sep } from 'node:path';
+import { pipeline } from 'node:stream';
+import { createGunzip } from 'node:zlib';
 import { InputError } from '../../protocol/input/error.ts';
 import { itemCountMax } from '../../protocol/params.ts';
 import { isMissing, systemReason } from '../system-error.ts';
@@ -96,7 +99,7 @@ async function diskFile(path: string, name: string, found: Stats): Promise<Input
   const highWaterMark = found.isFile() ? Math.min(pieceBytes, found.size + 4096) : pieceBytes;
   const stream: InputFile['open'] = (signal) =>
     createReadStream(path, { highWaterMark, ...(signal && { signal }) });
-  if (!found.isFile()) return { path, name, bytes: null, open: stream };
+  if (!found.isFile()) return { path, name, bytes: null, open: stream, gunzip };
   const slice = async (start: number, end: number): Promise<Uint8Array> => {
     const file = await open(path);
     const bytes = new Uint8Array(Math.max(0, Math.min(end, found.size) - start));
@@ -105,7 +108,12 @@ async function diskFile(path: string, name: string, found: Stats): Promise<Input
       .finally(() => file.close());
     return bytes.subarray(0, bytesRead);
   };
-  return { path, name, bytes: found.size, open: stream, slice };
+  return { path, name, bytes: found.size, open: stream, slice, gunzip };
+}
+
+/** An error of either stream ends the loop over the last. */
+function gunzip(pieces: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+  return pipeline(pieces, createGunzip({ chunkSize: pieceBytes }), () => undefined);
 }
 
 function refuse(path: string, cause: unknown): never {

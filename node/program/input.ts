@@ -9,12 +9,10 @@ import { lineEnds } from '../../protocol/input/text.ts';
 import { itemBytesMax, itemCountMax, parameterBytesMax } from '../../protocol/params.ts';
 import { programManifest } from '../../protocol/wasm/manifest.ts';
 import { ClientError } from './error.ts';
-import { unpacked } from './unpack.ts';
+import { type PackedFile, unpacked } from './unpack.ts';
 
 /** A file on a disk, in a page or in memory. It may be larger than the memory. */
-export type InputFile = {
-  /** What messages call it. */
-  readonly path: string;
+export type InputFile = PackedFile & {
   /** Its path below the folder that was given, with slashes; the base name of a single file. */
   readonly name: string;
   /** Whether it was found in a folder or by a pattern, and not named itself. */
@@ -109,7 +107,7 @@ async function readFiles(
       job.onRead?.(length);
     });
     await naming(file, async () => {
-      for await (const piece of isReformed ? unpacked(pieces, one.path) : pieces) {
+      for await (const piece of isReformed ? unpacked(pieces, one) : pieces) {
         await keepAll(reader.push(piece));
         if (!goesOn) return;
       }

@@ -5,11 +5,21 @@ import { ClientError } from './error.ts';
 
 type Pieces = AsyncGenerator<Uint8Array, void, undefined>;
 
+export type PackedFile = {
+  /** What messages call it. */
+  readonly path: string;
+  /** The host's own way to unpack gzip, where it has a better one than web pages. */
+  readonly gunzip?: (pieces: Pieces) => AsyncIterable<Uint8Array>;
+};
+
 /** Readers pay for each piece, and the streams of gzip give some of 16 KiB. */
 const pieceBytes = 1024 * 1024;
 
 /** @throws ClientError INPUT_DAMAGED */
-export async function* unpacked(given: AsyncIterable<Uint8Array>, path: string): Pieces {
+export async function* unpacked(
+  given: AsyncIterable<Uint8Array>,
+  { path, gunzip = webGunzip }: PackedFile,
+): Pieces {
   const [head, pieces] = await peeked(given, 4);
   const begins = (...bytes: number[]): boolean => bytes.every((byte, at) => head[at] === byte);
   const format = begins(0x1f, 0x8b) ? 'gzip' : begins(0x28, 0xb5, 0x2f, 0xfd) ? 'zstd' : null;
@@ -34,6 +44,9 @@ export async function* unpacked(given: AsyncIterable<Uint8Array>, path: string):
       [held, heldBytes] = [[], 0];
     }
   } catch (cause) {
+    const isJoined = format === 'gzip' && gunzip === webGunzip && /junk/i.test(`${cause}`);
+    const reason = 'it is gzip of several members, which only the command reads: unpack it first';
+    if (isJoined) throw new ClientError({ code: 'INPUT_UNREADABLE', path, reason }, { cause });
     throw unread ?? new ClientError({ code: 'INPUT_DAMAGED', path, format }, { cause });
   }
   yield concatBytes(...held);
@@ -63,15 +76,7 @@ export async function peeked(
   return [head, all()];
 }
 
-/** That of browsers refuses a file of several members, as bgzip and `cat` make them. */
-async function* gunzip(pieces: Pieces): Pieces {
-  const builtIn = globalThis.process?.getBuiltinModule;
-  if (builtIn === undefined) return yield* webGunzip(pieces);
-  const stream = builtIn('node:zlib').createGunzip({ chunkSize: pieceBytes });
-  // An error of either ends the loop over the stream.
-  yield* builtIn('node:stream').pipeline(pieces, stream, () => undefined);
-}
-
+/** It refuses a file of several members, as bgzip and `cat` make them. */
 async function* webGunzip(pieces: Pieces): Pieces {
   const source = new ReadableStream({
     pull: async (controller) => {

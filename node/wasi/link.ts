@@ -73,6 +73,8 @@ export type CommandParts = {
  */
 export function linkCommand({ module, shim, setting, files }: CommandParts): Uint8Array {
   const guest = openGuest(module);
+  const hiding = files.find((file) => hidesDevice(file.name));
+  if (hiding !== undefined) throw notWasi(`no file of a command can be called ${hiding.name}`);
   const { name, cut, combine, memoryMiB } = setting;
   if (guest.pages > memoryMiB * 16)
     throw tooLarge(`it begins with ${Math.ceil(guest.pages / 16)} MiB of memory: raise --memory`);
@@ -104,6 +106,11 @@ export function linkedAgain(module: Uint8Array, ran: Uint8Array, shim: Uint8Arra
     if (error instanceof CommandError || error instanceof ProgramError) return module;
     throw error;
   }
+}
+
+/** A file at /dev/stdin would take the place of the input. */
+export function hidesDevice(name: string): boolean {
+  return /^(dev|tmp)(\/|$)/.test(name) || name.split('/').some((part) => /^\.{0,2}$/.test(part));
 }
 
 /** The files in a program, where its origin says that they are: at the end of its data. */

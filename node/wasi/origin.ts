@@ -97,9 +97,13 @@ export function commandParameters({ args, env }: CommandCall): string {
 }
 
 /** Null unless the parameters are spelled as `exec` does: the shim may read others differently. */
-export function commandCall(parameters: Uint8Array): CommandCall | null {
+export function commandCall(
+  parameters: Uint8Array,
+  { name }: Pick<CommandSetting, 'name'>,
+): CommandCall | null {
   const { args, env } = parsed(new TextDecoder().decode(parameters)) ?? {};
   const isWord = (word: unknown): boolean => isText(word) && !word.includes('\0');
   if (!isListOf(args, isWord) || !isListOf(env, isWord)) return null;
+  if (args[0] !== name || !env.every((one: string) => /^[^=]+=/.test(one))) return null;
   return sameBytes(utf8(commandParameters({ args, env })), parameters) ? { args, env } : null;
 }

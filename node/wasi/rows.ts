@@ -1,5 +1,5 @@
 /** Words for the command that a receipt's job ran, in `verify` and in pages. */
-import { shellWord } from '../text.ts';
+import { oneLine, shellWord } from '../text.ts';
 import { type CommandOrigin, commandCall, programOrigin } from './origin.ts';
 
 export type CommandRow = {
@@ -15,13 +15,7 @@ const itemWords = {
   each: 'once for each file of the input, with its path',
 } as const;
 
-/** A stranger's word, on one line and with its invisible characters written out. */
-function shown(word: string): string {
-  return shellWord(word).replace(
-    /[\p{C}\u2028\u2029]/gu,
-    (character) => `\\u{${character.codePointAt(0)!.toString(16)}}`,
-  );
-}
+const shown = (word: string): string => oneLine(shellWord(word));
 
 function optionWords({ combine, okStatuses, extension, memoryMiB }: CommandOrigin): string {
   return [
@@ -40,8 +34,8 @@ export function commandRows(
   copies: { readonly program: string | null },
 ): readonly CommandRow[] | null {
   const origin = programOrigin(program);
-  const call = origin && commandCall(parameters);
-  if (origin === null || call === null) return null;
+  if (origin === null) return null;
+  const call = commandCall(parameters, origin);
   const doubtful = copies.program === null;
   const details = [
     `${itemWords[origin.cut]}; ${optionWords(origin)}`,
@@ -50,6 +44,19 @@ export function commandRows(
       ({ name, bytes, sha256 }) => `file ${shown(name)}, ${bytes} bytes, SHA-256 ${sha256}`,
     ),
   ];
-  const line = [...call.env, ...call.args].map(shown).join(' ');
+  if (call === null) {
+    const given = oneLine(new TextDecoder().decode(parameters));
+    const text =
+      'not shown: its parameters are not such as `anwansi exec` writes, and may mean something else than they say';
+    return [{ name: 'command', text, details: [given, ...details], doubtful: true }];
+  }
+  if (call.env.length > 0) details.unshift(`environment ${call.env.map(shown).join(' ')}`);
+  const line = call.args.map(shown).join(' ');
   return [{ name: 'command', text: doubtful ? `claimed: ${line}` : line, details, doubtful }];
+}
+
+/** The same in a JSON document; `call` is null where the row says "not shown". */
+export function commandDocument(program: Uint8Array, parameters: Uint8Array) {
+  const origin = programOrigin(program);
+  return origin && { ...origin, call: commandCall(parameters, origin) };
 }

@@ -10,6 +10,7 @@ import type { StateAudit, StateFinding } from '../../../protocol/receipt/state-a
 import { tableLines, tableOf } from '../../sql/format.ts';
 import { sqlQuestionOf } from '../../sql/question.ts';
 import { oneLine } from '../../text.ts';
+import { commandDocument } from '../../wasi/rows.ts';
 import { exitCodes } from '../frame/error.ts';
 import type { Output } from '../frame/output.ts';
 import { type CopyWords, certaintySentences, questionDocument, questionRows } from './question.ts';
@@ -39,6 +40,7 @@ export function tellReceipt(
     question === null ? [] : questionRows(question, audit.receipt!.program, { ...files, howToGive })
   ).flatMap(({ name, text, details }) => [row(name, text), ...details.map((one) => row('', one))]);
   const sql = question && sqlQuestionOf(audit.receipt!.program, question.parameters);
+  const command = question && commandDocument(audit.receipt!.program, question.parameters);
   const ofCheck = (name: Check) => findings.find(({ check }) => check === name)?.because;
   const answer = !isVerified
     ? []
@@ -59,8 +61,9 @@ export function tellReceipt(
   const document = {
     ...receiptDocument(audit, conclusion, files.out),
     ...(sql && { sql: sqlDocument(sql) }),
+    ...(command && { command }),
   };
-  output.result(document, lines.join('\n'), sql !== null);
+  output.result(document, lines.join('\n'), (sql ?? command) !== null);
   return verdictCode(conclusion);
 }
 

@@ -1,18 +1,17 @@
 /** Makes the options of `exec` into a job, and tells why a command failed. */
+
 import { readFile, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { utf8 } from '../../../protocol/brand.ts';
 import { parameterBytesMax, programBytesMax } from '../../../protocol/params.ts';
 import type { JobFailure } from '../../../protocol/receipt/audit.ts';
 import { programNameMax } from '../../../protocol/wasm/manifest.ts';
-import { sandboxLoaded } from '../../authoring/workspace.ts';
 import { ClientError } from '../../program/error.ts';
 import { findFiles } from '../../program/find-files.ts';
-import { filesInput, type InputFile, type JobInput } from '../../program/input.ts';
-import { measureFuel } from '../../program/measure.ts';
-import type { Program } from '../../program/program.ts';
+import { filesInput, type InputFile } from '../../program/input.ts';
 import { commandProgram, readCommand } from '../../wasi/command.ts';
 import { tooLarge } from '../../wasi/error.ts';
+import { hidesDevice } from '../../wasi/link.ts';
 import {
   type CommandSetting,
   commandParameters,
@@ -22,6 +21,7 @@ import {
 import type { Context, Values } from '../frame/command.ts';
 import { CliError, usageError } from '../frame/error.ts';
 import type { execOptions } from './exec-options.ts';
+import { type ReadJob, runAgain } from './failed-item.ts';
 import { type JobNetworks, runJobCommand } from './job-command.ts';
 import { outputOptions } from './result-folder.ts';
 
@@ -137,6 +137,12 @@ async function sideFiles(paths: readonly string[]): Promise<SideFile[]> {
     for (const file of files) found.push({ ...file, name: `${above}${file.name}` });
   }
   checkNamesDiffer(found, '--file');
+  const hiding = found.find(({ name }) => hidesDevice(name));
+  if (hiding !== undefined)
+    throw usageError(
+      `--file ${hiding.path}: the command has a /dev and a /tmp of its own`,
+      'Rename it.',
+    );
   const bytes = found.reduce((sum, file) => sum + (file.bytes ?? 0), 0);
   if (bytes > programBytesMax)
     throw tooLarge(
@@ -159,14 +165,8 @@ function checkNamesDiffer(files: readonly InputFile[], option: string): void {
   }
 }
 
-type CommandJob = {
-  readonly program: Program;
-  readonly parameters: string;
-  readonly input: JobInput;
-};
-
 /** The hints of a program's failure speak of parameters and `program bench`; a command has neither. */
-async function toldFailure(error: unknown, job: CommandJob, context: Context): Promise<unknown> {
+async function toldFailure(error: unknown, job: ReadJob, context: Context): Promise<unknown> {
   if (!(error instanceof CliError)) return error;
   const { cause, code, detail } = error;
   const isForeseen = cause instanceof ClientError && 'failure' in cause.detail;
@@ -183,22 +183,11 @@ async function toldFailure(error: unknown, job: CommandJob, context: Context): P
   return new CliError({ ...detail, message, hint: hint.join('\n') }, { cause });
 }
 
-/** Validators report only that an item failed. Running it here gives its standard error. */
-async function failureAgain(index: number, job: CommandJob, context: Context): Promise<string> {
-  const sandboxed = await sandboxLoaded(context, job.program, job.parameters);
-  const { program, programPath, parameters, executor, files, signal } = sandboxed;
-  let [count, told] = [0, ''];
-  await job.input.read({ program: program.bytes, parameters, signal }, async (item) => {
-    if (count++ < index) return true;
-    const items = [{ kind: 'file', path: await files.write(item.bytes) } as const];
-    const fuel = { item: measureFuel, combine: measureFuel };
-    const run = { programPath, parameters, items, plan: [0], fuel };
-    const outcome = await executor.runSubtask(run, signal);
-    const said = outcome.kind === 'local' ? null : outcome.said;
-    told = `; it is ${placeText(item)}${said == null ? '' : ` (${said})`}`;
-    return false;
-  });
-  return told;
+async function failureAgain(index: number, job: ReadJob, context: Context): Promise<string> {
+  const again = await runAgain(index, job, context);
+  return again === null
+    ? ''
+    : `; it is ${placeText(again.item)}${again.said === null ? '' : ` (${again.said})`}`;
 }
 
 function placeText({ line, file }: { readonly line: number; readonly file?: string | undefined }) {

@@ -64,7 +64,7 @@ async function* rowsOf(
   options: SourceOptions,
   { signal, onRead = () => {} }: Pick<InputOf, 'signal' | 'onRead'>,
 ): RowSource {
-  const { bytes, slice, path } = file;
+  const { bytes, slice } = file;
   const isParquet = (head: Uint8Array): boolean =>
     String.fromCharCode(...head.subarray(0, 5)) === 'PAR1\x15';
   const parquet = async () => (await import('./parquet.ts')).parquetRows;
@@ -75,7 +75,7 @@ async function* rowsOf(
     };
     return yield* (await parquet())(bytes, read, options);
   }
-  const [head, pieces] = await peeked(unpacked(counted(file.open(signal), onRead), path), 5);
+  const [head, pieces] = await peeked(unpacked(counted(file.open(signal), onRead), file), 5);
   if (isParquet(head)) {
     // Its index is at its end.
     const all: Uint8Array[] = [];

@@ -278,6 +278,11 @@ test('titles in quotes behind a byte-order mark are left out where files were jo
   ]);
 });
 
+test('gzip of several members in memory is refused by that name', async () => {
+  const joined = Buffer.concat([gzipSync('a\n1\n'), gzipSync('2\n')]);
+  await expect(read(joined)).rejects.toThrow('several members');
+});
+
 test('a file of Windows-1252 gives its letters', async () => {
   const table = await read(Buffer.from('Gr\xf6\xdfe,x\n\x80 caf\xe9,1\n', 'latin1'), {}, 3);
   expect([table.types[0], table.rows[0]![0]]).toEqual(['Größe text', '€ café']);

@@ -7,6 +7,7 @@ import { describe, expect, test } from 'vitest';
 import { listedFiles } from '../../../node/program/output.ts';
 import { commandProgram, readShim } from '../../../node/wasi/command.ts';
 import { linkedAgain } from '../../../node/wasi/link.ts';
+import { programOrigin } from '../../../node/wasi/origin.ts';
 import { commandRows } from '../../../node/wasi/rows.ts';
 import { utf8 } from '../../../protocol/brand.ts';
 import { f64, i32, i64 } from '../../support/modules.ts';
@@ -242,13 +243,29 @@ describe('what a reader can check', async () => {
     );
   });
 
+  test('no file takes the place of a device', async () => {
+    const linked = async (name: string) =>
+      commandProgram(windingGuest, programOrigin(ran)!, [{ name, bytes: utf8('x') }]);
+    for (const name of ['dev/stdin', 'tmp', './dev/stdin', '/dev/stdin', 'a/../dev/stdin'])
+      await expect(linked(name), name).rejects.toThrow('no file of a command');
+    await expect(linked('device/stdin')).resolves.toBeDefined();
+  });
+
   test('the command is shown as claimed, and only if the shim reads it so', () => {
     const shown = (parameters: string, program: string | null = null, bytes = ran) =>
       commandRows(bytes, utf8(parameters), { program })?.[0]?.text;
     const call = '{"args":["guest","a b\\n"],"env":["A=1"]}';
-    expect(shown(call)).toBe("claimed: A=1 guest 'a b\\u{a}'");
-    expect(shown(call, 'guest.wasm')).toBe("A=1 guest 'a b\\u{a}'");
-    expect(shown('{"x":["evil"],"args":["guest"],"env":[]}')).toBeUndefined();
+    expect(shown(call)).toBe("claimed: guest 'a b\\u{a}'");
+    expect(shown(call, 'guest.wasm')).toBe("guest 'a b\\u{a}'");
+    expect(commandRows(ran, utf8(call), { program: null })![0]!.details[0]).toBe('environment A=1');
+    expect(shown('{"args":["guest","a\ufe0f"],"env":[]}')).toContain('a\\u{fe0f}');
+    for (const odd of [
+      '{"x":["evil"],"args":["guest"],"env":[]}',
+      '{"args":["guest"],"env":[] }',
+      '{"args":["-v","x"],"env":["guest"]}',
+      '{"args":["guest"],"env":["grep"]}',
+    ])
+      expect(shown(odd, 'guest.wasm'), odd).toMatch(/^not shown/);
     expect(shown(call, null, replaced('"concat"', '"poetry"'))).toBeUndefined();
     expect(shown(call, null, utf8('no module'))).toBeUndefined();
   });
