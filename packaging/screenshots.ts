@@ -68,10 +68,14 @@ try {
   await shoot(page, 'console.png');
   await page.locator('#job .verdict').waitFor(patience);
 
-  await page.selectOption('#program', 'topwords');
-  await page.setInputFiles('#file', join(root, 'docs/operating.md'));
+  await page.selectOption('#program', 'SQL');
+  await page.fill(
+    '#query',
+    "select strftime('%Y', date) as year, max(temp_max) as hottest from weather group by 1",
+  );
+  await page.setInputFiles('#file', join(root, 'programs/data/seattle-weather.csv'));
   await page.click('#start[aria-disabled=false]');
-  await page.locator('#job .question', { hasText: 'topwords' }).waitFor(patience);
+  await page.locator('#job .question', { hasText: 'SQLite' }).waitFor(patience);
   await page.emulateMedia({ colorScheme: 'dark' });
   await shoot(page, 'console-dark.png');
 
