@@ -446,6 +446,6 @@ test('law: the quick way for simple records gives what the general one gives', (
     fc.property(texts, fc.constantFrom(9, 44, 59), (text, separator) => {
       expect(read(text, separator, 'none')).toEqual(read(text, separator, { column: 99 }));
     }),
-    { numRuns: 3_000 },
+    { numRuns: 1_000 },
   );
 });

@@ -1,7 +1,8 @@
 // Goal: an audit says what was asked, believes no program's name, and compares the reader's copies.
 // Method: receipts of made-up modules, among them one that takes the name of an example.
+
 import { globSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { utf8 } from '../../protocol/brand.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
@@ -29,7 +30,10 @@ const { audit, world, id } = scene({ seats: 4, program: { program: impostor }, j
 const codeWith = (copies: AuditOptions) => concludeAudit(audit(undefined, copies), rendered).code;
 
 test('every example program is known by its content, under its own name and version', () => {
-  const files = globSync(join(packageRoot, 'programs', '*', '*.wasm'));
+  // Modules under another name than their folder's are parts that get linked, and no programs.
+  const files = globSync(join(packageRoot, 'programs', '*', '*.wasm')).filter(
+    (file) => basename(file, '.wasm') === basename(dirname(file)),
+  );
   expect(files.length).toBeGreaterThan(6);
   for (const file of files) {
     const bytes = readFileSync(file);

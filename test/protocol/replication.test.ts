@@ -39,7 +39,7 @@ import { chance } from '../simulation/random.ts';
 import { reachEveryLine } from '../support/lines.ts';
 
 reachEveryLine('replication', {
-  P17: 'test/simulation/peers.test.ts',
+  P17: 'test/simulation/peers.whole.test.ts',
   P18: 'test/node/replicate/collections.whole.test.ts',
   P21: 'test/integration/collections-proved.whole.test.ts',
 });
