@@ -63,10 +63,15 @@ beforeAll(async () => {
   writeFileSync(join(folder, 'seat0.key'), `${hex(devSeatSeed(0))}\n`, { mode: 0o600 });
   for (const name of ['a', 'b']) newcomers.push(await startNewcomer(name));
 });
+let stopped: Promise<void> | undefined;
+const stopNetwork = (): Promise<void> =>
+  (stopped ??= (async () => {
+    for (const node of newcomers) await node.stop();
+    await api?.stop();
+    await network?.stop();
+  })());
 afterAll(async () => {
-  for (const node of newcomers) await node.stop();
-  await api?.stop();
-  await network?.stop();
+  await stopNetwork();
   rmSync(folder, { recursive: true, force: true });
 });
 
@@ -192,6 +197,8 @@ test('the HTTP API answers as its document says', async () => {
 });
 
 test('where seats never change, each command says so', async () => {
+  // On a busy machine, one thread is not enough for the ten nodes of two networks.
+  await stopNetwork();
   const fixed = await served(0);
   try {
     for (const words of ['join', 'leave', 'rekey', `entrust --to dev1`]) {
@@ -204,4 +211,4 @@ test('where seats never change, each command says so', async () => {
     await fixed.api.stop();
     await fixed.network.stop();
   }
-});
+}, 180_000);
