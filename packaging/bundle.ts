@@ -34,7 +34,11 @@ export function verifierText(): string {
     platform: 'node',
     target: 'node20.12',
     banner: { js: '#!/usr/bin/env node' },
-    define: { version: JSON.stringify(version), workerSource: JSON.stringify(workerText()) },
+    define: {
+      version: quoted(version),
+      workerSource: quoted(workerText()),
+      shimText: quoted(readFileSync(`${root}/programs/wasi/shim-1.wasm`, 'base64')),
+    },
   });
 }
 

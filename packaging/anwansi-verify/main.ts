@@ -1,4 +1,5 @@
 /** The command `anwansi-verify`: audits receipts and state proofs, in one file. */
+
 import { readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -17,14 +18,21 @@ import {
 import { readInputCopy } from '../../node/client/input-copy.ts';
 import { nativeSuite } from '../../node/crypto.ts';
 import { findFiles } from '../../node/program/find-files.ts';
+import { takesFiles } from '../../node/program/output.ts';
 import { systemRefusal } from '../../node/system-error.ts';
+import { readCommand } from '../../node/wasi/command.ts';
+import { linkedAgain } from '../../node/wasi/link.ts';
+import { programOrigin } from '../../node/wasi/origin.ts';
+import { tryDecode } from '../../protocol/codec/codec.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 import { programBytesMax } from '../../protocol/params.ts';
 import { auditReceipt, concludeAudit } from '../../protocol/receipt/audit.ts';
 import { proofKindOf } from '../../protocol/receipt/kind.ts';
+import { receiptCodec } from '../../protocol/receipt/receipt.ts';
 import { auditStateProof } from '../../protocol/receipt/state-audit.ts';
 
 /** Put here by the bundler. */
+declare const shimText: string;
 declare const version: string;
 declare const workerSource: string;
 
@@ -34,7 +42,7 @@ Verifies a receipt or a state proof offline and renders the proved result.
 It cannot execute subtasks again; \`anwansi verify --reexecute\` can.
 
   --trust FILE|dev  Trust file with the network and your policy; dev for a development network.
-  --input PATH      Your copy of the input: a file, a folder or a pattern in quotes.
+  --input PATH      Your copy of the input: files, folders or patterns, after the receipt.
   --program FILE    Your copy of the built program, or its folder; the job must have run it.
   --out FILE        Output file for the verified result.
   --source FILE     Output file for the source inside a JavaScript program.
@@ -46,7 +54,7 @@ Exit codes: 0 verified, 2 usage, 3 not found, 4 refuted, 5 cannot tell.`;
 
 const options = {
   trust: { type: 'string' },
-  input: { type: 'string' },
+  input: { type: 'string', multiple: true },
   program: { type: 'string' },
   out: { type: 'string' },
   source: { type: 'string' },
@@ -60,7 +68,7 @@ function readWords(args: readonly string[]) {
   try {
     const read = parseArgs({ args: [...args], options, allowPositionals: true, tokens: true });
     const named = read.tokens.flatMap((one) =>
-      one.kind === 'option' && one.value ? one.name : [],
+      one.kind === 'option' && one.value && one.name !== 'input' ? one.name : [],
     );
     const twice = named.find((name, at) => named.indexOf(name) < at);
     if (twice !== undefined) throw new Error(`--${twice} is given twice`);
@@ -71,24 +79,33 @@ function readWords(args: readonly string[]) {
 }
 
 async function verify(args: readonly string[], output: Output): Promise<number> {
-  const { values, positionals } = readWords(args);
+  const { values, positionals, tokens } = readWords(args);
+  const receiptWord = tokens.find(({ kind }) => kind === 'positional');
   const [file, ...more] = positionals;
   if (values.help || values.version) {
     output.result({ version }, values.help ? help : version);
     return exitCodes.done;
   }
-  if (file === undefined || more.length > 0)
+  if (file === undefined || (more.length > 0 && values.input === undefined))
     throw usageError('expected one file', 'See: anwansi-verify --help');
   const bytes = await readProof(file);
   const trust = await readTrust(values.trust ?? null, { resolvePath: resolve });
   const clock = { suite: nativeSuite, nowMs: Date.now() };
-  const { input: path = null, out = null, source = null } = values;
+  const { out = null, source = null } = values;
+  // In the order of the line: `--input a b` gives the second file as an argument.
+  const paths = tokens.flatMap((one) =>
+    ('name' in one && one.name !== 'input') || !('value' in one) || one === receiptWord
+      ? []
+      : [one.value!],
+  );
+  const path = paths.length === 0 ? null : paths.join(', ');
   if (proofKindOf(bytes) === 'state-proof') {
     refuseJobOptions(file, { input: path, program: values.program, source });
     return tellStateProof(auditStateProof(bytes, trust, clock), output);
   }
-  const files = path === null ? null : await findFiles([path]);
-  const program = values.program === undefined ? null : await readModule(values.program);
+  const ran = tryDecode(receiptCodec, bytes)?.program ?? new Uint8Array();
+  const files = path === null ? null : await findFiles(paths, { mayBeEmpty: takesFiles(ran) });
+  const program = values.program === undefined ? null : await readModule(values.program, ran);
   const input = files === null ? undefined : await readInputCopy(bytes, files);
   const audit = auditReceipt(bytes, trust, { ...clock, input, program: program?.bytes });
   const fold = await foldAndRender(audit.work, { workerSource, startWorker: startThread });
@@ -98,7 +115,7 @@ async function verify(args: readonly string[], output: Output): Promise<number> 
 }
 
 /** A module, or the one that was built in a folder: this command has no compiler. */
-async function readModule(path: string): Promise<ProgramCopy> {
+async function readModule(path: string, ran: Uint8Array): Promise<ProgramCopy> {
   const inside = (await stat(path)).isDirectory() ? await readdir(path) : null;
   const built = inside?.filter((name) => name.endsWith('.wasm')).map((name) => join(path, name));
   const [name, other] = built ?? [path];
@@ -106,6 +123,10 @@ async function readModule(path: string): Promise<ProgramCopy> {
   if (name === undefined || other !== undefined)
     throw usageError(`${path} does not have exactly one built program`, hint);
   const found = await stat(name);
+  if (found.isFile() && programOrigin(ran) !== null) {
+    const shim = Buffer.from(shimText, 'base64');
+    return { name, bytes: linkedAgain(await readCommand(name, name), ran, shim) };
+  }
   if (!found.isFile() || found.size > programBytesMax)
     throw usageError(`${name} is no program`, hint);
   return { name, bytes: await readFile(name) };

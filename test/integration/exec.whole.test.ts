@@ -6,6 +6,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { buildCmark, buildTally, hasCmark, hasWasiC, markdown } from '../../bench/real-commands.ts';
+import { verifierText } from '../../packaging/bundle.ts';
 import { buildShim } from '../../programs/wasi/build.ts';
 import { anwansi, documentOf, newPlace, packageRoot, script } from '../support/anwansi-process.ts';
 import { catGuest, linked, resultOn } from '../support/wasi-guests.ts';
@@ -60,6 +61,19 @@ test('files go to a folder, and verify gives them again', { timeout: msMax }, as
   ]);
   for (const folder of ['out', 'again']) execFileSync('diff', ['-r', at('in'), at(folder)]);
   expect(`${Buffer.from((await run('verify r --trust dev')).out)}`).toContain('claimed: cat -x');
+  put({ 'verifier.mjs': verifierText() });
+  const alone = (module: string) =>
+    spawnSync(process.execPath, [
+      at('verifier.mjs'),
+      at('r'),
+      '--trust',
+      'dev',
+      '--input',
+      at('in'),
+      '--program',
+      at(module),
+    ]).status;
+  expect([alone('cat.wasm'), alone('other.wasm')]).toEqual([0, 5]);
   const other = await run('verify r --trust dev --program other.wasm --out not');
   expect([other.exitCode, existsSync(at('not'))]).toEqual([5, false]);
 });

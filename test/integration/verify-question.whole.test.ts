@@ -72,7 +72,8 @@ describe.each([
     expect(other.out).not.toMatch(/VERIFIED|13\.25/);
     expect(other.err).toContain('was not written');
     expect(verify('--input missing.csv')).toMatchObject({ code: 3, out: '' });
-    expect(verify('--input other.csv --input same.csv').code).toBe(2);
+    for (const both of ['same.csv other.csv', 'same.csv --input other.csv'])
+      expect(verify(`--input ${both}`).out).toMatch(/NOT the same as .*same\.csv, .*other\.csv/);
   });
 
   test('compares the program, and writes the source inside it', () => {

@@ -1,4 +1,4 @@
-// Goal: as in epochs.test.ts, for 4 to 13 seats over 20 epochs; each rule of epochs is needed.
+// Goal: as in epochs.whole.test.ts, for 4 to 13 seats over 20 epochs; each rule of epochs is needed.
 // Method: the same worlds from SEED on: 20,000, or as many as fit into MINUTES. Then each rule is cut
 // out of the source, and some world must tell.
 import { expect, test } from 'vitest';

@@ -1,4 +1,4 @@
-// Goal: the laws of peers.test.ts, at length.
+// Goal: the laws of peers.whole.test.ts, at length.
 // Method: 20,000 further seeds. A failure names its seed.
 import { expect, test } from 'vitest';
 import { nativeSha256 } from '../../node/crypto.ts';
