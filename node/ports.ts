@@ -120,6 +120,27 @@ export type FileSource = {
   readonly kind: 'file';
   readonly path: string;
   readonly part?: { readonly start: number; readonly bytes: number };
+  /** Their content id, where it is known. */
+  readonly cid?: Uint8Array;
+};
+
+/** Where an item lies in an object store: it is `head`, followed by a range of an object. */
+export type StoredPlace = {
+  /** The name of the object, `s3://…` or `https://…`. It selects a store, and is never dialled. */
+  readonly url: string;
+  readonly start: number;
+  readonly bytes: number;
+  /** What the range unpacks to if it is one frame of zstd; null if it is not packed. */
+  readonly plainBytes: number | null;
+  /** The first line of a numbered item, which its file does not have; else empty. */
+  readonly head: Uint8Array;
+};
+
+/** An item that whoever runs it fetches from a store, and checks against its content id. */
+export type StoredSource = {
+  readonly kind: 'stored';
+  readonly cid: Uint8Array;
+  readonly place: StoredPlace;
 };
 
 /** Where one item of a subtask comes from. */
