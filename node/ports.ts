@@ -144,13 +144,16 @@ export type StoredSource = {
 };
 
 /** Where one item of a subtask comes from. */
-export type ItemSource = FileSource | { readonly kind: 'generated'; readonly index: number };
+export type ItemSource =
+  | FileSource
+  | StoredSource
+  | { readonly kind: 'generated'; readonly index: number };
 
 /** Why a program failed on an item: part of the result that seats agree on. */
 export type FailureClass = 'trap' | 'bad-value' | 'out-of-fuel' | 'too-deep';
 
 /** Why a machine could not run a program: never part of a result, only a reason to abstain. */
-export type LocalFailureClass = 'timeout' | 'killed' | 'host-oom' | 'inadmissible';
+export type LocalFailureClass = 'timeout' | 'killed' | 'host-oom' | 'inadmissible' | 'unavailable';
 
 /** One subtask as a child runs it: `map` in the order of the plan, folded by its bracket. */
 export type SubtaskRun = {

@@ -201,7 +201,7 @@ export function sizedItems({ count, source, line, file, isReformed = false }: It
   let [bytes, largest, most] = [0, 0, 0];
   for (let index = 0; index < count; index++) {
     const item = source(index);
-    if (item.kind === 'generated') return { count, bytes: null, largest: null, source };
+    if (item.kind !== 'file') return { count, bytes: null, largest: null, source };
     const { size } = statSync(item.path);
     starts.push(bytes);
     bytes += size;

@@ -1,4 +1,5 @@
 /** Converts calls of the executor into tasks of a sandbox process, and its replies into outcomes. */
+import { assert } from '../../protocol/assert.ts';
 import { digestBytes, fuelCallMax } from '../../protocol/params.ts';
 import type {
   CallOutcome,
@@ -48,6 +49,7 @@ export function executorCalls(
     sample: (path, seed, signal, fuel = fuelCallMax) =>
       call({ kind: 'sample', programPath: place(path), seed, fuel }, signal),
     check: (path, { item, parameters, value, seed }, signal, fuel = fuelCallMax) => {
+      assert(item.kind !== 'stored', 'stored items are fetched before they reach a sandbox');
       const source = item.kind === 'file' ? place(item.path) : BigInt(item.index);
       const question = { parameters, item: source, value, seed };
       return call({ kind: 'check', programPath: place(path), ...question, fuel }, signal);
@@ -139,6 +141,7 @@ const localClasses: readonly LocalFailureClass[] = [
   'killed',
   'host-oom',
   'inadmissible',
+  'unavailable',
 ];
 
 /** Whether only places above the lowest failing one were passed over. */

@@ -1,4 +1,5 @@
 /** The tasks and messages between the executor and its sandbox processes. */
+import { assert } from '../../protocol/assert.ts';
 import { combineLimit, type FoldFuel } from '../../protocol/execution/evaluate.ts';
 import type { FailureClass, ItemSource, LocalFailureClass } from '../ports.ts';
 import type { EngineReport, EngineVectors } from './engine-vectors.ts';
@@ -149,6 +150,7 @@ export function packItems(items: readonly ItemSource[], place: (path: string) =>
       indices[at] = item.index;
       continue;
     }
+    assert(item.kind === 'file', 'stored items are fetched before they reach a sandbox');
     const number = numbers.get(item.path) ?? numbers.size;
     numbers.set(item.path, number);
     files[at] = number;

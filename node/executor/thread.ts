@@ -1,4 +1,5 @@
 /** An executor that runs programs in the calling thread, for web pages and short scripts. */
+import { assert } from '../../protocol/assert.ts';
 import { concatBytes } from '../../protocol/brand.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import type { Executor, Files } from '../ports.ts';
@@ -60,6 +61,7 @@ export function threadExecutor(): FiledExecutor {
       const at = (place: number): TaskItem => {
         const item = run.items[place]!;
         if (item.kind === 'generated') return BigInt(item.index);
+        assert(item.kind === 'file', 'stored items are fetched before they reach a sandbox');
         return item.part === undefined ? item.path : { path: item.path, ...item.part };
       };
       const items = { count: run.items.length, at };

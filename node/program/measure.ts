@@ -229,7 +229,7 @@ export async function linesOf(
 ): Promise<FailingLines | null> {
   const found = await source(index);
   const hasLines = sandboxed.program.manifest.cut.kind === 'lines';
-  if (!hasLines || failure === null || found.kind === 'generated') return null;
+  if (!hasLines || failure === null || found.kind !== 'file') return null;
   const item = { path: found.path, class: failure, fuel, line: line?.(index) ?? null };
   return failingLines(sandboxed, item);
 }
@@ -262,7 +262,7 @@ export async function placeOf(
   index: number,
   files: Pick<Files, 'read'>,
 ): Promise<ItemPlace | null> {
-  if (source.kind === 'generated') return null;
+  if (source.kind !== 'file') return null;
   const bytes = await files.read(source.path);
   const path = file?.(index);
   const begins = (isReformed || path !== undefined) && line !== undefined ? line(index) : null;

@@ -42,7 +42,7 @@ export async function trySmallerCut(
   const isSound = measured.unrun === null && measured.items.every((item) => item.class === null);
   if (program.manifest.cut.kind !== 'lines' || !isSound) return null;
   const source = await items.source(0);
-  if (source.kind === 'generated') return null;
+  if (source.kind !== 'file') return null;
   const sample = firstLines(await files.read(source.path));
   const parts = itemParts(sample, programForm(program.bytes), partCount);
   if (parts.length < 2) return null;
