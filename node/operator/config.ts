@@ -1,7 +1,9 @@
 /** The settings of a node: flags over environment over file over defaults. */
+import { dirname, resolve } from 'node:path';
 import { parse, TomlError } from 'smol-toml';
 import { z } from 'zod';
 import { savedText } from '../saved-text.ts';
+import { type StoreSettings, seatStoresSchema } from '../stores/allowed.ts';
 import { nearestWord } from '../text.ts';
 import { OperatorError } from './error.ts';
 import { type OperatorPaths, readBounded } from './files.ts';
@@ -97,7 +99,10 @@ export const configSchema = z.strictObject({
       .describe('Minimum log level.'),
   }),
 });
-export type Config = z.infer<typeof configSchema>;
+export type Config = z.infer<typeof configSchema> & {
+  /** The tables `[[stores]]`, which only a file can have. Their paths are absolute. */
+  readonly stores?: readonly StoreSettings[];
+};
 
 /** Where a value comes from: `--api-port`, `ANWANSI_API_PORT`, a file, or `default`. */
 export type Origins = ReadonlyMap<string, string>;
@@ -150,7 +155,7 @@ export async function settleConfig(sources: ConfigSources): Promise<ResolvedConf
   const tables = await readToml(file);
   if (tables === null && fileGiven)
     throw new OperatorError({ code: 'CONFIG_UNREADABLE', file, reason: 'there is no such file' });
-  const fromFile = knownValues(tables ?? {}, [...leaves.keys()], file);
+  const fromFile = knownValues(tables ?? {}, [...leaves.keys(), 'stores'], file);
   const origins = new Map<string, string>();
   const chosen: Record<string, Record<string, unknown>> = {};
   for (const [key, { setting, kind }] of leaves) {
@@ -171,9 +176,28 @@ export async function settleConfig(sources: ConfigSources): Promise<ResolvedConf
   }
   const read = configSchema.safeParse(chosen);
   if (!read.success) throw refusal(read.error, origins);
-  const config = spelledOut(read.data);
+  const stores = fromFile.has('stores') ? { stores: storesOf(fromFile.get('stores'), file) } : {};
+  const config = { ...spelledOut(read.data), ...stores };
   checkRemote(config, origins);
   return { config, origins, warnings: strangeVariables(environment) };
+}
+
+/** Checks the tables `[[stores]]` of a file. @throws OperatorError `CONFIG_VALUE` */
+export function storesOf(
+  tables: unknown,
+  file: string,
+  schema: z.ZodType<readonly StoreSettings[]> = seatStoresSchema,
+): readonly StoreSettings[] {
+  const read = schema.safeParse(tables);
+  if (!read.success) {
+    const { path, message: reason } = read.error.issues[0]!;
+    const [at, name] = path;
+    const key = `stores${at === undefined ? '' : `[${String(at)}]`}${name ? `.${String(name)}` : ''}`;
+    throw new OperatorError({ code: 'CONFIG_VALUE', key, origin: file, reason });
+  }
+  return read.data.map(({ credentials_file: keys, ...rest }) =>
+    keys === undefined ? rest : { ...rest, credentials_file: resolve(dirname(file), keys) },
+  );
 }
 
 /** The text of a fresh config.toml: every setting, as a comment with its default. */

@@ -35,6 +35,7 @@ import { createLibp2pNetwork, type Libp2pNetwork } from '../network/network.ts';
 import type { Executor } from '../ports.ts';
 import { blobDirectoryOf, startNode } from '../runtime/node.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
+import { allowedStores, withStores } from '../stores/stores.ts';
 import type { Config } from './config.ts';
 import { OperatorError } from './error.ts';
 import { makeFolder, type OperatorPaths, readKey, writeWhole } from './files.ts';
@@ -118,7 +119,9 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
   // A folder of its own: until the store is open, another process may use this directory.
   const scratch = await mkdtemp(join(paths.scratch, 'run-'));
   opened.add('the scratch folder', () => rm(scratch, { recursive: true, force: true }));
-  const executor = await createExecutor({ readable: [blobs, scratch] });
+  const stores = await allowedStores(config.stores ?? [], paths.data);
+  const pool = await createExecutor({ readable: [blobs, scratch] });
+  const executor = withStores(pool, { stores, scratch });
   opened.add('the sandbox', () => executor.close());
   const { listen, peers, discover } = config.network;
   const wish = { network: genesis.network, privateKeySeed, listen, peers, discover };
@@ -129,6 +132,7 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
     keys: holder.keys,
     network,
     executor,
+    stores,
     directory: paths.data,
     blobQuotaBytes: config.blobs.quota_bytes,
     log: noticeLines(log),

@@ -11,6 +11,8 @@ import { type ChildPool, createExecutor } from '../executor/pool.ts';
 import { makeFolder } from '../folders.ts';
 import { createLibp2pNetwork, type Libp2pNetwork } from '../network/network.ts';
 import type { Network } from '../ports.ts';
+import type { StoreAccess } from '../stores/client.ts';
+import { withStores } from '../stores/stores.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../temporary.ts';
 import type { FaultName } from './faults.ts';
 import { type AnwansiNode, blobDirectoryOf, type NodeOptions, startNode } from './node.ts';
@@ -37,6 +39,8 @@ export type EmbeddedOptions = {
    * fetching a copy each. Inputs are then limited by the disk alone.
    */
   readonly sharesItems?: boolean;
+  /** The stores that its seats may read. */
+  readonly stores?: readonly StoreAccess[] | undefined;
   /** Multiaddr on which a seat listens. Default: a free port on the loopback interface. */
   readonly listen?: (seat: number) => string;
   /** Wraps the network of a node, for example to count messages. */
@@ -78,7 +82,9 @@ export async function startEmbedded(options: EmbeddedOptions): Promise<Embedded>
   const directories = genesis.seats.map((_, seat) => seatDirectory(root, seat));
   const readable = [scratch, ...directories.map(blobDirectoryOf)];
   for (const directory of readable) await makeFolder(directory);
-  const executor = await createExecutor({ readable: [...readable, ...options.readable] });
+  const { stores = [] } = options;
+  const pool = await createExecutor({ readable: [...readable, ...options.readable] });
+  const executor = withStores(pool, { stores, scratch });
   const nodes: AnwansiNode[] = [];
   const stop = async (): Promise<void> => {
     await Promise.allSettled(nodes.map((node) => node.stop()));
@@ -98,6 +104,7 @@ export async function startEmbedded(options: EmbeddedOptions): Promise<Embedded>
         nodes.flatMap(({ blobs }, at) => (at === seat || faultOf(at) === 'silent' ? [] : [blobs]));
       return startSeat(options, {
         ...{ genesis, seat, network: hosts[seat]!, executor, directory, blobQuotaBytes },
+        stores,
         fault: faultOf(seat),
         embedded: sharesItems ? { neighbours, isTemporary } : undefined,
       });

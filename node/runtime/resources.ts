@@ -20,6 +20,7 @@ import { type Blobs, openBlobStore } from '../storage/blobs.ts';
 import { type LaneJournals, openJournals } from '../storage/lane-journal.ts';
 import { openLevelStore } from '../storage/level.ts';
 import { type JobPins, jobPins } from '../storage/retention.ts';
+import type { StoreAccess } from '../stores/stores.ts';
 import { createSeatClocks, type SeatClocks } from './clocks.ts';
 import type { LaneParts } from './execute.ts';
 import { type FaultName, faultyNetwork } from './faults.ts';
@@ -43,6 +44,8 @@ export type NodeOptions = {
   readonly keys: SeatKeys | null;
   readonly network: Network;
   readonly executor: Executor;
+  /** The stores that jobs may use; the executor takes their items (`withStores`). */
+  readonly stores?: readonly StoreAccess[] | undefined;
   /** The node's data directory. */
   readonly directory: string;
   readonly blobQuotaBytes: number;

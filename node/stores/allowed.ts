@@ -1,0 +1,153 @@
+/** The stores that an operator has allowed: their settings, and what a name selects among them. */
+import { resolve } from 'node:path';
+import { z } from 'zod';
+import { bareDigits } from '../saved-text.ts';
+import { fileKeys, type KeySource } from './credentials.ts';
+import { StoreError } from './error.ts';
+import {
+  below,
+  bucketAddress,
+  escaped,
+  isEndpoint,
+  isRegion,
+  type ObjectName,
+  placeableName,
+  usualRegion,
+} from './names.ts';
+import { type StorePatience, type StoreTarget, usualPatience } from './requests.ts';
+
+/** A store that seats may read. */
+export type StoreAccess = {
+  readonly prefix: ObjectName;
+  /** What is dialled for the prefix, with a slash at its end. */
+  readonly address: string;
+  readonly region: string;
+  readonly keys: KeySource;
+  /** Accounts whose jobs may use it, in hexadecimal digits; null for all. */
+  readonly submitters: readonly string[] | null;
+  readonly bytesPerJob: number;
+  readonly patience: StorePatience;
+};
+
+/** A prefix is whole segments: `s3://lake/logs` does not allow `s3://lake/logs-secret`. */
+function parsePrefix(text: string): ObjectName | null {
+  const name = placeableName(`${text.replace(/\/$/, '')}/-`);
+  return name && { ...name, segments: name.segments.slice(0, -1) };
+}
+
+export function prefixText({ origin, segments }: ObjectName): string {
+  return `${[origin, ...segments].join('/')}/`;
+}
+
+/** `2TiB`, `500 GB`, `1.5g`; anything else is left for the schema to refuse. */
+function byteCount(value: unknown): unknown {
+  const [, count, unit, binary] = /^(\d+(?:\.\d+)?) ?(?:([kmgtp])(i)?)?b?$/i.exec(`${value}`) ?? [];
+  if (typeof value !== 'string' || count === undefined) return value;
+  const power = unit === undefined ? 0 : 'kmgtp'.indexOf(unit.toLowerCase()) + 1;
+  return Math.round(Number(count) * (binary === undefined ? 1_000 : 1_024) ** power);
+}
+
+const aPrefix =
+  'expected s3://BUCKET/FOLDER/ or https://HOST/FOLDER/, without .. % ; \\ or a query';
+const anAccount = 'expected the 64 hexadecimal digits of an account';
+
+const storeSchema = z.strictObject({
+  prefix: z.string(aPrefix).refine((text) => parsePrefix(text) !== null, aPrefix),
+  endpoint: z.string().refine(isEndpoint, 'expected https://HOST of the server').optional(),
+  region: z.string().refine(isRegion, 'expected a region such as eu-west-1').optional(),
+  credentials_file: z.string().min(1).optional(),
+  submitters: z
+    .array(
+      z.preprocess((key) => bareDigits(`${key}`), z.string().regex(/^[\da-f]{64}$/, anAccount)),
+    )
+    .optional(),
+  bytes_per_job: z
+    .preprocess(byteCount, z.int('expected a number of bytes, or a size such as "2TiB"').min(1))
+    .optional(),
+});
+
+export type StoreSettings = z.infer<typeof storeSchema>;
+
+/** The tables `[[stores]]` of a worker, which runs whatever its seat has allowed. */
+export const storesSchema = z
+  .array(storeSchema, 'expected tables: write [[stores]] above each')
+  .max(256)
+  .refine((stores) => {
+    const prefixes = stores.map(({ prefix }) => parsePrefix(prefix));
+    return new Set(prefixes.map((one) => one && prefixText(one))).size === stores.length;
+  }, 'two stores have the same prefix')
+  .default([]);
+
+/** Those of a node: whoever may name ranges of private objects can learn what is in them. */
+export const seatStoresSchema = storesSchema.refine(
+  (stores) => stores.every((one) => one.credentials_file === undefined || one.submitters),
+  'a store with credentials_file needs submitters: the accounts that may read all of it',
+);
+
+/**
+ * The stores of settings that the schema has accepted.
+ * @param folder - Where relative paths begin: that of the settings' file.
+ * @throws StoreError OBJECT_CREDENTIALS
+ */
+export async function allowedStores(
+  settings: readonly StoreSettings[],
+  folder: string,
+): Promise<readonly StoreAccess[]> {
+  const stores = settings.map((one): StoreAccess => {
+    const prefix = parsePrefix(one.prefix)!;
+    const { region = usualRegion, credentials_file: file } = one;
+    return {
+      ...{ prefix, region, address: prefixAddress(prefix, one.endpoint ?? null, region) },
+      keys: file === undefined ? async () => null : fileKeys(resolve(folder, file)),
+      submitters: one.submitters ?? null,
+      bytesPerJob: one.bytes_per_job ?? Number.POSITIVE_INFINITY,
+      patience: usualPatience,
+    };
+  });
+  for (const { keys } of stores) await keys();
+  return stores;
+}
+
+/** An endpoint is the server, but may go on with the bucket and the rest of the prefix. */
+export function prefixAddress(prefix: ObjectName, endpoint: string | null, region: string): string {
+  const { origin, bucket, segments } = prefix;
+  const path = segments.map((segment) => `${escaped(segment)}/`).join('');
+  if (endpoint === null)
+    return (bucket === null ? `${origin}/` : bucketAddress(bucket, null, region)) + path;
+  const { origin: server, pathname } = new URL(endpoint);
+  const given = pathname.replace(/\/*$/, '/');
+  const rest = bucket === null ? path : `${bucket}/${path}`;
+  if (given.endsWith(`/${rest}`)) return server + given;
+  return server + given + (bucket !== null && given.endsWith(`/${bucket}/`) ? path : rest);
+}
+
+export type SelectedStore = { readonly store: StoreAccess; readonly target: StoreTarget };
+
+/**
+ * The store with the longest prefix of a name. This is the only way from a job to an address.
+ * @param submitter - Whose job names it; null where that has been checked.
+ */
+export function selectStore(
+  stores: readonly StoreAccess[],
+  url: string,
+  submitter: string | null,
+): SelectedStore | StoreError {
+  const name = placeableName(url);
+  if (name === null) {
+    const reason =
+      'seats refuse names with % ; \\ or a query, and with parts that are empty or dots';
+    return new StoreError('OBJECT_NAME', url, reason);
+  }
+  const [store] = stores
+    .filter(({ prefix }) => below(prefix, name) !== null)
+    .sort((a, b) => b.prefix.segments.length - a.prefix.segments.length);
+  if (store === undefined)
+    return new StoreError('OBJECT_NOT_ALLOWED', url, 'no [[stores]] has a prefix of this name');
+  if (submitter !== null && store.submitters?.includes(submitter) === false) {
+    const reason = `account ${submitter} is not among the submitters of its [[stores]]`;
+    return new StoreError('OBJECT_NOT_ALLOWED', url, reason);
+  }
+  const { region, keys, patience } = store;
+  const address = store.address + below(store.prefix, name)!.map(escaped).join('/');
+  return { store, target: { url, address, region, keys, patience } };
+}
