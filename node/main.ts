@@ -11,6 +11,7 @@ import { demo } from './cli/commands/demo.ts';
 import { dev } from './cli/commands/dev.ts';
 import { exec } from './cli/commands/exec.ts';
 import { explain } from './cli/commands/explain.ts';
+import { fleetCommands } from './cli/commands/fleet.ts';
 import { folderCommands } from './cli/commands/folder.ts';
 import { genesisNew } from './cli/commands/genesis.ts';
 import {
@@ -92,6 +93,7 @@ const commands = [
   nodeLeave,
   nodeRekey,
   nodeEntrust,
+  ...fleetCommands,
 ];
 
 const root = fileURLToPath(new URL('..', import.meta.url));

@@ -168,6 +168,8 @@ export type SubtaskRun = {
   readonly fuel: { readonly item: bigint; readonly combine: bigint };
   /** Whose turn it takes where several want the machine: a job's id. The program, if not given. */
   readonly turn?: string;
+  /** Its place among the subtasks of a lane. */
+  readonly at?: number;
 };
 
 export type SubtaskOutcome =

@@ -38,6 +38,7 @@ import {
 } from '../program/measure.ts';
 import type { Program } from '../program/program.ts';
 import { trySmallerCut } from '../program/smaller-cut.ts';
+import { sharedAmongWorkers } from './expected-workers.ts';
 import type { Anchor, Gateway } from './gateway.ts';
 
 /** What a submitter asks for. */
@@ -53,6 +54,8 @@ export type JobOptions = {
   readonly adversary: AdversaryName;
   /** Seats of a lane that may be silent without a further wave. Default: 0. */
   readonly spare?: number | undefined;
+  /** Cores that work for each seat: deadlines are so many times shorter. */
+  readonly expectWorkers?: number | undefined;
   /** Tokens per million units of fuel of one execution; more if the network asks for more. */
   readonly fee: bigint;
   /** The most that the network may ask for. Default: {@link usualFeeFactor} times its least fee. */
@@ -85,8 +88,6 @@ export type PreparedJob = {
   /** The measurement of a few items on this machine. */
   readonly measured: Measured;
 };
-
-const subtaskCountDefault = 256;
 
 /** A busy network asks for up to 128 times its least fee; more than this needs the submitter's word. */
 const usualFeeFactor = 8n;
@@ -162,7 +163,6 @@ export async function prepareJob(
         : { kind: 'list', root: cidDigest(list.list), items: items.count },
     cut: list === null ? 'generated' : program.manifest.cut.kind,
     parameters,
-    subtasks: subtaskCount(wish.subtasks, items.count),
     tier: wish.tier ?? 'exact',
     lossExponent: wish.lossExponent,
     adversary: wish.adversary,
@@ -171,7 +171,11 @@ export async function prepareJob(
     fuelCombine: limits.combine,
     fuelFold: limits.fold,
     fuelRender: limits.render,
-    slowItemMs: slowItemMs(measured, fetcherCount(gateway)),
+    ...sharedAmongWorkers({
+      ...{ items: items.count, subtasks: wish.subtasks, seats: gateway.seats },
+      slowItemMs: slowItemMs(measured, fetcherCount(gateway)),
+      expectWorkers: wish.expectWorkers,
+    }),
     ...anchored(anchor, fees),
     waves: waveCountMin,
   };
@@ -255,11 +259,6 @@ function signJob(
 ): { readonly signed: SignedJob; readonly id: Uint8Array } {
   const message = signedMessage('job', network as Digest, jobCodec.encode(job));
   return { signed: { job, signature: keys.sign(message) }, id: jobId(job) };
-}
-
-/** Number of subtasks. Default: one per item, at most 256. */
-function subtaskCount(wished: number | null, items: number): number {
-  return Math.min(wished ?? subtaskCountDefault, items);
 }
 
 /** The items of a stored input, or those that the program generates. */

@@ -12,6 +12,10 @@ import { type OperatorPaths, readBounded } from './files.ts';
 export const networkPort = 26_920;
 const port = z.int().min(0).max(65_535);
 const place = z.string().min(1).max(1_024);
+export const fleetUrl = place.refine(
+  (url) => /^tls:\/\/[^/@?#]+$/.test(url) && URL.canParse(url),
+  'expected tls://HOST:PORT',
+);
 
 /**
  * All settings with their defaults and descriptions; help and templates are generated from this.
@@ -88,6 +92,22 @@ export const configSchema = z.strictObject({
       .max(Number.MAX_SAFE_INTEGER)
       .default(16 * 1024 * 1024 * 1024)
       .describe('Disk space for programs, items and results, in bytes.'),
+  }),
+  fleet: z.strictObject({
+    url: fleetUrl.optional().describe('NATS server of a fleet of workers, as tls://HOST:PORT.'),
+    credentials_file: place.optional().describe('File with the password of the seat there.'),
+    ca_file: place
+      .optional()
+      .describe('Certificate to trust for that server. Default: those of the system.'),
+    lease_ms: z
+      .int()
+      .min(500)
+      .max(600_000)
+      .default(10_000)
+      .describe('Milliseconds after which the tasks of a silent worker go to others.'),
+    attempts: z.int().min(1).max(16).default(3).describe('Workers that may fail at one task.'),
+    recheck: z.number().min(0).max(1).default(0.02).describe('Share of tasks that are run twice.'),
+    local: z.boolean().default(true).describe('Whether the node itself runs subtasks too.'),
   }),
   log: z.strictObject({
     level: z
@@ -280,7 +300,7 @@ function ofText(text: string, kind: Leaf['kind']): unknown {
     case 'boolean':
       return /^(true|false)$/i.test(text) ? text.toLowerCase() === 'true' : text;
     case 'number':
-      return /^\d{1,16}$/.test(text) ? Number(text) : text;
+      return /^\d{1,16}(\.\d+)?$/.test(text) ? Number(text) : text;
     case 'text':
       return text;
   }

@@ -19,7 +19,7 @@ const software = `anwansi/${version}`;
 const measuring = new WeakMap<ServerParts, { metrics: Metrics; token: string | null }>();
 
 const apiServer: ServerStart = async (parts) => {
-  const { node, network, executor, scratch, config, paths, log } = parts;
+  const { node, network, executor, scratch, config, paths, log, fleet } = parts;
   const { host, port, allow_remote: allowRemote, allowed_hosts: allowedNames } = config.api;
   const file = tokenFileOf(config.api, paths);
   const token = file === null ? null : await readTokenFile(file);
@@ -31,7 +31,8 @@ const apiServer: ServerStart = async (parts) => {
     help: 'Free space on the disk of the data directory.',
     read: () => freeBytes(paths.data),
   };
-  const metrics = createMetrics({ node, software, peers, measures: [disk], process: true });
+  const measures = [disk, ...(fleet?.measures ?? [])];
+  const metrics = createMetrics({ node, software, peers, measures, process: true });
   measuring.set(parts, { metrics, token });
   const app = createApi({
     node,
@@ -40,7 +41,10 @@ const apiServer: ServerStart = async (parts) => {
     software,
     peers,
     addresses: network.addresses,
-    findings: () => findingsOf({ node, peers, directory: paths.data }),
+    findings: async () => [
+      ...(await findingsOf({ node, peers, directory: paths.data })),
+      ...(fleet?.findings() ?? []),
+    ],
     duties: node.duties,
     stateProof: node.stateProof,
     token,

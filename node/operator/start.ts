@@ -39,6 +39,7 @@ import { allowedStores, withStores } from '../stores/stores.ts';
 import type { Config } from './config.ts';
 import { OperatorError } from './error.ts';
 import { makeFolder, type OperatorPaths, readKey, writeWhole } from './files.ts';
+import type { SeatFleet } from './fleet-seat.ts';
 import { adoptGenesis, type GenesisFile, genesisOf } from './genesis.ts';
 import { lockKey } from './key-lock.ts';
 import { type Log, networkLines, noticeLines, report } from './log.ts';
@@ -64,6 +65,7 @@ export type ServerParts = {
   readonly config: Config;
   readonly paths: OperatorPaths;
   readonly log: Log;
+  readonly fleet?: SeatFleet | null;
 };
 
 export type RunningServer = {
@@ -123,6 +125,11 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
   const pool = await createExecutor({ readable: [blobs, scratch] });
   const executor = withStores(pool, { stores, scratch });
   opened.add('the sandbox', () => executor.close());
+  const fleet =
+    config.fleet.url === undefined
+      ? null
+      : await (await import('./fleet-seat.ts')).startFleet({ config, paths, executor, log });
+  opened.add('the fleet', () => fleet?.close());
   const { listen, peers, discover } = config.network;
   const wish = { network: genesis.network, privateKeySeed, listen, peers, discover };
   const network = await createLibp2pNetwork({ ...wish, log: networkLines(log) });
@@ -136,6 +143,7 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
     directory: paths.data,
     blobQuotaBytes: config.blobs.quota_bytes,
     log: noticeLines(log),
+    fleet: fleet?.lanes,
   });
   opened.add('the node', () => node.stop());
   if (holder.keys !== null && holder.seat === null) {
@@ -153,7 +161,7 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
   opened.add('the renewal of the trust file', keepTrustRenewed(node, paths.trust, log));
 
   const servers: RunningServer[] = [];
-  const parts = { node, network, executor, scratch, genesis, config, paths, log };
+  const parts = { node, network, executor, scratch, genesis, config, paths, log, fleet };
   for (const start of options.servers) {
     const server = await start(parts);
     opened.add(server.name, () => server.stop());

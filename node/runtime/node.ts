@@ -101,9 +101,13 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   const genesis = genesisChain(rules);
   if (hasEpochs(rules))
     await refuseOtherKey(store, directory, keys?.publicKey ?? null, kept.final ?? genesis, rules);
+  const fleet = options.fleet?.(parts);
   const duties = startDuties({
-    lane: (duty) => laneParts(parts, duty),
-    finished: (key, outcome) => driver.take({ kind: 'executed', key, outcome }),
+    lane: (duty) => fleet?.lane(duty) ?? laneParts(parts, duty),
+    finished: (key, outcome) => {
+      fleet?.finished(key, outcome);
+      driver.take({ kind: 'executed', key, outcome });
+    },
     failed: (reason) => tell(parts, { kind: 'failed', reason, fatal: false }),
   });
   const asking = new Set<Promise<void>>();
@@ -200,6 +204,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   return faceOf(parts, driver, async () => {
     await driver.stop();
     await duties.stop();
+    await fleet?.stop();
     await parts.programs.stop();
     await network.stop();
     await Promise.all(asking);

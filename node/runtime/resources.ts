@@ -12,6 +12,7 @@ import { recent } from '../../protocol/lru.ts';
 import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
 import { programBytesMax } from '../../protocol/params.ts';
 import type { Duty, Notice } from '../../protocol/replica/effect.ts';
+import type { LaneOutcome } from '../../protocol/replica/input.ts';
 import { nativeSuite, rememberingSuite } from '../crypto.ts';
 import { fetchBatch } from '../network/blob-batch.ts';
 import { fetchBlob } from '../network/blob-fetch.ts';
@@ -55,6 +56,15 @@ export type NodeOptions = {
   /** Whether to skip the checks of the programs' laws. */
   readonly unchecked?: boolean;
   readonly log?: (notice: Notice) => void;
+  /** Of a seat with a fleet. */
+  readonly fleet?: ((parts: Parts) => FleetLanes) | undefined;
+};
+
+/** How the lanes of a seat reach its fleet. */
+export type FleetLanes = {
+  readonly lane: (duty: Duty) => LaneParts;
+  readonly finished: (key: string, outcome: LaneOutcome) => void;
+  readonly stop: () => Promise<void>;
 };
 
 /** What a node may rely on because its whole network is in this process. */

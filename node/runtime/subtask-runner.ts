@@ -11,6 +11,8 @@ const groupSubtaskCount = 64;
 const preparedItemCount = 4;
 /** Bytes of outcomes that wait for an earlier one, or are expected from running subtasks. */
 export const outcomeBytesMax = 256 * 1024 * 1024;
+/** Milliseconds of work above which a group does not grow: the way to a sandbox no longer counts. */
+const groupMsMax = 50;
 /** Milliseconds for which a lane keeps to one core: a further sandbox takes as long to start. */
 const aloneMsUsual = 100;
 
@@ -35,7 +37,8 @@ type PreparedSubtask = { readonly at: number; readonly run: SubtaskRun };
 /**
  * While some subtasks are executed, the next ones are prepared and the outcomes of the last ones are
  * used. A *group* is as many as the executor can do quickly in one task. Twice as many groups are
- * under way as it has cores, so that none of them waits for this process.
+ * under way as it has cores, so that none of them waits for this process. The cores of a fleet come
+ * and go, so they are counted again and again.
  * @param signal - Must fire once the caller has left: it ends the groups that are still under way.
  * @throws what `prepare` throws
  */
@@ -57,12 +60,16 @@ export async function* runSubtasks(
 
   const isFull = (): boolean =>
     begun === count || ready.length >= groupSize || readyItems >= groupItemCount;
-  // The subtask that all others wait for may always run. Others keep near it: their items stay
-  // pinned until it is done.
-  const hasRoom = (): boolean =>
-    ready[0]!.at === next ||
-    (ready[0]!.at - next < (runningMax + 1) * groupSize * 2 &&
-      doneBytes + (running + 1) * (groupBytes ?? valueBytesMax) <= outcomeBytesMax);
+  // Items in files stay pinned until all subtasks before theirs are done. Other subtasks go on
+  // while one waits for the lease of a lost worker.
+  const isNear = ({ at, run }: PreparedSubtask): boolean =>
+    at - next < (runningMax + 1) * groupSize * 2 || !run.items.some(({ kind }) => kind === 'file');
+  // Before anything is known of the values, each core gets one group.
+  const fits = (): boolean =>
+    (groupBytes === null && 2 * running < runningMax) ||
+    doneBytes + (running + 1) * (groupBytes ?? valueBytesMax) <= outcomeBytesMax;
+  // The subtask that all others wait for may always run.
+  const hasRoom = (): boolean => ready[0]!.at === next || (isNear(ready[0]!) && fits());
   const enqueue = (subtasks: readonly PreparedSubtask[]): void => {
     ready.push(...subtasks);
     ready.sort((a, b) => a.at - b.at);
@@ -74,7 +81,7 @@ export async function* runSubtasks(
     const run = await prepare(at);
     preparing -= 1;
     preparingMax = Math.max(1, Math.floor(preparedItemCount / Math.max(1, run.items.length)));
-    enqueue([{ at, run }]);
+    enqueue([{ at, run: { ...run, at } }]);
   };
   const runGroup = async (): Promise<void> => {
     const group = ready.splice(0, groupSize);
@@ -84,16 +91,20 @@ export async function* runSubtasks(
     const outcomes = await (executor.runSubtasks?.(runs, signal) ??
       Promise.all([executor.runSubtask(runs[0]!, signal)]));
     running -= 1;
+    const bytes = outcomes.reduce((sum, outcome) => sum + bytesOf(outcome), 0);
+    groupBytes = Math.max(groupBytes ?? 0, bytes);
+    // Values are far larger than expected: these are computed again once there is room.
+    if (doneBytes > outcomeBytesMax && group[0]!.at !== next) return enqueue(group);
+    let workMs = 0;
     for (const [place, outcome] of outcomes.entries()) {
       const { at, run } = group[place]!;
       done.set(at, { at, plan: run.plan, outcome });
+      if (outcome.kind === 'done') workMs += outcome.slowestItemMs * run.items.length;
     }
-    const bytes = outcomes.reduce((sum, outcome) => sum + bytesOf(outcome), 0);
     doneBytes += bytes;
-    groupBytes = Math.max(groupBytes ?? 0, bytes);
     enqueue(group.slice(outcomes.length));
     if (outcomes.length < group.length) groupSize = outcomes.length;
-    else if (executor.runSubtasks !== undefined && group.length >= groupSize)
+    else if (executor.runSubtasks !== undefined && group.length >= groupSize && workMs < groupMsMax)
       groupSize = Math.min(2 * groupSize, groupSubtaskCount);
   };
   const start = (work: Promise<void>): void =>
@@ -105,7 +116,7 @@ export async function* runSubtasks(
     while (preparing < preparingMax && !isFull()) start(prepareNext());
   };
 
-  const widening = setTimeout(() => {
+  const widening = setInterval(() => {
     runningMax = executor.width === undefined ? 1 : 2 * executor.width();
     advance();
   }, aloneMs);
@@ -124,7 +135,7 @@ export async function* runSubtasks(
     }
   } finally {
     isOver = true;
-    clearTimeout(widening);
+    clearInterval(widening);
   }
 }
 

@@ -197,6 +197,8 @@ const nounSummaries: Readonly<Record<string, string>> = {
   rules: 'Check reaction rules.',
   state: 'Show state entries, with proofs.',
   node: 'Run and monitor a node.',
+  fleet: 'Set up and watch the machines that work for a seat.',
+  worker: 'Work for a seat, as a machine of its fleet.',
   genesis: 'Create a network.',
   program: 'Create, build, check, test and measure your own programs.',
 };

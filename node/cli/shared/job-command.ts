@@ -80,6 +80,13 @@ export const jobOptions = {
     min: 0,
     max: spareCountMax,
   },
+  expectWorkers: {
+    kind: 'integer',
+    placeholder: 'N',
+    describe: 'Cores in the fleet of each seat: more subtasks, and deadlines N times shorter.',
+    min: 1,
+    max: 65_536,
+  },
   ...fuelOptions,
   feeMax: {
     kind: 'integer',
@@ -216,6 +223,7 @@ type JobValues = FuelValues & {
   readonly loss: string;
   readonly adversary: string | undefined;
   readonly spare: number | undefined;
+  readonly expectWorkers?: number | undefined;
   readonly feeMax: number | undefined;
   readonly out: string | undefined;
   readonly receipt: string | undefined;
@@ -305,6 +313,7 @@ async function requestOf(
     ...parseTier(values.loss),
     adversary: adversaryWord(values.adversary, seats, context),
     spare: values.spare,
+    expectWorkers: values.expectWorkers,
     fee: usualFee,
     feeMax: values.feeMax === undefined ? undefined : BigInt(values.feeMax),
     fuel: { ...work.fuel, ...fuelWish(values) },

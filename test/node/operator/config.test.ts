@@ -27,6 +27,7 @@ const file = join(folder, 'config.toml');
 const defaults: Config = configSchema.parse({
   network: {},
   api: {},
+  fleet: {},
   metrics: {},
   collections: {},
   blobs: {},

@@ -11,12 +11,25 @@ const none = new Uint8Array(0);
 
 const prepare = async (at: number) => ({ items: [], plan: [at] }) as unknown as SubtaskRun;
 const outcomeOf = ({ plan }: SubtaskRun, value = none) =>
-  ({ kind: 'done', value, hashes: none, folds: null, mapFuel: BigInt(plan[0]!) }) as SubtaskOutcome;
+  ({
+    kind: 'done',
+    value,
+    hashes: none,
+    folds: null,
+    mapFuel: BigInt(plan[0]!),
+    slowestItemMs: 0,
+  }) as SubtaskOutcome;
 
 /** The places of the outcomes that come. */
-async function places(executor: Partial<Executor>, count: number, first = 0, aloneMs = 0) {
+async function places(
+  executor: Partial<Executor>,
+  count: number,
+  first = 0,
+  aloneMs = 0,
+  prepareOne = prepare,
+) {
   const found: number[] = [];
-  const lane = { first, count, prepare, aloneMs };
+  const lane = { first, count, prepare: prepareOne, aloneMs };
   for await (const { at, plan, outcome } of runSubtasks(executor as Executor, lane, never)) {
     expect([plan[0], outcome.kind === 'done' && outcome.mapFuel]).toEqual([at, BigInt(at)]);
     found.push(at);
@@ -24,13 +37,13 @@ async function places(executor: Partial<Executor>, count: number, first = 0, alo
   return found;
 }
 
-async function mostAtOnce(width: number | null, value = none, aloneMs = 0): Promise<number> {
+async function mostAtOnce(width: number | null, aloneMs = 0): Promise<number> {
   let [under, most] = [0, 0];
   const runSubtask: Executor['runSubtask'] = async (run) => {
     most = Math.max(most, ++under);
     await wait(2);
     under -= 1;
-    return outcomeOf(run, value);
+    return outcomeOf(run);
   };
   const executor = width === null ? { runSubtask } : { runSubtask, width: () => width };
   expect(await places(executor, 40, 0, aloneMs)).toHaveLength(40);
@@ -40,29 +53,82 @@ async function mostAtOnce(width: number | null, value = none, aloneMs = 0): Prom
 test('twice as many subtasks are under way as the executor has cores', async () => {
   expect(await mostAtOnce(4)).toBe(8);
   expect(await mostAtOnce(null)).toBe(1);
-  expect(await mostAtOnce(4, none, 600_000), 'a short lane keeps to one').toBe(1);
+  expect(await mostAtOnce(4, 600_000), 'a short lane keeps to one').toBe(1);
 });
 
-test('fewer are under way where their values are large', async () => {
-  expect(await mostAtOnce(64)).toBeGreaterThan(16);
-  const large = { length: outcomeBytesMax / 16 } as Uint8Array<ArrayBuffer>;
-  expect(await mostAtOnce(64, large)).toBeLessThanOrEqual(17);
-});
-
-test('a slow subtask keeps the others near', async () => {
-  let furthest = 0;
-  let seen = 0;
+test('cores that join later are used', async () => {
+  let [under, most] = [0, 0];
   const runSubtask: Executor['runSubtask'] = async (run) => {
-    furthest = Math.max(furthest, run.plan[0]!);
-    if (run.plan[0] === 0) {
-      await wait(30);
-      seen = furthest;
-    }
+    most = Math.max(most, ++under);
+    await wait(5);
+    under -= 1;
     return outcomeOf(run);
   };
-  await places({ runSubtask, width: () => 2 }, 200);
-  expect(seen).toBeGreaterThan(0);
-  expect(seen).toBeLessThan(10);
+  await places({ runSubtask, width: () => (most < 2 ? 1 : 8) }, 80);
+  expect(most).toBe(16);
+});
+
+test('each core of a large fleet gets a subtask before the first has ended', async () => {
+  const all = Promise.withResolvers<void>();
+  let begun = 0;
+  const runSubtask: Executor['runSubtask'] = async (run) => {
+    if (++begun === 200) all.resolve();
+    await all.promise;
+    return outcomeOf(run);
+  };
+  expect(await places({ runSubtask, width: () => 200 }, 300)).toHaveLength(300);
+});
+
+test('large values wait within their limit, and are computed again if they came unexpectedly', async () => {
+  const large = { length: outcomeBytesMax / 16 } as Uint8Array<ArrayBuffer>;
+  const others = Promise.withResolvers<void>();
+  const runs = new Map<number, number>();
+  const runSubtask: Executor['runSubtask'] = async (run) => {
+    runs.set(run.at!, (runs.get(run.at!) ?? 0) + 1);
+    if (runs.size === 40) setTimeout(others.resolve, 20);
+    while (runs.size < 40) await immediate();
+    if (run.at === 0) await others.promise;
+    return outcomeOf(run, large);
+  };
+  expect(await places({ runSubtask, width: () => 64 }, 40)).toHaveLength(40);
+  // The first, and 17 that waited for it; none of the others had to be dropped twice.
+  const counts = [...runs.values()].sort();
+  expect(counts).toEqual([...Array(18).fill(1), ...Array(22).fill(2)]);
+});
+
+test('a slow subtask keeps the others near if their items are pinned', async () => {
+  const furthestBeside = async (item: object): Promise<number> => {
+    let [furthest, seen] = [0, 0];
+    const runSubtask: Executor['runSubtask'] = async (run) => {
+      furthest = Math.max(furthest, run.at!);
+      if (run.at === 0) {
+        await wait(30);
+        seen = furthest;
+      }
+      return outcomeOf(run);
+    };
+    const withItem = async (at: number) =>
+      ({ ...(await prepare(at)), items: [item] }) as SubtaskRun;
+    await places({ runSubtask, width: () => 2 }, 200, 0, 0, withItem);
+    return seen;
+  };
+  expect(await furthestBeside({ kind: 'file' })).toBe(9);
+  expect(await furthestBeside({ kind: 'stored' })).toBe(199);
+});
+
+test('only quick subtasks are run together', async () => {
+  const largestGroup = async (slowestItemMs: number): Promise<number> => {
+    let most = 0;
+    const runSubtasks: Executor['runSubtasks'] = async (runs) => {
+      most = Math.max(most, runs.length);
+      return runs.map((run) => ({ ...outcomeOf(run), slowestItemMs }));
+    };
+    const withItem = async (at: number) => ({ ...(await prepare(at)), items: new Array(1) });
+    await places({ runSubtasks }, 300, 0, 0, withItem);
+    return most;
+  };
+  expect(await largestGroup(0)).toBe(64);
+  expect(await largestGroup(300)).toBe(1);
 });
 
 test('each subtask comes once and in order, however the executor ends them', async () => {

@@ -1,0 +1,249 @@
+/** What a seat and its workers tell each other, and the checks of what arrives. */
+import { z } from 'zod';
+import { sameBytes } from '../../protocol/brand.ts';
+import { type CodecOf, codec, tryDecode } from '../../protocol/codec/codec.ts';
+import {
+  bigUint,
+  bool,
+  bytesUpTo,
+  fixedBytes,
+  list,
+  nullable,
+  oneOf,
+  struct,
+  text,
+  uint,
+  union,
+} from '../../protocol/codec/schema.ts';
+import {
+  blobBlockBytes,
+  cidBytes,
+  costTableVersion,
+  digestBytes,
+  fuelCallMax,
+  fuelMax,
+  itemBytesMax,
+  itemCountMax,
+  parameterBytesMax,
+  rewriterVersion,
+  smallBlobBytesMax,
+  valueBytesMax,
+} from '../../protocol/params.ts';
+import { nativeSha256 } from '../crypto.ts';
+import { answers, subtaskOutcomes, subtaskTask } from '../executor/outcome.ts';
+import type { SubtaskOutcome, SubtaskRun } from '../ports.ts';
+import type { DoneOutcome } from '../storage/lane-journal.ts';
+
+/** A seat and its workers must have the same. Increase `messages` when a codec below changes. */
+export const fleetVersions = {
+  messages: 1,
+  rewriter: rewriterVersion,
+  costTable: costTableVersion,
+};
+
+const count = z.int().min(0);
+const versions = z.object({ messages: count, rewriter: count, costTable: count });
+
+// These three are JSON, so that every version can read why another one refuses it.
+
+/** A worker's sign of life. With no cores it takes no more tasks. */
+export const helloSchema = z.object({ versions, cores: count.max(4_096) });
+export const welcomeSchema = z.object({
+  versions,
+  leaseMs: count.min(100),
+  isIgnored: z.boolean(),
+});
+export const fleetStatusSchema = z.object({
+  /** Why the seat has no connection to the server; null if it has one. */
+  problem: z.string().nullable(),
+  /** Of the workers that take tasks. */
+  cores: count,
+  workers: z.array(
+    z.object({
+      name: z.string(),
+      processes: count,
+      cores: count,
+      done: count,
+      failed: count,
+      lastFailure: z.string().nullable(),
+      /** What it answered wrongly; null for a worker that is not ignored. */
+      ignored: z.string().nullable(),
+    }),
+  ),
+  /** Since the node started. `local` ran on the seat. */
+  tasks: z.object({
+    open: count,
+    done: count,
+    local: count,
+    repeated: count,
+    rechecked: count,
+    wrong: count,
+  }),
+});
+export type FleetStatus = z.infer<typeof fleetStatusSchema>;
+
+/** Null for anything else. */
+export function readJson<T>(schema: z.ZodType<T>, bytes: Uint8Array): T | null {
+  try {
+    return schema.parse(JSON.parse(Buffer.from(bytes).toString()));
+  } catch {
+    return null;
+  }
+}
+
+/** How other versions differ from ours; null if they do not. */
+export function versionDifference(other: typeof fleetVersions): string | null {
+  const names = { messages: 'message format', rewriter: 'rewriter', costTable: 'cost table' };
+  for (const key of ['rewriter', 'costTable', 'messages'] as const)
+    if (other[key] !== fleetVersions[key])
+      return `${names[key]} ${other[key]}, not ${fleetVersions[key]}`;
+  return null;
+}
+
+/** Bytes of one message, well below the server's usual limit of 1 MiB. */
+export const blockBytes = blobBlockBytes;
+/** Bytes of a task or an answer: enough for a subtask of 2^20 items. */
+export const bodyBytesMax = 256 * 1024 * 1024;
+const groupCountMax = 64;
+
+const cid = fixedBytes(cidBytes);
+const offset = uint(Number.MAX_SAFE_INTEGER);
+const itemShape = union({
+  /** Generated items with consecutive indices. */
+  range: struct({ first: uint(itemCountMax), count: uint(itemCountMax, 1) }),
+  inline: struct({ bytes: bytesUpTo(smallBlobBytesMax) }),
+  blob: struct({ cid }),
+  stored: struct({
+    cid,
+    place: struct({
+      url: text(4_096),
+      start: offset,
+      bytes: offset,
+      plainBytes: nullable(offset),
+      head: bytesUpTo(itemBytesMax),
+    }),
+  }),
+});
+
+/** Subtasks of one job. A plan is its 32-bit entries, little-endian. */
+export const taskCodec = codec(
+  'fleet task',
+  bodyBytesMax,
+  struct({
+    program: cid,
+    parameters: bytesUpTo(parameterBytesMax),
+    fuel: struct({ item: bigUint(fuelCallMax), combine: bigUint(fuelCallMax) }),
+    runs: list(
+      struct({ items: list(itemShape, itemCountMax, 1), plan: bytesUpTo(8 * itemCountMax) }),
+      groupCountMax,
+      1,
+    ),
+  }),
+  16 * itemCountMax,
+);
+export type FleetTask = CodecOf<typeof taskCodec>;
+export type FleetItem = FleetTask['runs'][number]['items'][number];
+
+/** Workers that a ticket can exclude. */
+export const avoidedCountMax = 64;
+
+/** What waits in the queue: a task, or the id of a long one, and who must not run it. */
+export const ticketCodec = codec(
+  'fleet ticket',
+  2 * blockBytes,
+  struct({
+    avoid: list(text(128), avoidedCountMax),
+    task: union({ inline: struct({ bytes: bytesUpTo(blockBytes) }), blob: struct({ cid }) }),
+  }),
+);
+
+const fuel = bigUint(fuelMax);
+const digests = bytesUpTo(digestBytes * itemCountMax);
+const resultShape = struct({
+  states: bytesUpTo(itemCountMax),
+  hashes: digests,
+  folds: nullable(digests),
+  value: nullable(bytesUpTo(valueBytesMax)),
+  combineFailed: bool,
+  mapFuel: fuel,
+  spent: struct({
+    itemMax: fuel,
+    combineMax: fuel,
+    combineSum: fuel,
+    memoryBytesMax: offset,
+    used: fuel,
+  }),
+  slowestItemMs: offset,
+});
+const reasonLengthMax = 500;
+const answerCodec = codec(
+  'fleet answer',
+  bodyBytesMax,
+  union({
+    subtasks: struct({ results: list(resultShape, groupCountMax, 1) }),
+    local: struct({
+      class: oneOf(['timeout', 'killed', 'host-oom', 'inadmissible', 'unavailable']),
+      reason: bytesUpTo(reasonLengthMax),
+    }),
+  }),
+);
+
+export type LocalOutcome = Extract<SubtaskOutcome, { readonly kind: 'local' }>;
+
+/** A failure if the first subtask had one; else those before any, while their values fit. */
+export function firstOutcomes(outcomes: readonly SubtaskOutcome[]): readonly SubtaskOutcome[] {
+  let bytes = 0;
+  const end = outcomes.findIndex((outcome, at) => {
+    bytes += outcome.kind === 'done' ? (outcome.value?.length ?? 0) : Number.POSITIVE_INFINITY;
+    return at > 0 && bytes > valueBytesMax;
+  });
+  return end < 0 ? outcomes : outcomes.slice(0, end);
+}
+
+export function encodeAnswer(outcomes: readonly SubtaskOutcome[]): Uint8Array {
+  const [first] = outcomes;
+  if (first?.kind === 'local') {
+    const reason = Buffer.from(first.reason).subarray(0, reasonLengthMax);
+    return answerCodec.encode({ ...first, reason });
+  }
+  const results = (firstOutcomes(outcomes) as readonly DoneOutcome[]).map((outcome) => ({
+    ...outcome,
+    spent: { used: outcome.mapFuel, ...outcome.spent },
+    slowestItemMs: Math.round(outcome.slowestItemMs),
+  }));
+  return answerCodec.encode({ kind: 'subtasks', results });
+}
+
+/** Most bytes of an answer to these subtasks. */
+export function answerBytesMax(runs: readonly SubtaskRun[]): number {
+  const items = runs.reduce((sum, run) => sum + run.items.length, 0);
+  return valueBytesMax + (2 * digestBytes + 1) * items + blockBytes;
+}
+
+/** The outcomes of the first subtasks, or one that is `local`: also for bytes that are no answer. */
+export function decodeAnswer(
+  runs: readonly SubtaskRun[],
+  bytes: Uint8Array,
+): readonly SubtaskOutcome[] {
+  const answer = tryDecode(answerCodec, bytes);
+  if (answer?.kind === 'local')
+    return subtaskOutcomes({ ...answer, reason: Buffer.from(answer.reason).toString() });
+  const results = answer?.results.map((result) => ({ ...result, said: null })) ?? [];
+  const told = { kind: 'subtasks', results } as const;
+  const outcomes = answers(subtaskTask(runs), told) ? subtaskOutcomes(told) : null;
+  if (outcomes?.every((outcome) => isConsistent(outcome as DoneOutcome))) return outcomes;
+  return [{ kind: 'local', class: 'killed', reason: 'its answer is invalid' }];
+}
+
+/** The hash that the leaf of a subtask holds; null if the subtask failed. */
+export function valueHashOf({ folds, hashes }: DoneOutcome): Uint8Array | null {
+  return folds === null ? null : (folds.length > 0 ? folds : hashes).slice(-digestBytes);
+}
+
+/** With a value that its leaf does not name, a lane would be wrong and no leaf would tell by whom. */
+function isConsistent(outcome: DoneOutcome): boolean {
+  const { value, states, combineFailed } = outcome;
+  const isMapped = states.every((state) => state === 1);
+  if (value === null) return combineFailed === isMapped;
+  return isMapped && !combineFailed && sameBytes(nativeSha256(value), valueHashOf(outcome)!);
+}

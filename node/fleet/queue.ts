@@ -1,0 +1,302 @@
+/** The seat's end of the queue: sends tasks, serves their blobs, and takes in answers. */
+import { randomUUID } from 'node:crypto';
+import {
+  AckPolicy,
+  type JetStreamManager,
+  jetstreamManager,
+  RetentionPolicy,
+  StorageType,
+} from '@nats-io/jetstream';
+import { type Msg, type NatsConnection, nanos } from '@nats-io/transport-node';
+import { blobCid } from '../../protocol/merkle/blob.ts';
+import { formatCid } from '../../protocol/merkle/cid.ts';
+import { abortable, wait } from '../async.ts';
+import type { SubtaskOutcome } from '../ports.ts';
+import { plainText } from '../text.ts';
+import {
+  consumerName,
+  type FleetLog,
+  type FleetLogin,
+  listen,
+  requestMs,
+  send,
+  stayConnected,
+  streamName,
+} from './connection.ts';
+import { FleetError } from './error.ts';
+import {
+  answerBytesMax,
+  blockBytes,
+  decodeAnswer,
+  type FleetStatus,
+  fleetVersions,
+  helloSchema,
+  readJson,
+  ticketCodec,
+  versionDifference,
+} from './messages.ts';
+import { isAmong, type Roster, type WorkerId } from './roster.ts';
+import { type PackedTask, readSource } from './task.ts';
+
+/** Bytes of long answers that arrive at once; other workers are told to wait with theirs. */
+const arrivingBytesMax = 128 * 1024 * 1024;
+/** Cores that may wait for a task. The server's own limit is 512. */
+const waitingCountMax = 1_048_576;
+
+export type TaskAnswer = {
+  readonly worker: WorkerId;
+  readonly outcomes: readonly SubtaskOutcome[];
+};
+
+export type TaskQueue = {
+  /**
+   * Has a worker run a task, however often workers or the server are lost on the way.
+   * @param avoid - Names and processes that must not run it.
+   * @returns What takes the task back, and stops it where it runs.
+   */
+  readonly ask: (
+    task: PackedTask,
+    avoid: readonly string[],
+    answered: (answer: TaskAnswer) => void,
+  ) => () => void;
+  /** Why there is no connection; null if there is one. */
+  readonly problem: () => string | null;
+  readonly close: () => Promise<void>;
+};
+
+export type QueueParts = {
+  readonly login: FleetLogin;
+  readonly leaseMs: number;
+  readonly roster: Roster;
+  readonly log: FleetLog;
+  readonly status: () => FleetStatus;
+  /** Told of each task that had to be given out again. */
+  readonly repeated: () => void;
+};
+
+type OpenTask = {
+  readonly task: PackedTask;
+  readonly avoid: readonly string[];
+  readonly ticket: Uint8Array;
+  /** The id of its body, if that is too long for the ticket. */
+  readonly bodyCid: string | null;
+  readonly answered: (answer: TaskAnswer) => void;
+  /** Looks at the stream that have missed it since it was sent. */
+  missed: number;
+};
+
+/** The first blocks of a long answer. */
+type Arrival = { readonly worker: WorkerId; readonly count: number; readonly blocks: Uint8Array[] };
+
+type ServerLink = { readonly nats: NatsConnection; readonly api: JetStreamManager };
+
+/** Connects in the background, and keeps trying: a node runs without its server. */
+export function openQueue(parts: QueueParts): TaskQueue {
+  const { login, leaseMs, roster, log } = parts;
+  const open = new Map<string, OpenTask>();
+  const arrivals = new Map<string, Arrival & { heardMs: number }>();
+  const closing = new AbortController();
+  let link: ServerLink | null = null;
+  let problem: string | null = `not yet connected to ${login.url}`;
+  let cancelled: string[] = [];
+
+  const publish = (id: string, entry: OpenTask): void => {
+    entry.missed = 0;
+    if (link !== null) send(link.nats, `task.${id}`, entry.ticket);
+  };
+  const repeat = (id: string, entry: OpenTask): void => {
+    parts.repeated();
+    publish(id, entry);
+  };
+  const forget = (id: string): boolean => {
+    arrivals.delete(id);
+    return open.delete(id);
+  };
+  const cancel = (id: string): void => {
+    if (cancelled.push(id) === 1) setImmediate(() => void withdraw());
+  };
+  // All leave the queue before any is stopped, or its worker would begin the next of them.
+  const withdraw = async (): Promise<void> => {
+    const ids = cancelled;
+    cancelled = [];
+    if (link === null) return;
+    const { nats, api } = link;
+    const purge = (id: string) => api.streams.purge(streamName, { filter: `task.${id}` });
+    await Promise.allSettled(ids.map(purge));
+    for (const id of ids) send(nats, `cancel.${id}`, '.');
+  };
+
+  /** A reply goes to its asker alone: else a worker could have the seat publish for it. */
+  const reply = (message: Msg, name: string, body: Uint8Array | string): void => {
+    if (link !== null && message.reply?.startsWith(`inbox.${name}.`))
+      send(link.nats, message.reply, body);
+  };
+  const hearHello = (message: Msg, [name, instance]: readonly string[]): void => {
+    const worker = `${name}.${instance}`;
+    const hello = readJson(helloSchema, message.data);
+    if (hello === null || !isInstance(instance)) return;
+    if (versionDifference(hello.versions) === null) roster.heard(worker, hello.cores);
+    const welcome = { versions: fleetVersions, leaseMs, isIgnored: roster.isIgnored(worker) };
+    reply(message, name!, JSON.stringify(welcome));
+  };
+  /** An empty reply is the end of a blob, or a refusal. */
+  const serveBlob = async (message: Msg, [name, id, cid, block]: readonly string[]) => {
+    const entry = roster.isIgnored(name!) ? undefined : open.get(id!);
+    const from = /^\d{1,4}$/.test(block!) ? Number(block) * blockBytes : Number.POSITIVE_INFINITY;
+    const source = entry?.task.blobs.get(cid!);
+    if (entry?.bodyCid === cid)
+      reply(message, name!, entry!.task.body.subarray(from, from + blockBytes));
+    else if (source === undefined) reply(message, name!, '');
+    else reply(message, name!, await readSource(source, from, blockBytes).catch(() => ''));
+  };
+  /** Null if there is no room for it now, or if another answer to this task is arriving. */
+  const arrivalOf = (id: string, worker: WorkerId, count: number): Arrival | null => {
+    const heardMs = performance.now();
+    let bytes = 0;
+    for (const [other, arrival] of arrivals)
+      if (heardMs - arrival.heardMs > leaseMs) arrivals.delete(other);
+      else bytes += arrival.count * blockBytes;
+    if (!arrivals.has(id) && bytes < arrivingBytesMax)
+      arrivals.set(id, { worker, count, blocks: [], heardMs });
+    const arrival = arrivals.get(id);
+    if (arrival?.worker !== worker || arrival.count !== count) return null;
+    arrival.heardMs = heardMs;
+    return arrival;
+  };
+  /** Takes a block of an answer, and returns what its worker is to do. */
+  const hearAnswer = (
+    block: Uint8Array,
+    [name, instance, id, ...numbers]: readonly string[],
+  ): 'next' | 'wait' | 'stop' => {
+    const worker = `${name}.${instance}`;
+    const [delivery, index, count] = numbers.map(Number) as [number, number, number];
+    const entry = open.get(id!);
+    const isHeard = isInstance(instance) && !roster.isIgnored(worker);
+    if (entry === undefined || !isHeard || isAmong(worker, entry.avoid)) return 'stop';
+    let bytes = block;
+    if (count !== 1) {
+      const fits = count > 1 && count <= answerBytesMax(entry.task.runs) / blockBytes + 1;
+      if (!fits || block.length > blockBytes) return 'stop';
+      const arrival = arrivalOf(id!, worker, count);
+      if (arrival === null) return 'wait';
+      if (index !== arrival.blocks.length) return 'stop';
+      if (arrival.blocks.push(block) < count) return 'next';
+      bytes = Buffer.concat(arrival.blocks);
+    }
+    forget(id!);
+    if (delivery > 1 && entry.avoid.length === 0) {
+      parts.repeated();
+      // The worker that seemed lost may still be at it.
+      cancel(id!);
+    }
+    entry.answered({ worker, outcomes: decodeAnswer(entry.task.runs, bytes) });
+    return 'stop';
+  };
+
+  /** Makes the stream hold just the open tasks. Neither tasks nor answers are confirmed one by one. */
+  const reconcile = async ({ api }: ServerLink): Promise<void> => {
+    const { state } = await api.streams.info(streamName, { subjects_filter: 'task.*' });
+    if (state.consumer_count === 0) throw new Error('the consumer of the queue has been deleted');
+    const queued = new Set(Object.keys(state.subjects ?? {}).map((subject) => subject.slice(5)));
+    // Missed once, it may be on its way there.
+    for (const [id, entry] of open) if (!queued.has(id) && ++entry.missed > 1) repeat(id, entry);
+    for (const id of queued)
+      if (!open.has(id)) await api.streams.purge(streamName, { filter: `task.${id}` });
+  };
+  let hasConnected = false;
+  const serve = async (nats: NatsConnection): Promise<void> => {
+    const lost = new AbortController();
+    void nats.closed().then(() => lost.abort());
+    const ended = AbortSignal.any([lost.signal, closing.signal]);
+    try {
+      const api = await abortable(createStream(nats, leaseMs), ended);
+      link = { nats, api };
+      listen(nats, 'hello.*.*', hearHello);
+      listen(nats, 'blob.*.*.*.*', (message, words) => void serveBlob(message, words));
+      listen(nats, 'done.*.*.*.*.*.*', (message, words) => {
+        reply(message, words[0]!, hearAnswer(message.data, words));
+      });
+      listen(nats, 'status', (message) => {
+        reply(message, login.user, JSON.stringify(parts.status()));
+      });
+      send(nats, 'reset', '.');
+      arrivals.clear();
+      for (const [id, entry] of open) (hasConnected ? repeat : publish)(id, entry);
+      [problem, hasConnected] = [null, true];
+      log.info({ url: login.url }, 'connected to the server of the fleet');
+      for (;;) {
+        await wait(leaseMs / 4, ended);
+        if (open.size > 0) await abortable(reconcile(link), ended);
+      }
+    } catch (error) {
+      if (!ended.aborted) throw error;
+      if (link !== null && !nats.isClosed()) await leave(link);
+    } finally {
+      link = null;
+    }
+  };
+  const failed = ({ message }: Error): void => {
+    const reason = plainText(message, 250);
+    if (reason !== problem) log.warn({ reason }, 'no connection to the server of the fleet');
+    problem = reason;
+  };
+  const connected = stayConnected(login, serve, failed, closing.signal);
+
+  return {
+    ask: (task, avoid, answered) => {
+      const id = randomUUID();
+      const cid = task.body.length > blockBytes ? blobCid(task.body) : null;
+      const ticket = ticketCodec.encode({
+        avoid,
+        task: cid === null ? { kind: 'inline', bytes: task.body } : { kind: 'blob', cid },
+      });
+      const entry = { task, avoid, ticket, bodyCid: cid && formatCid(cid), answered, missed: 0 };
+      open.set(id, entry);
+      publish(id, entry);
+      return () => {
+        if (forget(id)) cancel(id);
+      };
+    },
+    problem: () => problem,
+    close: async () => {
+      closing.abort();
+      // A server that hangs must not keep a node from stopping.
+      await abortable(connected, AbortSignal.timeout(2_000)).catch(() => link?.nats.close());
+    },
+  };
+}
+
+const isInstance = (text: string | undefined): boolean => /^[\w-]{1,63}$/.test(text ?? '');
+
+/** An empty stream with its consumer, in place of those of an earlier connection. */
+async function createStream(nats: NatsConnection, leaseMs: number): Promise<JetStreamManager> {
+  if ((await askStatus(nats, leaseMs)) !== null)
+    throw new FleetError('FLEET_IN_USE', 'another node uses this server: a fleet serves one seat');
+  // The two packages have the type of a connection from two releases of their common core.
+  const api = await jetstreamManager(nats as never, { timeout: requestMs });
+  await api.streams.delete(streamName).catch(() => false);
+  await api.streams.add({
+    ...{ name: streamName, subjects: ['task.*'] },
+    ...{ retention: RetentionPolicy.Workqueue, storage: StorageType.Memory },
+  });
+  await api.consumers.add(streamName, {
+    ...{ durable_name: consumerName, ack_policy: AckPolicy.Explicit, ack_wait: nanos(leaseMs) },
+    ...{ max_ack_pending: -1, max_waiting: waitingCountMax },
+  });
+  return api;
+}
+
+/** Ends all tasks, those that wait and those that run. */
+async function leave({ nats, api }: ServerLink): Promise<void> {
+  await api.streams.purge(streamName);
+  send(nats, 'reset', '.');
+  await nats.flush();
+}
+
+/** What the seat that uses this server says of its fleet; null if none answers. */
+export function askStatus(nats: NatsConnection, timeout: number): Promise<Uint8Array | null> {
+  return nats.request('status', '.', { timeout }).then(
+    ({ data }) => data,
+    () => null,
+  );
+}
