@@ -6,7 +6,7 @@ import type { Topic } from '../protocol/replica/input.ts';
 export type { FoldFuel, Topic };
 
 /** Request/response protocols over streams. */
-export type StreamProtocol = 'sync' | 'blob';
+export type StreamProtocol = 'sync' | 'blob' | 'places';
 
 /** What a network calls. `judge` is pure and quick; the others must not throw. */
 export type NetworkHandlers = {
@@ -80,6 +80,8 @@ export const buckets = {
   handover: 22,
   /** Records of collections, in a database of their own. */
   collection: 23,
+  /** Where the items of a job lie in object stores: a content id, by the job's id. */
+  places: 24,
 } as const;
 export type Bucket = keyof typeof buckets;
 

@@ -20,6 +20,7 @@ import {
 } from '../../protocol/params.ts';
 import { blobSetBytesMax, blobSetCountMax, splitBlobs } from '../api-schema/blob-set.ts';
 import { type BlobView, blobSchema, bytesType, cborType } from '../api-schema/schemas.ts';
+import { askedCountMax, lackingSchema } from '../api-schema/store-views.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import { bodyChunks, bodyPaces, places, readBody } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
@@ -98,6 +99,26 @@ export function blobRoutes(parts: ApiParts): readonly Route[] {
             type.startsWith(cborType) ? listedIds(bytes) : joinedIds(bytes),
           );
           return storedResponse({ cid, bytes: (await blobs.size(cid)) ?? 0 });
+        }),
+    }),
+    route({
+      method: 'post',
+      path: '/v1/blob-checks',
+      summary: 'Which of these content ids the node lacks; it keeps the others like fresh uploads',
+      body: { types: [bytesType], bytesMax: askedCountMax * cidBytes },
+      deadlineMs: null,
+      answers: {
+        200: { description: 'What to upload.', content: { 'application/json': lackingSchema } },
+      },
+      problems: [429, 507],
+      handle: ({ request }) =>
+        uploads(async () => {
+          const body = await readBody(request, {
+            ...bodyPaces,
+            bytesMax: askedCountMax * cidBytes,
+          });
+          const present = blobs.renew(joinedIds(body) as readonly Cid[]);
+          return json({ lacking: present.flatMap((isHere, at) => (isHere ? [] : [at])) });
         }),
     }),
     downloadRoute(parts),

@@ -1,4 +1,5 @@
 /** Follows a submitted job until it ends, and resubmits it if it was lost. */
+import { hex } from '../../protocol/brand.ts';
 import type { SeatKeys } from '../../protocol/crypto/suite.ts';
 import type { JobRecord } from '../../protocol/ledger/jobs/record.ts';
 import { stallMs } from '../api-schema/schemas.ts';
@@ -44,7 +45,7 @@ export type JobEnding = {
  * whose seats could not get its input, is resubmitted once the chain has caught up. A job that may
  * still be included is never resubmitted, so that nothing is executed twice.
  * @throws ClientError NOT_INCLUDED (no more resubmissions, or the job may still be included),
- * NETWORK_NO_QUORUM, NODE_FAILED; errors of the gateway; the signal's reason
+ * NETWORK_NO_QUORUM, NODE_FAILED, OBJECT_UNAVAILABLE; errors of the gateway; the signal's reason
  */
 export async function followJob(options: FollowOptions): Promise<JobEnding> {
   const { renewal, pulseMs = pulseMsUsual } = options;
@@ -53,6 +54,7 @@ export async function followJob(options: FollowOptions): Promise<JobEnding> {
     let reason: RenewalReason = 'INPUT_UNAVAILABLE';
     try {
       const ending = await followOne({ ...options, prepared }, startedAt);
+      if (ending.record.reason === reason) await refuseStoreFailure(prepared, options);
       const isLost = ending.record.reason === reason && prepared.renewals < renewalCountMax;
       if (!isLost || renewal === undefined) return ending;
     } catch (error) {
@@ -64,6 +66,12 @@ export async function followJob(options: FollowOptions): Promise<JobEnding> {
     await (renewal.calm ?? untilCalm)(part);
     prepared = await submitRenewing(await renewed(prepared, part, reason), part);
   }
+}
+
+/** A job whose seats cannot read its store is not submitted again: it would end in the same way. */
+async function refuseStoreFailure({ id }: PreparedJob, { gateway, signal }: Way): Promise<void> {
+  const reason = await gateway.storeFailure(id, signal);
+  if (reason !== null) throw new ClientError({ code: 'OBJECT_UNAVAILABLE', job: hex(id), reason });
 }
 
 async function followOne(options: FollowOptions, startedAt: number): Promise<JobEnding> {

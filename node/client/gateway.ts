@@ -14,8 +14,11 @@ import { stateKeys } from '../../protocol/ledger/state.ts';
 import type { Cid } from '../../protocol/merkle/cid.ts';
 import type { LanePhase } from '../../protocol/replica/job-progress.ts';
 import type { JobView } from '../api-schema/schemas.ts';
-import type { Files } from '../ports.ts';
+import type { StoreFailureView } from '../api-schema/store-views.ts';
+import type { Files, StoredPlace } from '../ports.ts';
 import { ApiError, ClientError } from '../program/error.ts';
+import { encodePlaces, type StoreCause } from '../stores/places.ts';
+import { plainText } from '../text.ts';
 import type { Client } from './http.ts';
 import { outlast, outlastEach, type Retrier } from './retry.ts';
 
@@ -73,7 +76,7 @@ export type Gateway = {
   /** How many seats it had when this was opened. */
   readonly seats: number;
   readonly anchor: (signal: AbortSignal) => Promise<Anchor>;
-  /** Keeps bytes for the network; the same bytes again change nothing. */
+  /** Keeps bytes for the network. What the node has already is not sent again. */
   readonly putBlob: (bytes: Uint8Array, signal: AbortSignal) => Promise<Cid>;
   /** The same for many blobs of at most {@link smallBlobBytesMax} bytes. */
   readonly putBlobs: (blobs: readonly Uint8Array[], signal: AbortSignal) => Promise<readonly Cid[]>;
@@ -82,8 +85,23 @@ export type Gateway = {
   readonly putsAtOnce: number;
   /** A file that holds exactly this blob, for the sandbox to run or to read. */
   readonly file: (cid: Cid, signal: AbortSignal) => Promise<string>;
-  /** @throws ClientError JOB_REFUSED */
-  readonly submit: (signed: SignedJob, signal: AbortSignal) => Promise<void>;
+  /** Those of these blobs that have to be put; the others are kept as if they had just been put. */
+  readonly lacking: (cids: readonly Cid[], signal: AbortSignal) => Promise<readonly Cid[]>;
+  /** Why the node would not read these objects for this account; null if it would. */
+  readonly storeRefusal: (
+    urls: readonly string[],
+    submitter: Uint8Array,
+    signal: AbortSignal,
+  ) => Promise<string | null>;
+  /** Keeps where items lie in object stores: a place for each, null for those that were put. */
+  readonly putPlaces: (
+    places: readonly (StoredPlace | null)[],
+    signal: AbortSignal,
+  ) => Promise<Cid>;
+  /** @param places - What `putPlaces` has returned. @throws ClientError JOB_REFUSED */
+  readonly submit: (signed: SignedJob, signal: AbortSignal, places?: Cid) => Promise<void>;
+  /** Why seats could not read the objects of a job; null if it has no places, or none tells. */
+  readonly storeFailure: (job: Uint8Array, signal: AbortSignal) => Promise<string | null>;
   /** What is seen of a job now; null for one that the node does not know. */
   readonly look: (job: Uint8Array, signal: AbortSignal) => Promise<JobSnapshot | null>;
   /** What is seen of a job, from now on, until it has ended. */
@@ -127,6 +145,7 @@ export async function remoteGateway(
       said: status.network,
       found: hex(network),
     });
+  const placed = new Set<string>();
   return {
     genesis,
     network,
@@ -136,13 +155,24 @@ export async function remoteGateway(
       const { height, hash, timeMs } = final;
       return { height, hash: unhex(hash)!, timeMs, leastFee: leastFee({ genesis }, openJobs) };
     },
-    putBlob: (bytes, signal) => client.putBlob(bytes, { signal }),
-    putBlobs: (blobs, signal) => client.putBlobs(blobs, { signal }),
-    putList: (entries, signal) => client.putList(entries, { signal }),
+    putBlob: (bytes, signal) => client.putBlob(bytes, { signal, ifLacking: true }),
+    putBlobs: (blobs, signal) => client.putBlobs(blobs, { signal, ifLacking: true }),
+    putList: (entries, signal) => client.putList(entries, { signal, ifLacking: true }),
+    lacking: (cids, signal) => client.lacking(cids, { signal }),
+    storeRefusal: (urls, submitter, signal) => client.storeRefusal(urls, submitter, { signal }),
+    putPlaces: async (places, signal) => {
+      const pages: Cid[] = [];
+      for (const page of encodePlaces(places))
+        pages.push(await client.putBlob(page, { signal, ifLacking: true }));
+      return client.putList(pages, { signal });
+    },
+    storeFailure: async (job, signal) =>
+      placed.has(hex(job)) ? failureText(await client.storeFailures(hex(job), { signal })) : null,
     putsAtOnce,
     file: (cid, signal) => files.write(client.getBlob(cid, { signal })),
-    submit: async (signed, signal) => {
-      const accepted = await client.submit(signed, { signal, name: jobName });
+    submit: async (signed, signal, places) => {
+      const accepted = await client.submit(signed, { signal, name: jobName, places });
+      if (places !== undefined) placed.add(accepted.id);
       if (accepted.id !== hex(jobId(signed.job)))
         throw malformed(client, `it took job ${accepted.id} instead of the one that it was given`);
     },
@@ -166,6 +196,23 @@ export async function remoteGateway(
     receipt: (job, signal) =>
       outlast(() => client.receipt(hex(job), { signal }), { ...patience, signal }),
   };
+}
+
+const causeTexts: Readonly<Record<StoreCause, string>> = {
+  'not-allowed': 'is not allowed by [[stores]] for this account and a job of this size',
+  denied: 'was denied by its store: credentials are wrong or have expired',
+  unreachable: 'was not sent by its store, which fails, redirects or sends no ranges',
+  changed: 'has changed or is gone',
+};
+
+/** Each cause with one of its objects; null if no seat tells of any. */
+function failureText(failures: readonly StoreFailureView[]): string | null {
+  const texts = Object.entries(causeTexts).flatMap(([cause, text]) => {
+    const found = failures.filter((failure) => failure.cause === cause);
+    const seats = found.length === 1 ? '1 seat' : `${found.length} seats`;
+    return found.length === 0 ? [] : [`${plainText(found[0]!.url, 300)} ${text} (${seats})`];
+  });
+  return texts.length === 0 ? null : texts.join('; ');
 }
 
 /** The view of a node as a sighting. */

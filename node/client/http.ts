@@ -8,7 +8,7 @@ import { tryDecode } from '../../protocol/codec/codec.ts';
 import { type SignedJob, signedJobCodec } from '../../protocol/job/job.ts';
 import { type Genesis, genesisCodec } from '../../protocol/ledger/genesis.ts';
 import { blobCid, type Cid, formatCid, listBlob } from '../../protocol/merkle/blob.ts';
-import { blobBytesMax } from '../../protocol/params.ts';
+import { blobBytesMax, smallBlobBytesMax } from '../../protocol/params.ts';
 import { receiptBytesMax } from '../../protocol/receipt/receipt.ts';
 import { trustTextLengthMax } from '../../protocol/receipt/trust.ts';
 import { joinBlobs } from '../api-schema/blob-set.ts';
@@ -81,6 +81,7 @@ import {
   shaped,
   textOf,
 } from './json-request.ts';
+import { type StoreQuestions, storeQuestions } from './store-questions.ts';
 import {
   type Asking,
   createTransport,
@@ -127,6 +128,9 @@ export {
   type WaitingView,
 };
 
+/** With `ifLacking`, the node is asked first whether it has these bytes, unless they are few. */
+type Putting = Asking & { readonly ifLacking?: boolean };
+
 export type ClientOptions = TransportOptions;
 
 /**
@@ -136,7 +140,7 @@ export type ClientOptions = TransportOptions;
  * All reject with {@link ApiError} where the node explains a refusal, with {@link ClientError}
  * where none answers or what answers is no node, and with a signal's reason.
  */
-export type Client = {
+export type Client = StoreQuestions & {
   readonly url: string;
   readonly status: (asking?: Asking) => Promise<Status>;
   /** The seats of now and those to come, with their owners and bonds. */
@@ -150,7 +154,7 @@ export type Client = {
   /** The same job may be submitted again: it changes nothing. The node alone keeps its name. */
   readonly submit: (
     signed: SignedJob,
-    asking?: Asking & { readonly name?: string | undefined },
+    asking?: Asking & { readonly name?: string | undefined; readonly places?: Cid | undefined },
   ) => Promise<AcceptedJob>;
   /** By id, 64 hexadecimal digits. */
   readonly job: (id: string, asking?: Asking) => Promise<JobView>;
@@ -195,10 +199,10 @@ export type Client = {
   /** What became of a transaction, by its id of 64 hexadecimal digits. */
   readonly transaction: (id: string, asking?: Asking) => Promise<TransactionView>;
   /** Stores bytes, or a stream of them that is read once, and never held whole. */
-  readonly putBlob: (source: BlobSource, asking?: Asking) => Promise<Cid>;
+  readonly putBlob: (source: BlobSource, asking?: Putting) => Promise<Cid>;
   /** Stores many blobs of at most 16 KiB, in one request if the node can do that. */
-  readonly putBlobs: (blobs: readonly Uint8Array[], asking?: Asking) => Promise<readonly Cid[]>;
-  readonly putList: (entries: readonly Uint8Array[], asking?: Asking) => Promise<Cid>;
+  readonly putBlobs: (blobs: readonly Uint8Array[], asking?: Putting) => Promise<readonly Cid[]>;
+  readonly putList: (entries: readonly Uint8Array[], asking?: Putting) => Promise<Cid>;
   /** Whether the node has a blob or list. */
   readonly hasBlob: (cid: Cid, asking?: Asking) => Promise<boolean>;
   /**
@@ -227,12 +231,14 @@ const receiptAnswerMs = 120_000;
 export function createClient(options: ClientOptions): Client {
   const transport = createTransport(options);
   const idleMs = options.answerMs ?? 60_000;
+  const stores = storeQuestions(transport);
   return {
     url: transport.url,
+    ...stores,
     ...chainQuestions(transport),
     ...jobQuestions(transport),
     ...accountQuestions(transport),
-    ...blobQuestions(transport, idleMs),
+    ...blobQuestions(transport, idleMs, stores),
   };
 }
 
@@ -293,8 +299,11 @@ function jobQuestions(
     return transport.again(() => transport.bytes(request, receiptBytesMax), asking);
   };
   return {
-    submit: async (signed, { name, ...asking } = {}) => {
-      const headers = name === undefined ? {} : { 'job-name': encodeURIComponent(name) };
+    submit: async (signed, { name, places, ...asking } = {}) => {
+      const headers = {
+        ...(name === undefined ? {} : { 'job-name': encodeURIComponent(name) }),
+        ...(places === undefined ? {} : { 'job-places': formatCid(places) }),
+      };
       const request = { path: 'v1/jobs', method: 'POST' as const, contentType: cborType, headers };
       const value = await json(
         transport,
@@ -367,6 +376,7 @@ function accountQuestions(
 function blobQuestions(
   transport: Transport,
   idleMs: number,
+  { lacking }: StoreQuestions,
 ): Part<'putBlob' | 'putBlobs' | 'putList' | 'hasBlob' | 'getBlob'> {
   const { url } = transport;
   const named = (value: unknown, cid: Cid): Cid => {
@@ -374,11 +384,18 @@ function blobQuestions(
     if (said !== formatCid(cid)) throw mismatch(cid, `${plainText(said, 80)}, as the node says`);
     return cid;
   };
+  /** Names of those that have to be sent. */
+  const wanted = async (cids: readonly Cid[], bytes: number, putting: Putting | undefined) => {
+    const isAsked = putting?.ifLacking === true && bytes > smallBlobBytesMax;
+    return new Set((isAsked ? await lacking(cids, putting) : cids).map(hex));
+  };
   const putBlob: Client['putBlob'] = async (source, asking) => {
     if (source instanceof Uint8Array) {
+      const cid = blobCid(source);
+      if ((await wanted([cid], source.length, asking)).size === 0) return cid;
       const post = { path: 'v1/blobs', method: 'POST', contentType: bytesType } as const;
       const put = () => json(transport, { ...post, body: source }, asking);
-      return named(await explained(transport, put, asking), blobCid(source));
+      return named(await explained(transport, put, asking), cid);
     }
     const put = () => putStream(transport, source, idleMs, asking);
     const [value, cid] = await explained(transport, put, asking);
@@ -388,8 +405,12 @@ function blobQuestions(
   let takesNoSets = false;
   return {
     putBlob,
-    putBlobs: async (blobs, asking) => {
-      const cids = blobs.map(blobCid);
+    putBlobs: async (all, asking) => {
+      const cids = all.map(blobCid);
+      const bytes = all.reduce((sum, { length }) => sum + length, 0);
+      const names = await wanted(cids, bytes, asking);
+      const blobs = all.filter((_, at) => names.has(hex(cids[at]!)));
+      if (blobs.length === 0 && all.length > 0) return cids;
       if (!takesNoSets)
         try {
           const post = { path: 'v1/blob-sets', method: 'POST', contentType: bytesType } as const;
@@ -406,6 +427,7 @@ function blobQuestions(
     },
     putList: async (entries, asking) => {
       const { cid, bytes } = listBlob(entries);
+      if ((await wanted([cid], bytes.length, asking)).size === 0) return cid;
       const post = { path: 'v1/lists', method: 'POST', contentType: cborType } as const;
       const put = () => json(transport, { ...post, body: bytes }, asking);
       return named(await explained(transport, put, asking), cid);

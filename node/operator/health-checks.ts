@@ -4,12 +4,14 @@ import { clockOf, clockRemedy, hearingOf, isBehindChain, keyWarning } from '../a
 import type { Finding, Peer } from '../api-schema/schemas.ts';
 import { codeEntry } from '../codes.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
-import { awaitedQuorum } from '../text.ts';
+import { awaitedQuorum, spanText } from '../text.ts';
 import { reasonCode, reasonText } from './log.ts';
 
 /** Free disk space below which an operator is warned, and below which a node is not ready. */
 const freeBytesLow = 4 * 1024 ** 3;
 const freeBytesMin = 256 * 1024 ** 2;
+/** Milliseconds for which a failure of an object store is a finding. */
+const troubleMs = 3_600_000;
 
 export type FindingParts = {
   readonly node: AnwansiNode;
@@ -24,6 +26,7 @@ export async function findingsOf(parts: FindingParts): Promise<readonly Finding[
     ...stoppedFinding(parts),
     await diskFinding(parts),
     ...keyFinding(parts),
+    ...storeFinding(parts),
     clockFinding(parts),
     peersFinding(parts),
     quorumFinding(parts),
@@ -81,6 +84,22 @@ function keyFinding({ node }: FindingParts): readonly Finding[] {
       cause: warning.meaning,
       consequence: 'Two processes with one key could sign two different votes, which is punished.',
       remedy: warning.remedy,
+    },
+  ];
+}
+
+/** The last object that the seat could not read, for an hour. */
+function storeFinding({ node }: FindingParts): readonly Finding[] {
+  const trouble = node.storeTrouble();
+  if (trouble === null || Date.now() - trouble.atMs > troubleMs) return [];
+  const { error, atMs } = trouble;
+  return [
+    {
+      name: 'stores',
+      state: 'warning',
+      cause: `${spanText(Date.now() - atMs)} ago: ${reasonText(error)}.`,
+      consequence: 'The seat abstains from such jobs, unless peers have their items.',
+      remedy: codeEntry(error.code)!.remedy,
     },
   ];
 }

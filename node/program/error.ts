@@ -83,6 +83,7 @@ export type ClientErrorDetail = Readonly<
   | { code: 'JOB_REFUSED'; refusal: string }
   | { code: 'NOT_INCLUDED'; includeBy: string; renewals: number }
   | { code: 'NETWORK_NO_QUORUM'; heard: number; needed: number; missing: readonly number[] }
+  | { code: 'OBJECT_UNAVAILABLE'; job: string; reason: string }
   | { code: 'NODE_FAILED'; reason: string }
   | { code: 'CLIENT_URL'; url: string; reason: string }
   | { code: 'CLIENT_UNREACHABLE'; url: string; reason: string }
@@ -177,6 +178,8 @@ function describe(detail: ClientErrorDetail): string {
       );
     case 'NETWORK_NO_QUORUM':
       return `no progress: the network is waiting for ${awaitedQuorum(detail.heard, detail.needed, detail.missing)}`;
+    case 'OBJECT_UNAVAILABLE':
+      return `job ${detail.job} was voided, because seats could not read its input: ${detail.reason}`;
     case 'NODE_FAILED':
       return `the node failed: ${detail.reason}`;
     default:

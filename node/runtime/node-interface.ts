@@ -14,6 +14,7 @@ import type { DutySummaryView, DutyView } from '../api-schema/duty-view.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import type { JobPage, Submission } from '../storage/jobs.ts';
 import type { JobLabel } from './job-label.ts';
+import type { StoreFailure, StoreTrouble } from './job-places.ts';
 import type { MachineIndex } from './machine-index.ts';
 
 /** What watchers hear of. Each is a fact about this node, not a promise. */
@@ -73,8 +74,19 @@ export type AnwansiNode = {
    * Judges a job; an accepted one is durably kept before this resolves, and announced until it is
    * ordered or can no longer be. The same job again is accepted again and changes nothing.
    * @param name - What the submitter calls it: kept by this node alone.
+   * @param places - Where its items lie in object stores: told to the seats that ask.
    */
-  readonly submit: (signed: SignedJob, name?: string | null) => Promise<Verdict>;
+  readonly submit: (
+    signed: SignedJob,
+    name?: string | null,
+    places?: Uint8Array | null,
+  ) => Promise<Verdict>;
+  /** Why this node would not read these objects for an account, given in digits; null if it would. */
+  readonly storeRefusal: (urls: readonly string[], submitter: string) => string | null;
+  /** Why this node and its peers could not read the objects of a job. */
+  readonly storeFailures: (job: Uint8Array) => Promise<readonly StoreFailure[]>;
+  /** The last time that the own seat could not read an object; null if it always could. */
+  readonly storeTrouble: () => StoreTrouble | null;
   /** Announces a job no more. It may still be ordered by whoever has heard of it. */
   readonly cancel: (job: Uint8Array) => Promise<'cancelled' | 'ordered' | 'unknown'>;
   /**

@@ -9,6 +9,8 @@
  * - A *lane* is a share of a job that the own seat was drawn to execute. `duties.ts` queues lanes,
  *   `execute.ts` runs one, on all cores (`subtask-runner.ts`); `duty-history.ts` records what became
  *   of each.
+ * - `supply.ts` gets a lane's items: from the disk, from an object store (`lane-places.ts`,
+ *   `job-places.ts`), or from peers.
  * - `order-check.ts` notices programs whose result depends on the order of values.
  * - `sync.ts` asks peers for blocks, `receipts.ts` gathers receipts, `queries.ts` answers the API.
  *
@@ -188,10 +190,11 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
         if (vote !== null && vote.seat === driver.state().rules.seat)
           track(noteUnknownVote(parts, driver.state().final, vote));
       },
-      answer: (protocol, body) =>
-        protocol === 'sync'
-          ? driver.whenWritten((state) => answerSync(state, store, body))
-          : answerBlob(blobs, body),
+      answer: (protocol, body) => {
+        if (protocol === 'sync')
+          return driver.whenWritten((state) => answerSync(state, store, body));
+        return protocol === 'places' ? parts.places.answer(body) : answerBlob(blobs, body);
+      },
     });
     // A boot whose words could not be kept is no start, and that is the first thing to be told.
     takeUpSubmissions(parts, driver, submissions);

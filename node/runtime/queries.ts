@@ -12,6 +12,7 @@ import { pooledJobCountMax } from '../../protocol/replica/mempool.ts';
 import { withTimeout } from '../async.ts';
 import {
   jobNameChange,
+  placesChange,
   readEnded,
   readJobs,
   readSignedJob,
@@ -19,6 +20,8 @@ import {
   submissionChanges,
 } from '../storage/jobs.ts';
 import { readBlock, readCertificate, readHeight } from '../storage/records.ts';
+import { selectStore } from '../stores/allowed.ts';
+import { StoreError } from '../stores/error.ts';
 import type { Driver } from './driver.ts';
 import { dutyPageMax, readDuties } from './duty-history.ts';
 import { dutySummary } from './duty-summary.ts';
@@ -56,6 +59,12 @@ export function faceOf(parts: Parts, driver: Driver, stop: () => Promise<void>):
     failure: () => parts.failure,
     state: driver.state,
     ...jobAnswers(parts, driver),
+    storeRefusal: (urls, submitter) => {
+      const selected = urls.map((url) => selectStore(options.stores ?? [], url, submitter));
+      return selected.find((one) => one instanceof StoreError)?.message ?? null;
+    },
+    storeFailures: parts.places.failures,
+    storeTrouble: parts.places.lastTrouble,
     machines: parts.machines,
     ...transactionAnswers(parts.transactions, driver),
     label: jobLabels(store, blobs),
@@ -164,7 +173,7 @@ function jobAnswers({ rules, store, pending, pins }: Parts, driver: Driver): Job
     return pending.size + keeping.size >= pendingCountMax ? ignore('POOL_FULL') : null;
   };
   return {
-    submit: async (signed, jobName = null) => {
+    submit: async (signed, jobName = null, places = null) => {
       const seats = driver.state().rules.ledger.seats.length;
       const { version } = genesis;
       const verdict = admitJob(signed, { network: rules.network, seats, suite, version });
@@ -181,10 +190,11 @@ function jobAnswers({ rules, store, pending, pins }: Parts, driver: Driver): Job
         const changes = [
           ...submissionChanges({ signed, state: 'pending', at }),
           ...(jobName === null ? [] : [jobNameChange(id, jobName)]),
+          ...(places === null ? [] : [placesChange(id, places)]),
         ];
         keeping.add(name);
         try {
-          await pins.hold(signed.job);
+          await pins.hold(signed.job, places);
           await store.batch(changes, { durable: true });
         } finally {
           keeping.delete(name);

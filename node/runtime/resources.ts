@@ -25,6 +25,7 @@ import type { StoreAccess } from '../stores/stores.ts';
 import { createSeatClocks, type SeatClocks } from './clocks.ts';
 import type { LaneParts } from './execute.ts';
 import { type FaultName, faultyNetwork } from './faults.ts';
+import { type JobPlaces, jobPlaces } from './job-places.ts';
 import { createMachineIndex, type MachineIndex } from './machine-index.ts';
 import { type KeptPrograms, keepPrograms } from './machine-programs.ts';
 import type { NodeEvent, NodeFailure, UnknownVote } from './node-interface.ts';
@@ -100,6 +101,7 @@ export type Parts = {
   readonly transactions: TransactionTracker;
   readonly machines: MachineIndex;
   readonly programs: KeptPrograms;
+  readonly places: JobPlaces;
   /** Protects the inputs of jobs that were submitted here from eviction. */
   readonly pins: JobPins;
   /** The final chain that is completely stored; null before the first. */
@@ -150,6 +152,9 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
     pending: new Map(),
     transactions: createTransactionBook(),
     programs,
+    places: jobPlaces(store, network, (reason) =>
+      tell({ listeners, options }, { kind: 'failed', reason, fatal: false }),
+    ),
     machines: createMachineIndex(programs.replace),
     pins: jobPins(blobs),
     stored: null,
@@ -195,6 +200,7 @@ export function laneParts(parts: Parts, duty: Duty): LaneParts {
     neighbours: options.embedded?.neighbours() ?? [],
     journal: options.embedded?.isTemporary ? undefined : parts.journals.of(duty),
     executor: options.executor,
+    places: { jobs: parts.places, stores: options.stores ?? [] },
     fetchAll: (cids, signal, isRetry) => {
       if (isRetry && unfit.size > 0 && retries++ < batchRetryCountMax) unfit.clear();
       const { network } = parts;

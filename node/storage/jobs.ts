@@ -70,6 +70,16 @@ export async function readJobName(store: Store, id: Uint8Array): Promise<string 
   return bytes === null ? null : new TextDecoder().decode(bytes);
 }
 
+/** The row for the places of a job's items, which are not part of the job either. */
+export function placesChange(id: Uint8Array, places: Uint8Array): StoreChange {
+  return { bucket: 'places', key: id, value: places };
+}
+
+/** The content id of a job's places; null if none are known. */
+export function readPlaces(store: Store, id: Uint8Array): Promise<Uint8Array | null> {
+  return store.get('places', id);
+}
+
 /** The rows that list the jobs of newly final blocks. */
 export function orderedChanges(blocks: readonly SealedBlock[]): readonly StoreChange[] {
   return blocks.flatMap(({ header, items }) =>

@@ -6,20 +6,20 @@ import { type Job, jobId } from '../../protocol/job/job.ts';
 import type { ChainState } from '../../protocol/ledger/chain.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { readListStretches } from '../../protocol/merkle/blob.ts';
-import { isCid, listCid } from '../../protocol/merkle/cid.ts';
+import { cidDigest, isCid, listCid } from '../../protocol/merkle/cid.ts';
 import { digestBytes, jobLifeMsMax } from '../../protocol/params.ts';
 import { openJobs } from '../../protocol/replica/block-content.ts';
 import { immediate, unhurried } from '../async.ts';
 import type { Bucket, Store, StoreChange } from '../ports.ts';
 import type { Blobs } from './blobs.ts';
 import type { Submission } from './jobs.ts';
-import { placeKey, readSubmission, submissionOf } from './jobs.ts';
+import { placeKey, readPlaces, readSubmission, submissionOf } from './jobs.ts';
 import { pages } from './records.ts';
 
 /** Pins the blobs of jobs until the jobs end. */
 export type JobPins = {
-  /** Pins the program, the item list and all local items of a job, once per job. */
-  readonly hold: (job: Job) => Promise<void>;
+  /** Pins the program, the item list, all local items and the places of a job, once per job. */
+  readonly hold: (job: Job, places?: Uint8Array | null) => Promise<void>;
   /** After a restart, pins the blobs of jobs that are open or may still be included. */
   readonly restore: (
     store: Store,
@@ -30,6 +30,13 @@ export type JobPins = {
   readonly follow: (chain: ChainState) => void;
   /** Resolves when all pending releases are done. */
   readonly settled: () => Promise<void>;
+};
+
+/** A job, and the roots of its lists: of items, and of the pages of places. */
+type HeldJob = {
+  readonly job: Job;
+  readonly roots: readonly Uint8Array[];
+  readonly done: Promise<void>;
 };
 
 /** The items of one list, pinned once for all jobs that use it. */
@@ -46,7 +53,7 @@ const stretchItemCount = 1_024;
 
 /** Creates the pins, at first without any. @see spec/protocol/storage.md B14 */
 export function jobPins(blobs: Blobs): JobPins {
-  const held = new Map<Hex, { readonly job: Job; readonly done: Promise<void> }>();
+  const held = new Map<Hex, HeldJob>();
   const lists = new Map<Hex, ListHold>();
   const giving = new Set<Promise<void>>();
 
@@ -54,52 +61,58 @@ export function jobPins(blobs: Blobs): JobPins {
     list.work = list.work.then(work);
     return list.work;
   };
-  const take = async ({ program, input }: Job): Promise<void> => {
-    mark('B14');
-    if (isCid(program)) blobs.claim(program);
-    if (input.kind !== 'list') return;
-    const { root } = input;
+  const takeList = (root: Uint8Array): Promise<void> => {
     blobs.claim(listCid(root));
     const list = lists.get(hex(root)) ?? { jobs: 0, pinned: null, work: Promise.resolve() };
     lists.set(hex(root), list);
     list.jobs += 1;
-    await after(list, () => pinItems(blobs, root, list));
+    return after(list, () => pinItems(blobs, root, list));
   };
-  const hold = (job: Job): Promise<void> => {
+  const take = async ({ program }: Job, roots: HeldJob['roots']): Promise<void> => {
+    mark('B14');
+    if (isCid(program)) blobs.claim(program);
+    await Promise.all(roots.map(takeList));
+  };
+  const hold: JobPins['hold'] = (job, places = null) => {
     const id = hex(jobId(job));
     const known = held.get(id);
     if (known !== undefined) return known.done;
-    const done = take(job);
-    held.set(id, { job, done });
+    const roots = [
+      ...(job.input.kind === 'list' ? [job.input.root] : []),
+      ...(places !== null && isCid(places) ? [cidDigest(places)] : []),
+    ];
+    const done = take(job, roots);
+    held.set(id, { job, roots, done });
     return done;
   };
-  const release = async ({ program, input }: Job): Promise<void> => {
+  const release = async ({ program }: Job, roots: HeldJob['roots']): Promise<void> => {
     if (isCid(program)) blobs.release(program);
-    if (input.kind !== 'list') return;
-    const { root } = input;
-    const list = lists.get(hex(root))!;
-    list.jobs -= 1;
-    if (list.jobs === 0) {
-      lists.delete(hex(root));
-      await after(list, () => releaseItems(blobs, root, list));
+    for (const root of roots) {
+      const list = lists.get(hex(root))!;
+      list.jobs -= 1;
+      if (list.jobs === 0) {
+        lists.delete(hex(root));
+        await after(list, () => releaseItems(blobs, root, list));
+      }
+      blobs.release(listCid(root));
     }
-    blobs.release(listCid(root));
   };
   return {
     hold,
     restore: async (store, submissions, chain) => {
       const { timeMs } = chain.header;
+      const holdKept = async (job: Job) => hold(job, await readPlaces(store, jobId(job)));
       for (const id of openJobs(chain)) {
         const submission = await readSubmission(store, unhex(id)!);
-        if (submission !== null) await hold(submission.signed.job);
+        if (submission !== null) await holdKept(submission.signed.job);
       }
       for (const { signed } of submissions)
-        if (signed.job.includeByMs + jobLifeMsMax > timeMs) await hold(signed.job);
+        if (signed.job.includeByMs + jobLifeMsMax > timeMs) await holdKept(signed.job);
     },
     follow: (chain) => {
       const open = openJobs(chain);
       const cursor = new StateCursor(chain.map);
-      for (const [id, { job, done }] of held) {
+      for (const [id, { job, roots, done }] of held) {
         // A job that was never included may be resubmitted, so its blobs are kept for longer.
         const isOver = (): boolean =>
           job.includeByMs + jobLifeMsMax <= chain.header.timeMs ||
@@ -107,7 +120,7 @@ export function jobPins(blobs: Blobs): JobPins {
           cursor.job(unhex(id)!) !== null;
         if (open.has(id) || !isOver()) continue;
         held.delete(id);
-        const given = done.then(() => release(job)).finally(() => giving.delete(given));
+        const given = done.then(() => release(job, roots)).finally(() => giving.delete(given));
         giving.add(given);
       }
     },
@@ -213,7 +226,8 @@ export async function prune(store: Store, { header, map }: ChainState): Promise<
       const late = signed.job.includeByMs + keptSubmissionMs < header.timeMs;
       if (!late || cursor.job(id) !== null) continue;
       await remove('submission', [id]);
-      if ((await store.get('name', id)) !== null) await remove('name', [id]);
+      for (const bucket of ['name', 'places'] as const)
+        if ((await store.get(bucket, id)) !== null) await remove(bucket, [id]);
       await remove('ordered', [placeKey(at, id, 'submitted')]);
     }
   return removed;

@@ -79,6 +79,11 @@ export type SmallBlobs = {
    * May stop early, so that what it holds and what it reads are limited, but never without any.
    */
   readonly readAll: (cids: readonly Uint8Array[]) => Promise<readonly (Uint8Array | null)[]>;
+  /**
+   * Which of these blobs are here. They count as uploads from now on, as if a client had brought
+   * them again. @throws BLOB_QUOTA
+   */
+  readonly renew: (cids: readonly Cid[]) => readonly boolean[];
   /** Where the sandbox finds blobs, verified; null for one that is missing. */
   readonly places: (cids: readonly Uint8Array[]) => Promise<readonly (FileSource | null)[]>;
 };
@@ -175,6 +180,12 @@ export function withPacks(files: BlobsOfFiles, { quota, packs, store, checked }:
       for (const pack of packsOf(missing.values())) await putPack(pack, isUpload);
       return cids;
     },
+    renew: (cids) =>
+      cids.map((cid) => {
+        const file = quota.has(formatCid(cid)) ? formatCid(cid) : find(cid)?.name;
+        if (file !== undefined) used(file, true);
+        return file !== undefined;
+      }),
     readAll: async (cids) => {
       const found: (Uint8Array | null)[] = [];
       let [lastName, lastBytes]: [string, Uint8Array | null] = ['', null];

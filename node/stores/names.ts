@@ -1,8 +1,6 @@
 /** Names of objects: which ones seats accept, and the address that a name has in a store. */
 import { StoreError } from './error.ts';
-
-/** Bytes of a name: a key of S3 has at most 1,024. */
-export const urlBytesMax = 2_048;
+import { urlBytesMax } from './places.ts';
 
 export type ObjectName = {
   /** `s3://BUCKET` or `https://HOST`. */

@@ -31,7 +31,8 @@ import type {
 import { nameBlob } from '../storage/blob-files.ts';
 import { systemRefusal } from '../system-error.ts';
 import { type StoreAccess, selectStore } from './allowed.ts';
-import { StoreError } from './error.ts';
+import { errorReason, StoreError } from './error.ts';
+import { placedBytes, rangeBytesMax } from './places.ts';
 import { readRange } from './requests.ts';
 
 export { allowedStores, type StoreAccess, storesSchema } from './allowed.ts';
@@ -50,14 +51,6 @@ const spanBytesMax = 4 * 1024 * 1024;
 const fileBytesMax = 1024 * 1024 * 1024;
 /** Bytes before a range that are read in vain from a store that sends only whole objects. */
 const skippedMax = 16 * 1024 * 1024;
-/** Bytes of a range: what does not shrink when it is packed grows a little. */
-export const rangeBytesMax = itemBytesMax + itemBytesMax / 64;
-
-/** Bytes of the item at a place. */
-export function placedBytes({ head, plainBytes, bytes }: StoredPlace): number {
-  return head.length + (plainBytes ?? bytes);
-}
-
 /**
  * An executor that also takes stored items. A subtask whose items cannot be had is `unavailable`,
  * with the name of the object and the cause as its reason.
@@ -171,7 +164,7 @@ async function fetchSpans(
   if (outer.aborted) return { kind: 'local', class: 'killed', reason: 'it was cancelled' };
   if (!signal.aborted) return null;
   const error: unknown = signal.reason;
-  const reason = error instanceof StoreError ? error.message : systemRefusal(error)?.message;
+  const reason = error instanceof StoreError ? errorReason(error) : systemRefusal(error)?.message;
   if (reason === undefined) throw error;
   return { kind: 'local', class: 'unavailable', reason };
 }

@@ -82,6 +82,12 @@ export function openMemoryBlobs({ quotaBytes, now }: MemoryBlobOptions): MemoryB
           return bytes === null || bytes.length > smallBlobBytesMax ? null : bytes;
         }),
       ),
+    renew: (cids) =>
+      cids.map((cid) => {
+        const bytes = held.get(nameText(cid)!);
+        if (bytes !== undefined) store(cid, bytes, true);
+        return bytes !== undefined;
+      }),
     places: async (cids) => cids.map(() => null),
     putList: async (entries) => {
       const { cid, bytes } = listBlob(entries);

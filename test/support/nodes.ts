@@ -7,7 +7,12 @@ import { wait } from '../../node/async.ts';
 import { nativeKeys } from '../../node/crypto.ts';
 import { createExecutor } from '../../node/executor/pool.ts';
 import type { Executor } from '../../node/ports.ts';
-import { type AnwansiNode, blobDirectoryOf, startNode } from '../../node/runtime/node.ts';
+import {
+  type AnwansiNode,
+  blobDirectoryOf,
+  type NodeOptions,
+  startNode,
+} from '../../node/runtime/node.ts';
 import { utf8 } from '../../protocol/brand.ts';
 import type { Digest } from '../../protocol/crypto/hash.ts';
 import { signedMessage } from '../../protocol/crypto/signature.ts';
@@ -32,6 +37,8 @@ export type Machines = {
   readonly root: string;
   readonly genesis: Genesis;
   readonly executor: Executor;
+  /** A folder that the executor can read. */
+  readonly scratch: string;
   readonly directoryOf: (seat: number) => string;
   /** Starts the nodes of these seats, connected with each other and with nobody else. */
   readonly start: (seats: readonly number[]) => Promise<readonly AnwansiNode[]>;
@@ -48,6 +55,8 @@ export type MachineOptions = {
   readonly faults?: MemoryFaults;
   /** What the genesis has otherwise. */
   readonly changes?: Partial<Genesis>;
+  /** What a node has otherwise. */
+  readonly each?: (options: NodeOptions) => NodeOptions;
 };
 
 /** Makes the machines of a network whose blocks come faster than a dev network's. */
@@ -58,6 +67,7 @@ export async function createMachines(
     genesisMs = Date.now(),
     faults,
     changes = {},
+    each = (options) => options,
   }: MachineOptions = {},
 ): Promise<Machines> {
   const root = await mkdtemp(join(tmpdir(), 'anwansi-machines-'));
@@ -65,7 +75,8 @@ export async function createMachines(
   const parameters = { ...dev.parameters, stepMinMs: 50, heartbeatMs: 500, commitWindowMs: 2_000 };
   const genesis = { ...dev, parameters, ...changes };
   const directoryOf = (seat: number): string => join(root, `node-${seat}`);
-  const readable = genesis.seats.map((_, seat) => blobDirectoryOf(directoryOf(seat)));
+  const scratch = join(root, 'scratch');
+  const readable = [scratch, ...genesis.seats.map((_, seat) => blobDirectoryOf(directoryOf(seat)))];
   for (const directory of readable) await mkdir(directory, { recursive: true });
   const executor = await createExecutor({ readable });
   const running = new Set<AnwansiNode>();
@@ -78,20 +89,23 @@ export async function createMachines(
     root,
     genesis,
     executor,
+    scratch,
     directoryOf,
     start: async (which) => {
       const networks = createMemoryNetworks(faults);
       return Promise.all(
         which.map(async (seat) => {
-          const node = await startNode({
-            genesis,
-            seat,
-            keys: nativeKeys(devSeatSeed(seat)),
-            network: networks.create(`seat ${seat}`),
-            executor,
-            directory: directoryOf(seat),
-            blobQuotaBytes,
-          });
+          const node = await startNode(
+            each({
+              genesis,
+              seat,
+              keys: nativeKeys(devSeatSeed(seat)),
+              network: networks.create(`seat ${seat}`),
+              executor,
+              directory: directoryOf(seat),
+              blobQuotaBytes,
+            }),
+          );
           running.add(node);
           return node;
         }),

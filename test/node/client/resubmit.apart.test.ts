@@ -104,6 +104,10 @@ function model(fate: Fate, withdrawn: boolean) {
     putBlob: () => Promise.reject(new Error('nothing is stored')),
     putBlobs: () => Promise.reject(new Error('nothing is stored')),
     putList: () => Promise.reject(new Error('nothing is stored')),
+    putPlaces: () => Promise.reject(new Error('nothing is stored')),
+    lacking: async (cids) => cids,
+    storeRefusal: async () => null,
+    storeFailure: async () => null,
     putsAtOnce: 1,
     file: () => Promise.reject(new Error('nothing is stored')),
     submit: async (signed) => {

@@ -35,6 +35,7 @@ const searchLines = [38, 39, 40, 41].map((line) => [`W${line}`, search]);
 const judgeLines = [
   ['W42', 'test/node/network/gossip-certificates.test.ts'],
   ...['W48', 'W49'].map((line) => [line, 'test/node/network/blob-batch.test.ts']),
+  ...[56, 57, 58, 59, 60, 61].map((line) => [`W${line}`, 'test/node/stores/']),
   ...['W52', 'W53', 'W54', 'W55'].map((line) => [
     line,
     'test/node/runtime/gossip-admission.test.ts',
