@@ -31,7 +31,7 @@ export const pullSubject = `$JS.API.CONSUMER.MSG.NEXT.${streamName}.${consumerNa
 export function workerRights(name: string): Record<'publish' | 'subscribe', readonly string[]> {
   const own = ['hello', 'blob', 'done'].map((verb) => `${verb}.${name}.>`);
   return {
-    publish: [...own, pullSubject, `$JS.ACK.${streamName}.>`],
+    publish: [...own, pullSubject, '$JS.ACK.>'],
     subscribe: ['reset', 'cancel.*', `inbox.${name}.>`],
   };
 }

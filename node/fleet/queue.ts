@@ -81,6 +81,7 @@ type OpenTask = {
   /** The id of its body, if that is too long for the ticket. */
   readonly bodyCid: string | null;
   readonly answered: (answer: TaskAnswer) => void;
+  readonly askedMs: number;
   /** Looks at the stream that have missed it since it was sent. */
   missed: number;
 };
@@ -99,6 +100,8 @@ export function openQueue(parts: QueueParts): TaskQueue {
   let link: ServerLink | null = null;
   let problem: string | null = `not yet connected to ${login.url}`;
   let cancelled: string[] = [];
+  /** Tasks that were in the stream at the last look, but not open. */
+  let strays: readonly string[] = [];
 
   const publish = (id: string, entry: OpenTask): void => {
     entry.missed = 0;
@@ -121,8 +124,7 @@ export function openQueue(parts: QueueParts): TaskQueue {
     cancelled = [];
     if (link === null) return;
     const { nats, api } = link;
-    const purge = (id: string) => api.streams.purge(streamName, { filter: `task.${id}` });
-    await Promise.allSettled(ids.map(purge));
+    await Promise.allSettled(ids.map((id) => removeTask(api, id)));
     for (const id of ids) send(nats, `cancel.${id}`, '.');
   };
 
@@ -184,11 +186,9 @@ export function openQueue(parts: QueueParts): TaskQueue {
       bytes = Buffer.concat(arrival.blocks);
     }
     forget(id!);
-    if (delivery > 1 && entry.avoid.length === 0) {
-      parts.repeated();
-      // The worker that seemed lost may still be at it.
-      cancel(id!);
-    }
+    if (delivery > 1 && entry.avoid.length === 0) parts.repeated();
+    // After a lease a second worker may have it.
+    if (performance.now() - entry.askedMs > leaseMs) cancel(id!);
     entry.answered({ worker, outcomes: decodeAnswer(entry.task.runs, bytes) });
     return 'stop';
   };
@@ -200,8 +200,9 @@ export function openQueue(parts: QueueParts): TaskQueue {
     const queued = new Set(Object.keys(state.subjects ?? {}).map((subject) => subject.slice(5)));
     // Missed once, it may be on its way there.
     for (const [id, entry] of open) if (!queued.has(id) && ++entry.missed > 1) repeat(id, entry);
-    for (const id of queued)
-      if (!open.has(id)) await api.streams.purge(streamName, { filter: `task.${id}` });
+    // Most of the others have just been answered, and are about to leave it.
+    for (const id of strays) if (queued.has(id)) cancel(id);
+    strays = [...queued].filter((id) => !open.has(id));
   };
   let hasConnected = false;
   const serve = async (nats: NatsConnection): Promise<void> => {
@@ -250,7 +251,16 @@ export function openQueue(parts: QueueParts): TaskQueue {
         avoid,
         task: cid === null ? { kind: 'inline', bytes: task.body } : { kind: 'blob', cid },
       });
-      const entry = { task, avoid, ticket, bodyCid: cid && formatCid(cid), answered, missed: 0 };
+      const bodyCid = cid && formatCid(cid);
+      const entry = {
+        task,
+        avoid,
+        ticket,
+        bodyCid,
+        answered,
+        askedMs: performance.now(),
+        missed: 0,
+      };
       open.set(id, entry);
       publish(id, entry);
       return () => {
@@ -284,6 +294,12 @@ async function createStream(nats: NatsConnection, leaseMs: number): Promise<JetS
     ...{ max_ack_pending: -1, max_waiting: waitingCountMax },
   });
   return api;
+}
+
+/** Not by a purge of its subject: after that, servers of 2.9 skip all other tasks that wait. */
+async function removeTask({ streams }: JetStreamManager, id: string): Promise<void> {
+  const message = await streams.getMessage(streamName, { last_by_subj: `task.${id}` });
+  if (message !== null) await streams.deleteMessage(streamName, message.seq, false);
 }
 
 /** Ends all tasks, those that wait and those that run. */

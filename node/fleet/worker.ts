@@ -212,8 +212,9 @@ async function workTask(shift: Shift, message: Msg): Promise<'done' | 'failed' |
   const outcomes = await runTask(shift, task, ticket.task, signal).catch(
     ({ message: reason }: Error): SubtaskOutcome[] => [{ kind: 'local', class: 'killed', reason }],
   );
-  // `$JS.ACK.STREAM.CONSUMER.DELIVERY.…`
-  const subject = `done.${shift.id}.${task}.${message.reply!.split('.')[4]}`;
+  // Newer servers have two more words before the count of deliveries.
+  const words = message.reply!.split('.');
+  const subject = `done.${shift.id}.${task}.${words[words.length === 9 ? 4 : 6]}`;
   // The seat misses a task whose answer is lost, and sends it again.
   if (!signal.aborted)
     await answer(nats, subject, encodeAnswer(outcomes), signal).catch(() => undefined);
