@@ -231,6 +231,10 @@ export function configTemplate(): string {
     lines.push(`# ${describe} (${variable})`);
     lines.push(value === undefined ? `# ${name} = ""` : `# ${name} = ${JSON.stringify(value)}`);
   }
+  lines.push(
+    '',
+    '# Object stores that jobs may read, each as [[stores]]: docs/reference/stores.md',
+  );
   return `${lines.join('\n')}\n`;
 }
 

@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { stringify } from 'smol-toml';
 import { concatBytes, hex, sameBytes } from '../../protocol/brand.ts';
 import {
   type Genesis,
@@ -23,7 +24,8 @@ import { usualRules } from '../../protocol/versions.ts';
 import { abortable } from '../async.ts';
 import { peerIdOf } from '../network/peers.ts';
 import { devPeerSeed, type Embedded, seatDirectory, startEmbedded } from '../runtime/embedded.ts';
-import { configSchema } from './config.ts';
+import { allowedStores, type StoreSettings, storesSchema } from '../stores/allowed.ts';
+import { configSchema, readToml, storesOf } from './config.ts';
 import { OperatorError } from './error.ts';
 import {
   makeFolder,
@@ -65,6 +67,7 @@ export async function startDevTogether(layout: DevLayout, log: Log): Promise<Dev
       nonce: genesis.nonce,
       readable: [],
       kept: { genesis, directory },
+      stores: await allowedStores(layout.stores, directory),
       listen: (seat) => listenAddress(seats[seat]!.ports),
     });
     opened.add('the network', () => network.stop());
@@ -228,6 +231,8 @@ export type DevLayout = {
   readonly genesisFile: string;
   readonly trustFile: string;
   readonly seats: readonly DevSeat[];
+  /** The stores that all seats allow. */
+  readonly stores: readonly StoreSettings[];
 };
 
 export type DevSeat = {
@@ -255,6 +260,8 @@ export type DevOptions = {
   readonly rules?: number;
   /** Length of its epochs, from version 2 on; a minute if it is left out. */
   readonly epochMs?: number;
+  /** A file with the tables `[[stores]]` of all seats. */
+  readonly storesFile?: string | undefined;
 };
 
 const portStep = 10;
@@ -266,6 +273,7 @@ const usualSeatCount = 7;
  */
 export async function layDevNetwork(wish: DevOptions): Promise<DevLayout> {
   const { root } = wish;
+  const given = wish.storesFile === undefined ? [] : await readStores(wish.storesFile);
   await makeFolder(root);
   const genesisFile = join(root, 'genesis.cbor');
   const trustFile = join(root, 'trust.json');
@@ -285,8 +293,18 @@ export async function layDevNetwork(wish: DevOptions): Promise<DevLayout> {
     const address = `${listenAddress(ports)}/p2p/${await peerIdOf(devPeerSeed(seat))}`;
     seats.push({ seat, directory, paths, ports, address });
   }
-  for (const one of seats) await writeSeat(one, seats);
-  return { root, genesis, genesisFile, trustFile, seats };
+  const submitters = genesis.accounts.map(({ key }) => hex(key));
+  const stores = given.map((store) => ({ submitters, ...store }));
+  for (const one of seats) await writeSeat(one, seats, stores);
+  return { root, genesis, genesisFile, trustFile, seats, stores };
+}
+
+/** Other settings in the file are passed over, so that it may be the config.toml of a node. */
+async function readStores(file: string): Promise<readonly StoreSettings[]> {
+  const tables = await readToml(file);
+  if (tables?.stores !== undefined) return storesOf(tables.stores, file, storesSchema);
+  const reason = tables === null ? 'there is no such file' : 'it has no table [[stores]]';
+  throw new OperatorError({ code: 'CONFIG_UNREADABLE', file, reason });
 }
 
 /** The address on which a seat listens, as a multiaddr without its peer id. */
@@ -354,7 +372,11 @@ export async function freePort(): Promise<number> {
 /**
  * Writes the keys of a seat, which are public, and its settings with the addresses of all others.
  */
-async function writeSeat({ seat, paths, ports }: DevSeat, all: readonly DevSeat[]): Promise<void> {
+async function writeSeat(
+  { seat, paths, ports }: DevSeat,
+  all: readonly DevSeat[],
+  stores: DevLayout['stores'],
+): Promise<void> {
   await makeFolder(paths.data);
   await makeFolder(paths.keys);
   await writeSecretOnce(paths.seatKey, `${hex(devSeatSeed(seat))}\n`);
@@ -369,6 +391,7 @@ async function writeSeat({ seat, paths, ports }: DevSeat, all: readonly DevSeat[
     `port = ${ports.api}`,
     '[metrics]',
     `port = ${ports.metrics}`,
+    ...(stores.length === 0 ? [] : [stringify({ stores })]),
   ];
   await writeWhole(paths.config, `${lines.join('\n')}\n`);
 }

@@ -60,6 +60,11 @@ export const dev = defineCommand({
       describe:
         'Time after which validators can join and leave, such as 10min (default: 60s). New networks only.',
     },
+    stores: {
+      kind: 'path',
+      placeholder: 'FILE',
+      describe: 'TOML file with the [[stores]] from which the validators may read items.',
+    },
     seed: { kind: 'text', placeholder: 'S', describe: 'Create the same new network each time.' },
     apiPort: {
       kind: 'integer',
@@ -96,6 +101,7 @@ export const dev = defineCommand({
       seats: values.nodes ?? null,
       nonce,
       apiPort: values.apiPort,
+      storesFile: values.stores,
       ...(values.rules === undefined ? {} : { rules: values.rules }),
       ...(values.epoch === undefined ? {} : { epochMs: parseEpoch(values.epoch) }),
     });

@@ -2,6 +2,7 @@
 // and the commands against a node do what they say.
 // Method: four real nodes with one real API.
 
+import { randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -24,7 +25,7 @@ import { verify } from '../../../node/cli/commands/verify.ts';
 import { followJob } from '../../../node/client/follow.ts';
 import type { Gateway } from '../../../node/client/gateway.ts';
 import { remoteGateway } from '../../../node/client/gateway.ts';
-import { createClient } from '../../../node/client/http.ts';
+import { createClient, type Fetch } from '../../../node/client/http.ts';
 import {
   type JobOptions,
   type PreparedJob,
@@ -131,6 +132,37 @@ describe('a network over HTTP', () => {
     const entries = [blobCid(bytes), blobCid(Uint8Array.of(1))];
     expect(await gateway().putList(entries, signal)).toEqual(listBlob(entries).cid);
   });
+
+  test.each([false, true])(
+    'sends only what the node lacks, unless that is old: %s',
+    async (isOld) => {
+      let sent = 0;
+      const counting: Fetch = async (url, init) => {
+        if (isOld && url.includes('-checks')) return fetch(`${url}-unknown`, init);
+        sent += init.body instanceof Uint8Array ? init.body.length : 0;
+        return fetch(url, init);
+      };
+      const client = createClient({ url: api.address, token, fetch: counting });
+      const counted = await remoteGateway(client, { files, signal });
+      const large = randomBytes(300_000);
+      const small = Array.from({ length: 30 }, () => randomBytes(10_000));
+      const cids = [large, ...small].map(blobCid);
+      expect(await counted.lacking(cids, signal)).toEqual(cids);
+      await counted.putBlob(large, signal);
+      await counted.putBlobs(small.slice(1), signal);
+      expect(await counted.lacking(cids, signal)).toEqual(isOld ? cids : [cids[1]]);
+      sent = 0;
+      const again = [
+        await counted.putBlob(large, signal),
+        ...(await counted.putBlobs(small, signal)),
+      ];
+      expect(again).toEqual(cids);
+      expect(Math.floor(sent / 10_000)).toBe(isOld ? 60 : 1);
+      expect(await nodes[0]!.blobs.has(cids[1]!)).toBe(true);
+      const refusal = await counted.storeRefusal(['s3://lake/a'], new Uint8Array(32), signal);
+      expect(refusal).toMatch(isOld ? /earlier release/ : /no \[\[stores/);
+    },
+  );
 
   test('takes an input item by item, in order, a few at once', async () => {
     const { bytes: program, manifest } = (await wish()).program;

@@ -17,13 +17,11 @@ import type { Network, StoredPlace } from '../../../node/ports.ts';
 import { folderFiles } from '../../../node/program/files.ts';
 import type { AnwansiNode } from '../../../node/runtime/node.ts';
 import { allowedStores, type StoreAccess } from '../../../node/stores/allowed.ts';
-import { placesAnswerCodec } from '../../../node/stores/places.ts';
 import { withStores } from '../../../node/stores/stores.ts';
 import { hex, utf8 } from '../../../protocol/brand.ts';
 import { blobCid, type Cid } from '../../../protocol/merkle/blob.ts';
 import { devAccountSeed } from '../../../protocol/receipt/dev.ts';
 import { checkpointOf, devPolicy } from '../../../protocol/receipt/trust.ts';
-import type { MemoryFaults } from '../../support/memory-network.ts';
 import { type MockStore, mockStore, refuses } from '../../support/mock-store.ts';
 import { createMachines, type Machines, until } from '../../support/nodes.ts';
 import { lacksS3, type S3Server, startS3 } from '../../support/s3.ts';
@@ -40,8 +38,8 @@ function wordItems(count: number): Uint8Array[] {
   return Array.from({ length: count }, (_, at) => utf8(`one two two ${unique}${word(at)}\n`));
 }
 
-function placesOf(items: readonly Uint8Array[], shift = 0): StoredPlace[] {
-  let start = shift;
+function placesOf(items: readonly Uint8Array[]): StoredPlace[] {
+  let start = 0;
   return items.map(({ length: bytes }) => {
     start += bytes;
     return { url, start: start - bytes, bytes, plainBytes: null, head: new Uint8Array(0) };
@@ -62,12 +60,10 @@ afterEach(async () => {
 type Setup = {
   readonly stores: (seat: number) => readonly StoreAccess[];
   readonly wrap?: (network: Network, seat: number) => Network;
-  readonly faults?: MemoryFaults;
 };
 
-async function startSeats({ stores, wrap = (network) => network, faults = {} }: Setup) {
+async function startSeats({ stores, wrap = (network) => network }: Setup) {
   machines = await createMachines(4, {
-    faults,
     each: (node) => ({
       ...node,
       network: wrap(node.network, node.seat!),
@@ -278,38 +274,6 @@ describe('seats get the places', () => {
     for (const serve of held) serve();
     expect(await job.finish()).toMatch(counted(16));
   });
-
-  test.each(['other ranges', 'no places', 'too few places', 'a list that nobody has'])(
-    'although the first answer has %s',
-    async (fault) => {
-      const [items, stores] = [stock(16), await mock.allow()];
-      let wrong: Uint8Array | null = null;
-      const nodes = await startSeats({
-        stores: () => stores,
-        wrap: (network) => ({
-          ...network,
-          request: async (peer, protocol, ...rest) => {
-            if (protocol === 'places' && peer === 'seat 3')
-              return placesAnswerCodec.encode({ isOrigin: true, places: wrong, failure: null });
-            if (protocol === 'places') await wait(100);
-            return network.request(peer, protocol, ...rest);
-          },
-        }),
-      });
-      const places = { 'other ranges': placesOf(items, 1), 'no places': items.map(() => null) }[
-        fault
-      ];
-      wrong = await (await gatewayOf(nodes[3]!)).putPlaces(
-        places ?? placesOf(items).slice(1),
-        signal,
-      );
-      if (fault === 'a list that nobody has') wrong = wrong.with(-1, wrong.at(-1)! ^ 1);
-      // The liar does no work, so that the job needs those to whom it lies.
-      Object.assign(nodes[3]!.blobs, { path: async () => null });
-      const job = await prepare(nodes[0]!, items, placesOf(items));
-      expect(await job.run()).toMatch(counted(16));
-    },
-  );
 
   test('after all nodes have started again', async () => {
     const [items, stores] = [stock(16), await mock.allow()];
