@@ -82,6 +82,7 @@ export async function startDevTogether(layout: DevLayout, log: Log): Promise<Dev
       metrics: { port: first.ports.metrics },
       collections: {},
       blobs: {},
+      fleet: {},
       log: {},
     });
     const parts = {
