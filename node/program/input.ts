@@ -1,8 +1,13 @@
 /** The input of a job: files, read one after the other and cut into items for its program. */
-import { concatBytes } from '../../protocol/brand.ts';
+import { concatBytes, hex, unhex } from '../../protocol/brand.ts';
 import { Cutter } from '../../protocol/input/cut.ts';
 import { InputError } from '../../protocol/input/error.ts';
-import { isColumnForm, isNumberedForm, programForm } from '../../protocol/input/form.ts';
+import {
+  isColumnForm,
+  isNumberedForm,
+  isTableForm,
+  programForm,
+} from '../../protocol/input/form.ts';
 import { InputReader, linesOfFile } from '../../protocol/input/input.ts';
 import { numberedItem } from '../../protocol/input/numbered.ts';
 import { lineEnds } from '../../protocol/input/text.ts';
@@ -66,110 +71,158 @@ export type JobInput = {
    * @throws ClientError INPUT_EMPTY, InputError, ProgramError; what `keep` throws
    */
   readonly read: (job: InputOf, keep: (item: ReadItem) => Promise<unknown>) => Promise<ReadInput>;
+  /** Gives the same items as `read`. */
+  readonly cutter?: (job: InputOf) => FileCutter;
+};
+
+/** Gets an item and its line. Reading ends early once it returns false. */
+export type KeepItem = (bytes: Uint8Array, line: number) => Promise<unknown>;
+
+/**
+ * Cuts an input file by file, so that what a file has given can be kept for the next job.
+ * @typeParam Summary - What else is known of a file once it is cut; plain JSON.
+ */
+export type FileCutter<Summary = unknown> = {
+  /** The name of the form, and all settings that decide the items of any file. */
+  readonly form: readonly [name: string, ...settings: unknown[]];
+  /** Whether each item begins with a line that its file does not have. */
+  readonly isNumbered: boolean;
+  /** What the files that were taken decide of the items of this one. */
+  readonly context: (file: InputFile) => string;
+  /** Cuts the file that is taken next. */
+  cut(file: InputFile, keep: KeepItem): Promise<Summary>;
+  take(file: InputFile, summary: Summary, items: number): void;
+  /** Null if the job does not consist of the items of the files, and they must be read together. */
+  readonly finish: () => Omit<ReadInput, 'bytes'> | null;
 };
 
 /** Files in the form that the program declares. Each is cut by itself. */
 export function filesInput(files: readonly InputFile[]): JobInput {
-  return { files, read: (job, keep) => readFiles(files, job, keep) };
-}
-
-async function readFiles(
-  files: readonly InputFile[],
-  job: InputOf,
-  keep: (item: ReadItem) => Promise<unknown>,
-): Promise<ReadInput> {
-  const form = programForm(job.program);
-  if (isNumberedForm(form)) return readNumbered(files, job, keep, form.kind === 'files');
-  const isReformed = form.kind !== 'bytes';
-  const notes: string[] = [];
-  let [count, start, bytes] = [0, 0, 0];
-  let parameters: Uint8Array | null = null;
-  let reading: string | null = null;
-  let goesOn = true;
-  for (const one of files) {
-    const file = files.length > 1 ? one.path : undefined;
-    const reader = new InputReader(job.program, job.parameters);
-    let lines = 0;
-    const keepAll = async (items: readonly Uint8Array[]): Promise<void> => {
-      for (const item of items) {
-        if (++count > itemCountMax)
-          throw new InputError({ code: 'INPUT_TOO_MANY_ITEMS', itemCountMax });
-        goesOn =
-          (await keep({ bytes: item, line: reader.firstLine() + lines, start, file })) !== false;
-        if (!goesOn) return;
-        lines += linesOfFile(item, form);
-        start += item.length;
-      }
-    };
-    const before = count;
-    const pieces = counted(one.open(job.signal), (length) => {
+  const cutter = (job: InputOf) =>
+    isNumberedForm(programForm(job.program)) ? numberedCutter(files, job) : formCutter(files, job);
+  const read: JobInput['read'] = async (job, keep) => {
+    let [count, start, bytes] = [0, 0, 0];
+    let goesOn = true;
+    const onRead = (length: number): void => {
       bytes += length;
       job.onRead?.(length);
-    });
-    await naming(file, async () => {
-      for await (const piece of isReformed ? unpacked(pieces, one) : pieces) {
-        await keepAll(reader.push(piece));
-        if (!goesOn) return;
-      }
-      await keepAll(reader.finish());
-    });
-    if (count === before) continue;
-    notes.push(...reader.notes().map((note) => (file === undefined ? note : `${file}: ${note}`)));
-    reading ??= reader.reading();
-    const own = reader.parameters();
-    parameters =
-      parameters === null || !isColumnForm(form)
-        ? own
-        : agreed(parameters, own, form.digits, one.path);
-    if (!goesOn) break;
-  }
-  if (parameters === null) throw new ClientError({ code: 'INPUT_EMPTY', path: pathsOf(files) });
-  return { parameters, notes: fewNotes(notes), reading, isReformed, bytes };
+    };
+    const cutting: FileCutter = cutter({ ...job, onRead });
+    for (const one of files) {
+      const before = count;
+      const summary = await cutting.cut(one, async (item, line) => {
+        if (++count > itemCountMax)
+          throw new InputError({ code: 'INPUT_TOO_MANY_ITEMS', itemCountMax });
+        const file = line === 0 || files.length > 1 ? one.path : undefined;
+        goesOn = (await keep({ bytes: item, line, start, file })) !== false;
+        start += item.length;
+        return goesOn;
+      });
+      cutting.take(one, summary, count - before);
+      if (!goesOn) break;
+    }
+    return { ...cutting.finish()!, bytes };
+  };
+  return { files, read, cutter };
+}
+
+type FormSummary = {
+  readonly notes: readonly string[];
+  readonly reading: string | null;
+  /** In hexadecimal; null if the form leaves them as they are. */
+  readonly parameters: string | null;
+};
+
+function formCutter(files: readonly InputFile[], job: InputOf): FileCutter<FormSummary> {
+  const form = programForm(job.program);
+  const isReformed = form.kind !== 'bytes';
+  const named = ({ path }: InputFile) => (files.length > 1 ? path : undefined);
+  const notes: string[] = [];
+  let parameters: Uint8Array | null = null;
+  let reading: string | null = null;
+  const given = isTableForm(form) ? hex(job.parameters) : null;
+  return {
+    form: [form.kind, form, programManifest(job.program).cut, given],
+    isNumbered: false,
+    context: () => '',
+    cut: async (file, keep) => {
+      const reader = new InputReader(job.program, job.parameters);
+      let lines = 0;
+      const keepAll = async (items: readonly Uint8Array[]): Promise<boolean> => {
+        for (const item of items) {
+          if ((await keep(item, reader.firstLine() + lines)) === false) return false;
+          lines += linesOfFile(item, form);
+        }
+        return true;
+      };
+      const pieces = counted(file.open(job.signal), (length) => job.onRead?.(length));
+      await naming(named(file), async () => {
+        for await (const piece of isReformed ? unpacked(pieces, file) : pieces)
+          if (!(await keepAll(reader.push(piece)))) return;
+        await keepAll(reader.finish());
+      });
+      const own = given === null ? null : hex(reader.parameters());
+      return { notes: reader.notes(), reading: reader.reading(), parameters: own };
+    },
+    take: (file, summary, items) => {
+      if (items === 0) return;
+      const path = named(file);
+      notes.push(...summary.notes.map((note) => (path === undefined ? note : `${path}: ${note}`)));
+      reading ??= summary.reading;
+      const own = summary.parameters === null ? job.parameters : unhex(summary.parameters)!;
+      parameters =
+        parameters === null || !isColumnForm(form)
+          ? own
+          : agreed(parameters, own, form.digits, file.path);
+    },
+    finish: () => {
+      if (parameters === null) throw new ClientError({ code: 'INPUT_EMPTY', path: pathsOf(files) });
+      return { parameters, notes: fewNotes(notes), reading, isReformed };
+    },
+  };
 }
 
 /** Bytes as they are, not even unpacked: a command may be the one that unpacks them. */
-async function readNumbered(
-  files: readonly InputFile[],
-  job: InputOf,
-  keep: (item: ReadItem) => Promise<unknown>,
-  hasPaths: boolean,
-): Promise<ReadInput> {
+function numberedCutter(files: readonly InputFile[], job: InputOf): FileCutter<null> {
+  const { kind } = programForm(job.program);
   const { cut } = programManifest(job.program);
+  const hasPaths = kind === 'files';
   const isWhole = hasPaths || cut.kind === 'whole';
-  let [count, start, bytes] = [0, 0, 0];
+  let count = 0;
   async function* partsOf(one: InputFile): AsyncGenerator<Uint8Array, void, undefined> {
     const cutter = new Cutter(isWhole ? { kind: 'whole' } : cut, true);
-    const tell = (length: number): void => {
-      bytes += length;
-      job.onRead?.(length);
-    };
-    for await (const piece of counted(one.open(job.signal), tell)) yield* cutter.push(piece);
+    for await (const piece of counted(one.open(job.signal), (length) => job.onRead?.(length)))
+      yield* cutter.push(piece);
     const last = cutter.finish();
     yield* hasPaths ? [concatBytes(...last)] : last;
   }
-  const keepAll = async (one: InputFile): Promise<boolean> => {
-    const file = isWhole || files.length > 1 ? one.path : undefined;
-    let line = isWhole ? 0 : 1;
-    for await (const part of partsOf(one)) {
-      if (count === itemCountMax)
-        throw new InputError({ code: 'INPUT_TOO_MANY_ITEMS', itemCountMax });
-      const item = numberedItem(count++, part, hasPaths ? one.name : undefined);
-      if ((await keep({ bytes: item, line, start, file })) === false) return false;
-      if (!isWhole) line += lineEnds(part);
-      start += item.length;
-    }
-    return true;
+  return {
+    form: [kind, cut],
+    isNumbered: true,
+    context: ({ name }) => `${count} ${name}`,
+    cut: async (file, keep) => {
+      let [index, line] = [count, isWhole ? 0 : 1];
+      try {
+        for await (const part of partsOf(file)) {
+          const item = numberedItem(index++, part, hasPaths ? file.name : undefined);
+          if ((await keep(item, line)) === false) break;
+          if (!isWhole) line += lineEnds(part);
+        }
+      } catch (error) {
+        if (error instanceof InputError && error.code === 'INPUT_UNSPLITTABLE')
+          error.message = `${isWhole ? '' : 'a line of '}${file.path} does not fit into an item of ${itemBytesMax / 2 ** 20} MiB`;
+        throw error;
+      }
+      return null;
+    },
+    take: (_, __, items) => {
+      count += items;
+    },
+    finish: () => {
+      if (count === 0) throw new ClientError({ code: 'INPUT_EMPTY', path: pathsOf(files) });
+      return { parameters: job.parameters, notes: [], reading: null, isReformed: true };
+    },
   };
-  for (const one of files) {
-    const goesOn = await keepAll(one).catch((error: unknown) => {
-      if (error instanceof InputError && error.code === 'INPUT_UNSPLITTABLE')
-        error.message = `${isWhole ? '' : 'a line of '}${one.path} does not fit into an item of ${itemBytesMax / 2 ** 20} MiB`;
-      throw error;
-    });
-    if (!goesOn) break;
-  }
-  if (count === 0) throw new ClientError({ code: 'INPUT_EMPTY', path: pathsOf(files) });
-  return { parameters: job.parameters, notes: [], reading: null, isReformed: true, bytes };
 }
 
 export async function* counted(

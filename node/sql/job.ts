@@ -10,10 +10,18 @@ import {
   itemCountMax,
   programBytesMax,
 } from '../../protocol/params.ts';
-import { type InputFile, type JobInput, pathsOf, type ReadItem } from '../program/input.ts';
+import {
+  type FileCutter,
+  fewNotes,
+  type InputFile,
+  type InputOf,
+  type JobInput,
+  pathsOf,
+  type ReadItem,
+} from '../program/input.ts';
 import { SqlError } from './error.ts';
-import { type Columns, checkColumn } from './input/columns.ts';
-import { type ReadTable, readTable, type TableOptions } from './input/read-table.ts';
+import { Columns, checkColumn, type SavedColumns } from './input/columns.ts';
+import { type ReadTable, readTable, readTableFile, type TableOptions } from './input/read-table.ts';
 import { withTables } from './linked-tables.ts';
 import { planQuery, type SqlPlan } from './plan.ts';
 import type { SqlQuery } from './query.ts';
@@ -114,6 +122,12 @@ export function sqlInput(
       throw error;
     }
   };
+  const concluded = (plan: SqlPlan, table: ReadTable, rows: number) => {
+    const notes = checkTables(plan, [{ name, read: table }, ...linked], options);
+    planned(plan);
+    const reading = `${name}: ${rows} ${rows === 1 ? 'row' : 'rows'}${usedColumns(plan, name, table.columns)}`;
+    return { parameters: plan.parameters, notes, reading, isReformed: true };
+  };
   const read: JobInput['read'] = async (job, keep) => {
     // Whether a query is split depends on the columns, so items wait while they could still be one.
     const held: ReadItem[] = [];
@@ -144,17 +158,52 @@ export function sqlInput(
     });
     const plan = planFor(table.columns);
     if (isSplit) checkSplit(plan.whyWhole);
-    const tables = [{ name, read: table }, ...linked];
-    const notes = checkTables(plan, tables, options);
+    const told = concluded(plan, table, rows);
     if (count === 0) await keep({ bytes: noRows, line: 1, start: 0 });
     else if (plan.whyWhole === null) await release();
     else await keep({ bytes: joinBytes(held.map(({ bytes }) => bytes)), line: 1, start: 0 });
-    planned(plan);
-    const reading = `${name}: ${rows} ${rows === 1 ? 'row' : 'rows'}${usedColumns(plan, name, table.columns)}`;
-    return { parameters: plan.parameters, notes, reading, isReformed: true, bytes: start };
+    return { ...told, bytes: start };
   };
-  return { files, read };
+  const cutter = (job: InputOf): FileCutter<TableSummary> => {
+    const columns = new Columns(options.types ?? {});
+    const notes: string[] = [];
+    let rows = 0;
+    return {
+      form: ['sql', options],
+      isNumbered: false,
+      context: () => JSON.stringify(columns.layout()),
+      cut: async (file, keep) => {
+        const own = new Columns(options.types ?? {});
+        own.add(columns.layout());
+        let count = 0;
+        const said = await readTableFile(file, own, options, job, async (bytes) => {
+          // As above, a misspelt column is told at once.
+          if (count === 0 && files.length === 1 && !own.mayGrow) planFor(own);
+          await keep(bytes, count + 1);
+          count += lineEnds(bytes);
+        });
+        return { columns: own.saved(), notes: said, rows: count };
+      },
+      take: (_, summary) => {
+        columns.add(summary.columns);
+        notes.push(...summary.notes);
+        rows += summary.rows;
+      },
+      finish: () => {
+        const plan = planFor(columns);
+        if (rows === 0 || plan.whyWhole !== null) return null;
+        return concluded(plan, { columns, notes: fewNotes(notes) }, rows);
+      },
+    };
+  };
+  return { files, read, cutter };
 }
+
+type TableSummary = {
+  readonly columns: SavedColumns;
+  readonly notes: readonly string[];
+  readonly rows: number;
+};
 
 /** Columns that a note names. */
 const namedCountMax = 12;

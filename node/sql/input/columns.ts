@@ -41,6 +41,14 @@ export class ColumnTally {
 /** Names in SQL are the same in any letter case. */
 const keyOf = (name: string): string => name.normalize('NFC').toLowerCase();
 
+/** Columns as plain JSON. */
+export type SavedColumns = {
+  readonly all: readonly Omit<ColumnTally, 'type' | 'given'>[];
+  readonly spelt: readonly (readonly [title: string, place: number])[];
+  readonly doubtful: NamedCell | null;
+  readonly hasCommas: boolean;
+};
+
 export class Columns {
   readonly all: ColumnTally[] = [];
   /** Whether a later row of the same file may bring a new column. */
@@ -85,6 +93,41 @@ export class Columns {
       throw new SqlError('SQL_TABLE', `the table has more than ${columnCountMax} columns`);
     this.#places.set(keyOf(name), this.all.length);
     return this.all.push(new ColumnTally(name, this.#given.get(keyOf(name)))) - 1;
+  }
+
+  saved(): SavedColumns {
+    const { all, doubtful, hasCommas } = this;
+    return { all: all.map((one) => ({ ...one })), spelt: [...this.#spelt], doubtful, hasCommas };
+  }
+
+  /** All that decides where the cells of a further file go: no counts, no cells. */
+  layout(): SavedColumns {
+    const all = this.all.map(({ name }) => ({ ...new ColumnTally(name, undefined) }));
+    return { all, spelt: [...this.#spelt], doubtful: null, hasCommas: false };
+  }
+
+  /** Adds the columns of a further file, which was read with this layout. @throws SqlError */
+  add({ all, spelt, doubtful, hasCommas }: SavedColumns): void {
+    for (const other of all) {
+      const own = this.all[this.#place(other.name)]!;
+      for (const count of ['integers', 'reals', 'texts'] as const) own[count] += other[count];
+      for (const cell of ['text', 'real', 'code', 'huge', 'rewritten'] as const)
+        own[cell] ??= other[cell];
+    }
+    for (const [title, place] of spelt) this.#spelt.set(title, place);
+    this.noteSigns(doubtful, hasCommas);
+  }
+
+  /** @throws SqlError SQL_CELL if one file leaves its decimal sign open, and another has commas. */
+  noteSigns(doubtful: NamedCell | null, hasCommas: boolean): void {
+    this.doubtful ??= doubtful;
+    this.hasCommas ||= hasCommas;
+    if (this.doubtful === null || !this.hasCommas) return;
+    const { place, text } = this.doubtful;
+    throw new SqlError(
+      'SQL_CELL',
+      `${place} has "${text}", and another file has decimal commas: if all have, add --decimal comma`,
+    );
   }
 
   has(name: string): boolean {

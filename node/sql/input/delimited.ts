@@ -112,15 +112,7 @@ class RowScanner {
   finish(): void {
     const { columns, note } = this.#options;
     const doubtful = this.#sign === null && !this.#hasCommaCells ? this.#doubtful : null;
-    columns.doubtful ??= doubtful;
-    columns.hasCommas ||= this.#sign === ',';
-    if (columns.doubtful !== null && columns.hasCommas) {
-      const { place, text } = columns.doubtful;
-      throw new SqlError(
-        'SQL_CELL',
-        `${place} has "${text}", and another file has decimal commas: if all have, add --decimal comma`,
-      );
-    }
+    columns.noteSigns(doubtful, this.#sign === ',');
     if (doubtful !== null && this.#hasSemicolons)
       note(`${doubtful.text} is read with three decimals; if it has none, add --decimal comma`);
     this.#totals?.finish();

@@ -41,22 +41,33 @@ export async function readTable(
 ): Promise<ReadTable> {
   const columns = new Columns(options.types ?? {});
   const notes: string[] = [];
-  for (const file of files) {
-    const { path } = file;
-    const note = (text: string): void => void notes.push(`${path}: ${text}`);
-    const known = columns.all.length;
-    await naming(path, async () => {
-      for await (const item of items(rowsOf(file, { ...options, path, columns, note }, job))) {
-        job.signal?.throwIfAborted();
-        await keep(item, columns);
-      }
-    });
-    if (known > 0 && columns.all.length > known)
-      note(
-        `the files before it have no column ${JSON.stringify(columns.all[known]!.name)}; it is NULL in their rows`,
-      );
-  }
+  for (const file of files) notes.push(...(await readTableFile(file, columns, options, job, keep)));
   return { columns, notes: fewNotes(notes) };
+}
+
+/** Reads a further file of a table. Returns its notes. */
+export async function readTableFile(
+  file: InputFile,
+  columns: Columns,
+  options: TableOptions,
+  job: Pick<InputOf, 'signal' | 'onRead'>,
+  keep: (item: Uint8Array, columns: Columns) => Promise<unknown>,
+): Promise<readonly string[]> {
+  const { path } = file;
+  const notes: string[] = [];
+  const note = (text: string): void => void notes.push(`${path}: ${text}`);
+  const known = columns.all.length;
+  await naming(path, async () => {
+    for await (const item of items(rowsOf(file, { ...options, path, columns, note }, job))) {
+      job.signal?.throwIfAborted();
+      await keep(item, columns);
+    }
+  });
+  if (known > 0 && columns.all.length > known)
+    note(
+      `the files before it have no column ${JSON.stringify(columns.all[known]!.name)}; it is NULL in their rows`,
+    );
+  return notes;
 }
 
 async function* rowsOf(
