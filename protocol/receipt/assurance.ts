@@ -48,6 +48,8 @@ export type Assurance = {
    * that of its first draw alone, and can be above the loss.
    */
   readonly isRedrawn: boolean;
+  /** Of a bundle: the jobs whose losses and bounds are added here. */
+  readonly segments?: number;
 };
 
 /** @see spec/protocol/receipt.md V37, V38 */
@@ -153,6 +155,12 @@ function patienceText({ patientBlocks: blocks }: Assurance): string {
 
 /** How sure a result is, in one sentence for people who know no term of the protocol. */
 export function plainAssurance(assurance: Assurance): string {
+  const { segments = 1 } = assurance;
+  const folded = ` It is folded from ${segments} jobs, so it holds only if the program's result does not depend on the order of its items.`;
+  return `${plainBound(assurance)}${segments > 1 ? folded : ''}`;
+}
+
+function plainBound(assurance: Assurance): string {
   const { tier, seats, adversarial, bound, validators, isRedrawn, loss } = assurance;
   if (tier === 'none')
     return 'Nothing was checked: it is wrong if one seat that computed it lied or erred.';

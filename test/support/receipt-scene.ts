@@ -125,7 +125,8 @@ export const receiptLines: Readonly<
     | 'renewal'
     | 'signers'
     | 'redrawn'
-    | 'question',
+    | 'question'
+    | 'bundle',
     readonly string[]
   >
 > = {
@@ -161,6 +162,7 @@ export const receiptLines: Readonly<
   signers: lines(79, 80),
   redrawn: lines(81),
   question: lines(82, 83),
+  bundle: lines(90, 91, 92, 93, 94),
   state: lines(59, 60, 61, 62, 63, 64, 65, 66, 67, 68),
 };
 
