@@ -9,7 +9,7 @@ process.env.NODE_COMPILE_CACHE ??= fileURLToPath(
 
 const campaigns = 'test/**/*.long.test.ts';
 // Seven nodes with their sandboxes fill two cores: nothing else runs beside them.
-const fleets = 'test/integration/{havoc,replacement}.long.test.ts';
+const fleets = 'test/integration/{havoc,lake,replacement}.long.test.ts';
 // Tests that replace a module or the clock do so for all of their process; others look at what it
 // does once.
 const apart = 'test/**/*.apart.test.ts';

@@ -15,6 +15,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   receipt: async () => (await import('./receipts.ts')).receipts,
   wordcount: async () => (await import('./wordcount.ts')).wordcount,
   sqlJob: async () => (await import('./sql-job.ts')).sqlJob,
+  since: async () => (await import('./since.ts')).since,
   items: async () => (await import('./items.ts')).items,
   accept: async () => (await import('./accept.ts')).accept,
   state: async () => (await import('./state.ts')).state,

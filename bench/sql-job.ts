@@ -17,7 +17,7 @@ const commandMsMax = 900_000;
 const lookMs = 100;
 const main = fileURLToPath(new URL('../node/anwansi.mjs', import.meta.url));
 
-const queryOf = (table: string): string =>
+export const queryOf = (table: string): string =>
   `select g, count(*), avg(x) from ${table} group by g order by g`;
 
 type Ended = { readonly output: string; readonly peakMb: number };
@@ -58,10 +58,10 @@ async function run(effort: Effort): Promise<readonly Row[]> {
 }
 
 /** Rows of about 48 bytes: a number, a group, an amount, a date and a text. */
-async function writeTable(path: string, bytes: number): Promise<void> {
+export async function writeTable(path: string, bytes: number, seed = 1): Promise<void> {
   const file = await open(path, 'w');
   try {
-    let state = 1;
+    let state = seed;
     const below = (end: number): number => {
       state = (state * 48_271) % 2_147_483_647;
       return state % end;
@@ -107,7 +107,7 @@ function residentBytes(pid: string): number {
 }
 
 /** The shell adds floats, so its averages may differ in their last digits. */
-function checkSame(ours: string, theirs: string): void {
+export function checkSame(ours: string, theirs: string): void {
   const [found, expected] = [ours, theirs].map((text) =>
     text
       .split(/\r?\n/)

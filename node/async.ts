@@ -150,6 +150,34 @@ export function semaphore(countMax: number): Semaphore {
   return { take, count: () => held + waiting.size };
 }
 
+/** Work of which so much runs at once. The first failure breaks off the rest. */
+export type BoundedWork = {
+  /** Returns when the work has begun. @throws the first failure */
+  readonly add: (work: (signal: AbortSignal) => Promise<void>) => Promise<void>;
+  /** Returns when none runs. @throws the first failure */
+  readonly finish: () => Promise<void>;
+};
+
+export function boundedWork(countMax: number, signal: AbortSignal): BoundedWork {
+  const under = new Set<Promise<void>>();
+  const stop = new AbortController();
+  const either = AbortSignal.any([signal, stop.signal]);
+  return {
+    add: async (work) => {
+      while (under.size >= countMax) await Promise.race(under);
+      stop.signal.throwIfAborted();
+      const running = work(either)
+        .catch((error: unknown) => stop.abort(error))
+        .finally(() => under.delete(running));
+      under.add(running);
+    },
+    finish: async () => {
+      await Promise.all(under);
+      stop.signal.throwIfAborted();
+    },
+  };
+}
+
 /** Turns by name; names do not wait for one another. */
 export type Turns = {
   /** Runs `work` when all earlier work under this name has ended, well or badly. */

@@ -7,6 +7,7 @@ import { collectionCommands } from './cli/commands/collection.ts';
 import { collectionDemo } from './cli/commands/collection-demo.ts';
 import { collectionCut, collectionProve } from './cli/commands/collection-prove.ts';
 import { dataGet, dataPut } from './cli/commands/data.ts';
+import { dataSetCommands } from './cli/commands/data-set.ts';
 import { demo } from './cli/commands/demo.ts';
 import { dev } from './cli/commands/dev.ts';
 import { exec } from './cli/commands/exec.ts';
@@ -56,6 +57,7 @@ const commands = [
   jobResult,
   jobReceipt,
   jobCancel,
+  ...dataSetCommands,
   dataPut,
   dataGet,
   accountNew,

@@ -35,9 +35,9 @@ const nodeRows = [
   ['program', 'linker', 'network', 'browser', 'stores'],
   ['sql', 'wasi', 'fleet'],
   ['runtime', 'client', 'authoring'],
-  ['api', 'data', 'outputs'],
+  ['api', 'outputs'],
   ['operator', 'embedded'],
-  ['replicate'],
+  ['replicate', 'data'],
   ['cli'],
 ];
 

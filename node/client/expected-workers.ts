@@ -5,6 +5,8 @@ import { subtaskCountMax } from '../../protocol/params.ts';
 const subtaskCountUsual = 256;
 /** Subtasks for each worker, so that few are idle while the last ones run. */
 const perWorkerCount = 4;
+/** Items of a subtask of a data set: they are all on the disk while it runs. */
+const dataItemCount = 64;
 
 export type WorkShape = {
   readonly items: number;
@@ -13,6 +15,7 @@ export type WorkShape = {
   /** Milliseconds of the slowest item on one core. */
   readonly slowItemMs: number;
   readonly seats: number;
+  readonly isOfDataSet?: boolean;
   /** Cores that work for each seat. */
   readonly expectWorkers?: number | undefined;
 };
@@ -24,9 +27,11 @@ export function sharedAmongWorkers({
   slowItemMs,
   seats,
   expectWorkers,
+  isOfDataSet = false,
 }: WorkShape): { readonly subtasks: number; readonly slowItemMs: number } {
   const enough = Math.min(perWorkerCount * seats * (expectWorkers ?? 0), subtaskCountMax);
-  const subtasks = Math.min(wished ?? Math.max(subtaskCountUsual, enough), items);
+  const small = isOfDataSet ? Math.ceil(items / dataItemCount) : 0;
+  const subtasks = Math.min(wished ?? Math.max(subtaskCountUsual, enough, small), items);
   // A job has at most one lane for each seat, and a subtask runs on one core.
   const busy = Math.max(1, Math.min(expectWorkers ?? 1, Math.floor(subtasks / seats)));
   return { subtasks, slowItemMs: Math.ceil(slowItemMs / busy) };

@@ -228,7 +228,7 @@ export async function submitRenewing(
 ): Promise<PreparedJob> {
   for (let job = prepared; ; job = await renewed(job, options))
     try {
-      await options.gateway.submit(job.signed, options.signal);
+      await options.gateway.submit(job.signed, options.signal, job.places);
       return job;
     } catch (error) {
       // A final header is past its deadline, so it can no longer be included.

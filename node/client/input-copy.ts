@@ -1,10 +1,9 @@
 /** Reads a reader's own copy of an input as the program of a receipt does, for the audit to compare. */
 
-import { tryDecode } from '../../protocol/codec/codec.ts';
 import { InputError } from '../../protocol/input/error.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
+import { claimedJob } from '../../protocol/receipt/bundle.ts';
 import type { InputCopy } from '../../protocol/receipt/question.ts';
-import { receiptCodec } from '../../protocol/receipt/receipt.ts';
 import { ProgramError } from '../../protocol/wasm/error.ts';
 import { ClientError } from '../program/error.ts';
 import { filesInput, type InputFile } from '../program/input.ts';
@@ -19,10 +18,10 @@ export async function readInputCopy(
   keep?: (item: Uint8Array) => Promise<void>,
 ): Promise<InputCopy> {
   const cids: Uint8Array[] = [];
-  const receipt = tryDecode(receiptCodec, receiptBytes);
+  const receipt = claimedJob(receiptBytes);
   // The audit says what is wrong with either.
-  if (receipt === null || receipt.job.job.input.kind === 'generated') return { cids };
-  const { parameters, input } = receipt.job.job;
+  if (receipt === null || receipt.input.kind === 'generated') return { cids };
+  const { parameters, input } = receipt;
   try {
     const sql = sqlQuestionOf(receipt.program, parameters);
     const copy =

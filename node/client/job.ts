@@ -22,7 +22,6 @@ import {
 } from '../../protocol/params.ts';
 import { planFor, tolerableSeats } from '../../protocol/sampling/plan.ts';
 import { featuresOf } from '../../protocol/versions.ts';
-import { blobSetCountMax } from '../api-schema/blob-set.ts';
 import type { Executor, Files } from '../ports.ts';
 import { ClientError } from '../program/error.ts';
 import type { FuelLimits } from '../program/fuel.ts';
@@ -40,6 +39,7 @@ import type { Program } from '../program/program.ts';
 import { trySmallerCut } from '../program/smaller-cut.ts';
 import { sharedAmongWorkers } from './expected-workers.ts';
 import type { Anchor, Gateway } from './gateway.ts';
+import { itemUploads } from './item-uploads.ts';
 
 /** What a submitter asks for. */
 export type JobOptions = {
@@ -47,6 +47,8 @@ export type JobOptions = {
   /** JSON text, passed to the program unchanged; empty without parameters. */
   readonly parameters: string;
   readonly input: JobInput | null;
+  /** The items of the job, or some of them; then `input` is not read. */
+  readonly supplied?: SuppliedInput | undefined;
   readonly subtasks: number | null;
   readonly lossExponent: number;
   /** `none`: one seat a lane runs the job, and nothing is checked. `exact` if it is left out. */
@@ -81,6 +83,8 @@ export type PreparedJob = {
   /** How a smaller cut of the input changed the result; null if it did not, or was not tried. */
   readonly cutFault?: string | null;
   readonly programCid: Uint8Array;
+  /** Where its items lie in object stores. */
+  readonly places?: Cid | undefined;
   /** The most that it may offer when it is submitted again. */
   readonly feeMax: bigint;
   /** How many earlier submissions it replaces. */
@@ -139,13 +143,14 @@ export async function prepareJob(
   const list =
     generated || input === null
       ? null
-      : await storeInput(
+      : (wish.supplied ??
+        (await storeInput(
           input,
           { program: program.bytes, parameters: given, signal },
           gateway,
           (read) => (measuring = measure(read)),
-        );
-  const { parameters, items, measured, cutFault } = await (measuring ?? measure(null));
+        )));
+  const { parameters, items, measured, cutFault } = await (measuring ?? measure(list));
   const limits = chooseLimits(wished, measured);
   const anchor = await gateway.anchor(signal);
   const fees = { fee: wish.fee, feeMax: feeMaxOf(wish, gateway) };
@@ -172,6 +177,7 @@ export async function prepareJob(
     fuelFold: limits.fold,
     fuelRender: limits.render,
     ...sharedAmongWorkers({
+      isOfDataSet: wish.supplied !== undefined,
       ...{ items: items.count, subtasks: wish.subtasks, seats: gateway.seats },
       slowItemMs: slowItemMs(measured, fetcherCount(gateway)),
       expectWorkers: wish.expectWorkers,
@@ -184,7 +190,7 @@ export async function prepareJob(
   const notes = [...(list?.notes ?? []), ...feeNotes(job.fee, wish.fee)];
   const told = { notes, reading: list?.reading ?? null, cutFault };
   const rest = { ...told, programCid, measured, feeMax: fees.feeMax, renewals: 0 };
-  return { ...named, items: items.count, inputBytes, ...rest };
+  return { ...named, items: items.count, inputBytes, places: wish.supplied?.places, ...rest };
 }
 
 /** The same job with a new nonce, a later anchor and a new deadline, and so with a new id. */
@@ -272,9 +278,9 @@ async function jobItems(
     const source = (index: number) => ({ kind: 'generated', index }) as const;
     return { count: await count(), bytes: null, largest: null, source };
   }
-  const { cids, bytes, largest, starts, lines, paths, isReformed, first } = list;
+  const { cids, bytes, largest, starts, lines, paths, isReformed } = list;
   const source = async (index: number) => {
-    const held = first[index];
+    const held = await list.held(index);
     const path = held === undefined ? gateway.file(cids[index]!, signal) : files.write(held);
     return { kind: 'file', path: await path } as const;
   };
@@ -293,6 +299,13 @@ export type ItemList = CutInput & {
   readonly list: Cid;
 };
 
+/** An input whose items the node has, or can find by the blob of their `places`. */
+export type SuppliedInput = ItemList & {
+  readonly places?: Cid | undefined;
+  /** Whether the input has further items, which other jobs run. */
+  readonly isPart: boolean;
+};
+
 /** An input that was read to its end. */
 type CutInput = ReadInput & {
   /** Those of the first items may still be missing. */
@@ -301,16 +314,14 @@ type CutInput = ReadInput & {
   readonly largest: number;
   /** Offset of each item in the data that was read, in bytes, and of their end. */
   readonly starts: readonly number[];
-  /** The first items, so that a small input need not come back to be measured. */
-  readonly first: readonly Uint8Array[];
+  /** An item that need not come back from the node to be measured. */
+  readonly held: (index: number) => Promise<Uint8Array | undefined>;
   /** Line of the file in which each item begins. */
   readonly lines: readonly number[];
   /** That file, where there are several. */
   readonly paths: readonly (string | undefined)[];
 };
 
-/** Bytes of small items that are uploaded together. */
-const heldBytesMax = 1024 * 1024;
 /** Bytes of the first items that are kept. */
 const firstBytesMax = 8 * 1024 * 1024;
 
@@ -333,17 +344,11 @@ export async function storeInput(
   const paths: (string | undefined)[] = [];
   const first: Uint8Array[] = [];
   let [largest, largestBytes, end] = [0, 0, 0];
-  const puts = boundedPuts(gateway, signal, (first, stored) => {
-    for (const [at, cid] of stored.entries()) cids[first + at] = cid;
-  });
-  /** Small items that wait for others, to be uploaded together. */
-  let held: Uint8Array[] = [];
-  let heldBytes = 0;
-  const putHeld = async (): Promise<void> => {
-    const items = held;
-    [held, heldBytes] = [[], 0];
-    if (items.length > 0) await puts.add(starts.length - items.length, items);
-  };
+  const uploads = itemUploads(gateway, signal);
+  const upload = (index: number, bytes: Uint8Array): Promise<void> =>
+    uploads.add(bytes, (cid) => {
+      cids[index] = cid;
+    });
   const postponed: number[] = [];
   let cut: CutInput;
   let beside: Promise<unknown> = Promise.resolve();
@@ -351,68 +356,25 @@ export async function storeInput(
     const read = await input.read(job, async ({ bytes, line, start, file }) => {
       if (bytes.length > largestBytes) [largest, largestBytes] = [starts.length, bytes.length];
       const isSmall = bytes.length <= smallBlobBytesMax;
-      if (!isSmall) await putHeld();
       lines.push(line);
       paths.push(file);
       starts.push(start);
       end = start + bytes.length;
       if (starts.length <= measuredCountMax && end <= firstBytesMax) first.push(bytes);
       if (!isSmall && first.length === starts.length) return void postponed.push(first.length - 1);
-      held.push(bytes);
-      heldBytes += bytes.length;
-      if (!isSmall || held.length === blobSetCountMax || heldBytes >= heldBytesMax) await putHeld();
+      await upload(starts.length - 1, bytes);
     });
-    await putHeld();
-    await puts.settled();
-    puts.check();
-    cut = { ...read, cids, largest, starts: [...starts, end], lines, paths, first };
+    await uploads.finish();
+    const held = async (index: number) => first[index];
+    cut = { ...read, cids, largest, starts: [...starts, end], lines, paths, held };
     beside = meanwhile(cut);
     beside.catch(() => undefined); // Awaited below.
-    for (const at of postponed) await puts.add(at, [first[at]!]);
+    for (const at of postponed) await upload(at, first[at]!);
   } finally {
     // Also after a failure, so that no upload outlives this call.
-    await Promise.allSettled([puts.settled(), beside]);
+    await Promise.allSettled([uploads.settled(), beside]);
   }
-  puts.check();
+  await uploads.finish();
   await beside;
   return { ...cut, list: await gateway.putList(cids, signal) };
-}
-
-/** Uploads in parallel, at most as many as the gateway accepts at once. */
-function boundedPuts(
-  gateway: Gateway,
-  signal: AbortSignal,
-  done: (first: number, cids: readonly Cid[]) => void,
-) {
-  const under = new Set<Promise<void>>();
-  const stop = new AbortController();
-  const either = AbortSignal.any([signal, stop.signal]);
-  const failures: unknown[] = [];
-  const check = (): void => {
-    if (failures.length > 0) throw failures[0];
-  };
-  return {
-    add: async (first: number, items: readonly Uint8Array[]): Promise<void> => {
-      while (under.size >= gateway.putsAtOnce) await Promise.race(under);
-      check();
-      const stored =
-        items.length > 1
-          ? gateway.putBlobs(items, either)
-          : gateway.putBlob(items[0]!, either).then((cid) => [cid]);
-      const put = stored
-        .then(
-          (cids) => done(first, cids),
-          (error: unknown) => {
-            failures.push(error);
-            stop.abort(error);
-          },
-        )
-        .finally(() => under.delete(put));
-      under.add(put);
-    },
-    settled: async (): Promise<void> => {
-      await Promise.all(under);
-    },
-    check,
-  };
 }

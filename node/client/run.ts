@@ -71,7 +71,7 @@ export async function submitJob(
     refuseOverflow(wish.program.bytes, prepared);
   }
   onStep({ kind: 'submitting', prepared });
-  await submitter.gateway.submit(prepared.signed, signal);
+  await submitter.gateway.submit(prepared.signed, signal, prepared.places);
   return prepared;
 }
 
@@ -114,7 +114,7 @@ export async function finishJob(
   const ended = { prepared, record, settleMs };
   if (record.state === 'expired' || record.state === 'voided') return { ...ended, audited: null };
   const receipt = await gateway.receipt(prepared.id, signal);
-  const settled = await settleReceipt(receipt, trustFor(prepared, trust), {
+  const settled = await settleReceipt(receipt, trustFor(prepared.signed.job, trust), {
     executor,
     files,
     suite,
@@ -301,8 +301,8 @@ async function runToEnd(
 }
 
 /** Whoever asked for a job without checks accepts its result; a reader's policy does not. */
-function trustFor({ signed }: PreparedJob, trust: Trust): Trust {
-  if (signed.job.tier !== 'none') return trust;
+export function trustFor({ tier }: { readonly tier?: string }, trust: Trust): Trust {
+  if (tier !== 'none') return trust;
   const tiers = [...trust.policy.tiers, 'none' as const];
   return { ...trust, policy: { ...trust.policy, tiers } };
 }

@@ -64,6 +64,11 @@ async function matches(pattern: string): Promise<InputFile[]> {
   return files;
 }
 
+/** Whether an entry of a folder is no part of an input. */
+export function isPassedOver(name: string): boolean {
+  return /^\.|\.receipt$|\.receipts(\.part)?$/.test(name);
+}
+
 /** @param above - The folders on the way here: a link to one of them is not followed. */
 async function filesBelow(
   root: string,
@@ -74,7 +79,7 @@ async function filesBelow(
   const { dev, ino } = await stat(folder, { bigint: true });
   if (above.includes(`${dev}:${ino}`)) return files;
   for (const name of await readdir(folder).catch((cause: unknown) => refuse(folder, cause))) {
-    if (name.startsWith('.') || name.endsWith('.receipt')) continue;
+    if (isPassedOver(name)) continue;
     const path = join(folder, name);
     const found = await stat(path).catch((cause: unknown) => refuse(path, cause));
     if (found.isDirectory()) await filesBelow(root, path, [...above, `${dev}:${ino}`], files);
@@ -93,7 +98,7 @@ function bounded(count: number): void {
   if (count > itemCountMax) throw new InputError({ code: 'INPUT_TOO_MANY_ITEMS', itemCountMax });
 }
 
-async function diskFile(path: string, name: string, found: Stats): Promise<InputFile> {
+export async function diskFile(path: string, name: string, found: Stats): Promise<InputFile> {
   await access(path, constants.R_OK).catch((cause: unknown) => refuse(path, cause));
   // Each read allocates as much, also of a small file.
   const highWaterMark = found.isFile() ? Math.min(pieceBytes, found.size + 4096) : pieceBytes;
@@ -112,7 +117,7 @@ async function diskFile(path: string, name: string, found: Stats): Promise<Input
 }
 
 /** An error of either stream ends the loop over the last. */
-function gunzip(pieces: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+export function gunzip(pieces: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
   return pipeline(pieces, createGunzip({ chunkSize: pieceBytes }), () => undefined);
 }
 

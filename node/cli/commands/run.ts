@@ -28,6 +28,10 @@ export function runOn(
       ],
       ['anwansi run wordcount --input README.md --out words.json', 'Count the words of a file.'],
       ['anwansi run wordcount --input - < book.txt', 'Count the words of standard input.'],
+      [
+        'anwansi run wordcount --data logs --since logs.receipts',
+        'Only what is new in a data set.',
+      ],
       ['anwansi run ./render --each docs/ --out html/', 'Your own program, from files to files.'],
       [
         'anwansi run my.wasm --input data.csv --loss 1e-6',
@@ -88,13 +92,19 @@ export function runOn(
             `--each: ${program.name} does not take whole files`,
             'Use --input. For --each, a program has a `map` alone, or "input": {"kind":"files"}.',
           );
-        const hasInput = paths.length > 0;
+        const hasInput = paths.length + values.data.length > 0;
         if (hasInput && program.exports.generates)
           throw new ClientError({ code: 'INPUT_NEEDLESS', program: program.name });
-        const input = hasInput ? filesInput(await findFiles(paths, { mayBeEmpty })) : null;
+        const data =
+          values.data.length === 0
+            ? undefined
+            : await (await import('../shared/data-job.ts')).onlyData(values.data, paths, context);
+        const input = hasInput
+          ? filesInput(data?.files ?? (await findFiles(paths, { mayBeEmpty })))
+          : null;
         const named = { program: values.program, input: paths, params };
         const isLawful = programOutput(program.bytes) !== null;
-        return { program, parameters: params ?? '', input, named, isLawful, ...shown };
+        return { program, parameters: params ?? '', input, data, named, isLawful, ...shown };
       };
       return runJobCommand(context, { ...values, ...outputs }, work, { start, find });
     },

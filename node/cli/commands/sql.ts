@@ -67,6 +67,7 @@ export function sqlOn(networks: JobNetworks) {
         choices: ['point', 'comma'],
       },
       ...options,
+      data: { ...options.data, describe: 'A data set, as the table of that name.' },
       unchecked: { ...unchecked, describe: 'Submit the job even if test items fail.' },
     },
     misnamed: {

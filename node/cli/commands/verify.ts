@@ -3,14 +3,9 @@
 import { randomBytes } from 'node:crypto';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import { answerProofCodec, isAnswerProof } from '../../../protocol/receipt/answer-proof.ts';
-import {
-  type Audit,
-  type AuditOutcome,
-  auditReceipt,
-  concludeAudit,
-} from '../../../protocol/receipt/audit.ts';
+import { type Audit, type AuditOutcome, concludeAudit } from '../../../protocol/receipt/audit.ts';
+import { auditJobs, claimedJob, isBundle } from '../../../protocol/receipt/bundle.ts';
 import { proofKindOf } from '../../../protocol/receipt/kind.ts';
-import { receiptCodec } from '../../../protocol/receipt/receipt.ts';
 import { renewTrust, type SignedHistory } from '../../../protocol/receipt/renewal.ts';
 import { auditStateProof } from '../../../protocol/receipt/state-audit.ts';
 import { type Checkpoint, formatTrust, type Trust } from '../../../protocol/receipt/trust.ts';
@@ -90,6 +85,11 @@ export const verify = defineCommand({
       placeholder: 'PATH',
       describe: 'Your copy of the input; the job must have run on it.',
     },
+    data: {
+      kind: 'repeated',
+      placeholder: 'NAME',
+      describe: 'The same, from a data set of yours, which is read whole.',
+    },
     program: {
       kind: 'text',
       placeholder: 'FOLDER|FILE',
@@ -111,12 +111,13 @@ export const verify = defineCommand({
   run: async (context, values) => {
     const { file, trust: trustName = null, renew, reexecute: count = 0 } = values;
     const { out = null, source = null } = values;
-    const input = values.input.length === 0 ? null : values.input.join(', ');
+    const input =
+      [...values.input, ...values.data.map((name) => `the data set ${name}`)].join(', ') || null;
     const { output } = context;
     if (renew && (trustName === null || trustName === 'dev'))
       throw usageError('--renew needs a trust file', 'Name one with --trust FILE.');
     const bytes = await readProof(file);
-    const ran = tryDecode(receiptCodec, bytes)?.program;
+    const ran = claimedJob(bytes)?.program;
     const hasFiles = ran !== undefined && programOutput(ran) === 'files';
     if (out !== null) await (hasFiles ? checkFolder(out) : checkTarget(out));
     if (source !== null) await checkTarget(source);
@@ -151,8 +152,17 @@ export const verify = defineCommand({
       if (audit.verdict === 'verified') await remember(trust, audit.proof!);
       return tellStateProof(audit, output);
     }
+    if (count > 0 && isBundle(bytes))
+      throw usageError(`${file} has the receipts of several jobs`, 'Leave out --reexecute.');
     const mayBeEmpty = ran !== undefined && takesFiles(ran);
-    const files = input === null ? null : await findFiles(values.input, { mayBeEmpty });
+    const files =
+      input === null
+        ? null
+        : [...(values.input.length === 0 ? [] : await findFiles(values.input, { mayBeEmpty }))];
+    for (const name of values.data)
+      for (const one of (await (await import('../shared/data-job.ts')).openData(name, context))
+        .files)
+        files!.push(one);
     const trust = await readTrust(trustName, context);
     const program = await readProgram(ran);
     const audited = await verifyReceipt(bytes, trust, context, {
@@ -222,7 +232,7 @@ async function verifyReceipt(
   };
   const input = copy === null ? undefined : await readInputCopy(bytes, copy, signal, keep);
   const cids = input === undefined ? null : 'cids' in input ? input.cids : [];
-  const audit = auditReceipt(bytes, trust, {
+  const audit = auditJobs(bytes, trust, {
     ...{ suite: nativeSuite, nowMs: Date.now(), input, program: program?.bytes },
     ...(count > 0 ? { reexecute: { count, seed: randomBytes(32), cids } } : {}),
   });

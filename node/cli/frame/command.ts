@@ -189,7 +189,7 @@ export function defineCommand<const A extends Arguments, const O extends Options
 /** The summaries of groups of commands. */
 const nounSummaries: Readonly<Record<string, string>> = {
   job: 'List, show, watch and cancel jobs; fetch results and receipts.',
-  data: 'Store files on a node, and fetch them.',
+  data: 'Name data sets for jobs; store files on a node, and fetch them.',
   account: 'Make keys of accounts, show their tokens and bonds, and send tokens.',
   machine: 'Create machines with state, send them messages, and share access.',
   collection: 'Write, replicate and prove data that needs no coordination.',

@@ -13,49 +13,57 @@ function leftMs(share: number, elapsedMs: number): number | null {
 
 /** The same input. While it is read and uploaded, that is shown. */
 export function shownInput(input: JobInput, output: Pick<Output, 'progress'>): JobInput {
-  const { files } = input;
+  const read: JobInput['read'] = (job, keep) =>
+    shownReading(input.files, output, (onRead, onItem) =>
+      input.read({ ...job, onRead }, (item) => {
+        onItem();
+        return keep(item);
+      }),
+    );
+  return { ...input, read };
+}
+
+/** Shows how far files are read, while `read` runs and tells of it. */
+export async function shownReading<T>(
+  files: JobInput['files'],
+  output: Pick<Output, 'progress'>,
+  read: (onRead: (bytes: number) => void, onItem: () => void) => Promise<T>,
+): Promise<T> {
   const isSized = files.every(({ bytes }) => bytes !== null);
   const total = isSized ? files.reduce((sum, { bytes }) => sum + bytes!, 0) : null;
-  const read: JobInput['read'] = async (job, keep) => {
-    const startedAt = performance.now();
-    const progress = output.progress();
-    let [bytes, items] = [0, 0];
-    const timer = setInterval(() => {
-      const elapsedMs = performance.now() - startedAt;
-      if (elapsedMs < shortWorkMs || bytes === 0) return;
-      // A file may grow while it is read.
-      const done = Math.min(bytes, total ?? bytes);
-      const share = total === null || total === 0 ? null : done / total;
-      const work: WorkView = {
-        share,
-        bytes: { done, total },
-        items: { done: items, total: null },
-        leftMs: share === null ? null : leftMs(share, elapsedMs),
-      };
-      const nothing = { lanes: [], bound: null, guess: null, awaited: null };
-      progress.show({
-        state: 'reading',
-        elapsedMs,
-        subtasks: { done: 0, total: 0 },
-        work,
-        ...nothing,
-      });
-    }, tickMs);
-    const onRead = (length: number): void => {
-      bytes += length;
-      job.onRead?.(length);
+  const startedAt = performance.now();
+  const progress = output.progress();
+  let [bytes, items] = [0, 0];
+  const timer = setInterval(() => {
+    const elapsedMs = performance.now() - startedAt;
+    if (elapsedMs < shortWorkMs || bytes === 0) return;
+    // A file may grow while it is read.
+    const done = Math.min(bytes, total ?? bytes);
+    const share = total === null || total === 0 ? null : done / total;
+    const work: WorkView = {
+      share,
+      bytes: { done, total },
+      items: { done: items, total: null },
+      leftMs: share === null ? null : leftMs(share, elapsedMs),
     };
-    try {
-      return await input.read({ ...job, onRead }, (item) => {
-        items += 1;
-        return keep(item);
-      });
-    } finally {
-      clearInterval(timer);
-      progress.end();
-    }
-  };
-  return { ...input, read };
+    const nothing = { lanes: [], bound: null, guess: null, awaited: null };
+    progress.show({
+      state: 'reading',
+      elapsedMs,
+      subtasks: { done: 0, total: 0 },
+      work,
+      ...nothing,
+    });
+  }, tickMs);
+  try {
+    return await read(
+      (length) => void (bytes += length),
+      () => void (items += 1),
+    );
+  } finally {
+    clearInterval(timer);
+    progress.end();
+  }
 }
 
 export type Execution = {

@@ -3,6 +3,7 @@ import { createReadStream } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { utf8 } from '../../../protocol/brand.ts';
 import { isAnswerProof } from '../../../protocol/receipt/answer-proof.ts';
+import { isBundle } from '../../../protocol/receipt/bundle.ts';
 import { proofKindOf } from '../../../protocol/receipt/kind.ts';
 import { sourceOf } from '../../../protocol/receipt/question.ts';
 import {
@@ -42,7 +43,7 @@ export async function readProof(file: string): Promise<Uint8Array> {
   if (found.size > proofFileBytesMax)
     throw other(`has ${found.size} bytes, more than any receipt or state proof`);
   const bytes = new Uint8Array(await readFile(file));
-  if (proofKindOf(bytes) === null && !isAnswerProof(bytes))
+  if (proofKindOf(bytes) === null && !isAnswerProof(bytes) && !isBundle(bytes))
     throw other('is neither a receipt nor a state proof');
   return bytes;
 }

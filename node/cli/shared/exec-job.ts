@@ -42,8 +42,16 @@ export async function runCommandJob(
   const module = await readCommand(context.resolvePath(values.module), values.module);
   const program = await commandProgram(module, setting, await sideFiles(values.file));
   const isEach = setting.cut === 'each';
-  const paths = isEach ? values.each : values.input;
-  const files = await findFiles(paths, { mayBeEmpty: isEach });
+  const paths = [...values.input, ...values.each];
+  const data =
+    values.data.length === 0
+      ? undefined
+      : await (await import('./data-job.ts')).onlyData(
+          values.data,
+          [...values.input, ...values.each],
+          context,
+        );
+  const files = data?.files ?? (await findFiles(paths, { mayBeEmpty: isEach }));
   if (isEach && setting.combine === 'files') checkNamesDiffer(files, '--each');
   const { values: outputs, ...shown } = await outputOptions(program.bytes, values);
   const input = filesInput(files);
@@ -54,10 +62,10 @@ export async function runCommandJob(
         : `${setting.name} runs once per file, and sees no other`,
     );
     const named = { program: values.module, input: paths, params: undefined };
-    return { program, parameters, input, isLawful: true, named, ...shown };
+    return { program, parameters, input, data, isLawful: true, named, ...shown };
   };
   return runJobCommand(context, { ...values, ...outputs }, work, networks).catch(async (error) => {
-    throw await toldFailure(error, { program, parameters, input }, context);
+    throw await toldFailure(error, { program, parameters, input, data }, context);
   });
 }
 
@@ -74,10 +82,10 @@ function withModuleFirst(values: ExecValues): ExecValues {
 
 function settingOf(values: ExecValues): CommandSetting {
   const { input, each, out, extension = '' } = values;
-  const isEach = each.length > 0;
-  if (isEach === input.length > 0)
+  const isEach = each.length > 0 || values.cut === 'each';
+  if (values.data.length === 0 && each.length > 0 === input.length > 0)
     throw usageError(
-      isEach ? '--input and --each exclude each other' : 'the command has no input',
+      each.length > 0 ? '--input and --each exclude each other' : 'the command has no input',
       'Give --input PATH to run it on parts of files, or --each PATH to run it on each file.',
     );
   if (isEach && values.cut === 'lines')

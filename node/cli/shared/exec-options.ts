@@ -23,8 +23,9 @@ export const execOptions = {
   cut: {
     kind: 'text',
     placeholder: 'RULE',
-    describe: 'Parts of --input: about 1 MiB of lines (default), or whole files.',
-    choices: ['lines', 'whole'],
+    describe:
+      'Parts of --input or --data: about 1 MiB of lines (default), whole files, or each as with --each.',
+    choices: ['lines', 'whole', 'each'],
   },
   extension: {
     kind: 'text',

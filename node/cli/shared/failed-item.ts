@@ -4,8 +4,12 @@ import type { JobOptions } from '../../client/job.ts';
 import type { JobInput, ReadItem } from '../../program/input.ts';
 import { measureFuel } from '../../program/measure.ts';
 import type { Context } from '../frame/command.ts';
+import type { JobData } from './data-job.ts';
 
-export type ReadJob = Pick<JobOptions, 'program' | 'parameters'> & { readonly input: JobInput };
+export type ReadJob = Pick<JobOptions, 'program' | 'parameters'> & {
+  readonly input: JobInput;
+  readonly data?: JobData | undefined;
+};
 
 /** Runs the item here. `said` is the message that the program left; null for no item of that index. */
 export async function runAgain(
@@ -18,15 +22,19 @@ export async function runAgain(
     job.program,
     job.parameters,
   );
-  let count = 0;
-  let item = null as ReadItem | null;
-  // To its end, since the parameters of the job may depend on all of it.
-  const { parameters } = await job.input.read(
-    { program: program.bytes, parameters: given.parameters, signal },
-    async (one) => {
-      if (count++ === index) item = one;
-    },
-  );
+  const readAll = async () => {
+    let count = 0;
+    let item = null as ReadItem | null;
+    // To its end, since the parameters of the job may depend on all of it.
+    const { parameters } = await job.input.read(
+      { program: program.bytes, parameters: given.parameters, signal },
+      async (one) => {
+        if (count++ === index) item = one;
+      },
+    );
+    return { item, parameters };
+  };
+  const { item, parameters } = await (job.data?.itemOf?.(index) ?? readAll());
   if (item === null) return null;
   const items = [{ kind: 'file', path: await files.write(item.bytes) } as const];
   const fuel = { item: measureFuel, combine: measureFuel };

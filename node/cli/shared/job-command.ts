@@ -47,6 +47,7 @@ import {
   toldError,
   usualApi,
 } from './connect.ts';
+import type { JobData } from './data-job.ts';
 import type { RemoteValues } from './remote-job.ts';
 import type { EmbeddedJobOptions, FinishedJob, JobConnection } from './run-job.ts';
 
@@ -54,6 +55,20 @@ import type { EmbeddedJobOptions, FinishedJob, JobConnection } from './run-job.t
 const usualNodes = 7;
 
 export const jobOptions = {
+  data: {
+    kind: 'repeated',
+    placeholder: 'NAME',
+    describe: 'A data set as the input; see `anwansi data add`.',
+  },
+  since: {
+    kind: 'path',
+    placeholder: 'RECEIPTS',
+    describe: 'With --data, run only what the receipts in this file lack, and add to them.',
+  },
+  upload: {
+    kind: 'flag',
+    describe: 'With --data, upload the items, for seats that may not read their store.',
+  },
   subtasks: {
     kind: 'integer',
     placeholder: 'M',
@@ -179,6 +194,8 @@ export type JobWork = Pick<JobOptions, 'program' | 'parameters' | 'input' | 'isL
   readonly named: NamedJob;
   /** Makes the verified result into what is printed, or written to `--out`. */
   readonly present?: Present;
+  /** The data set that `input` reads. */
+  readonly data?: JobData | undefined;
 };
 
 /** Where jobs run. Tests have their own. */
@@ -198,6 +215,7 @@ export async function runJobCommand(
 ): Promise<number> {
   const faults = checkFaults(values);
   checkName(values.name);
+  checkSince(values);
   const client = await chosenNode(values, find, context);
   const running =
     client === null
@@ -218,6 +236,8 @@ type NetworkValues = {
 
 type JobValues = FuelValues & {
   readonly unchecked: boolean;
+  readonly since: string | undefined;
+  readonly upload: boolean;
   readonly work: () => Promise<JobWork>;
   readonly subtasks: number | undefined;
   readonly loss: string;
@@ -244,6 +264,19 @@ function checkName(name: string | undefined): void {
     `--name: expected one line of 1 to ${jobNameMax} characters`,
     'Use a shorter name on one line.',
   );
+}
+
+function checkSince({ data, since, upload, detach }: Values<object, typeof jobOptions>): void {
+  if (data.length === 0 && (since !== undefined || upload))
+    throw usageError(
+      `${upload ? '--upload' : '--since'} needs --data`,
+      'Make the files a data set: anwansi data add NAME PATH',
+    );
+  if (since !== undefined && detach)
+    throw usageError(
+      '--since and --detach exclude each other',
+      'The jobs are submitted one by one.',
+    );
 }
 
 function checkFaults({ nodes = usualNodes, faulty = 0, fault }: NetworkValues): {
@@ -322,9 +355,11 @@ async function requestOf(
   checkParameters(request.parameters);
   isGenerated(request);
   // A job costs tokens, so its output files are checked before it runs.
-  if (values.receipt === undefined) await checkReceiptFolder(resolvePath('.'));
-  for (const file of [values.receipt, values.out]) if (file !== undefined) await checkTarget(file);
-  const receipt = values.receipt ?? resolvePath(`${request.program.name}-${process.pid}.receipt`);
+  const named = values.receipt ?? values.since;
+  if (named === undefined) await checkReceiptFolder(resolvePath('.'));
+  for (const file of [named, values.out]) if (file !== undefined) await checkTarget(file);
+  if (values.since !== undefined) await (await import('./since.ts')).checkSinceJob(request, values);
+  const receipt = named ?? resolvePath(`${request.program.name}-${process.pid}.receipt`);
   for (const file of [receipt, values.out]) if (file !== undefined) await tryCreating(file);
   return request;
 }
@@ -355,7 +390,8 @@ async function runEmbedded(
     throw usageError('--loss none needs --rules 2', 'Leave out --rules 1, or choose a loss.');
   const started = Date.now();
   const looking = values.unchecked;
-  const network = await start({ seats, faulty, fault, seed, looking, rules }, context);
+  const stores = Object.values(request.data?.stores ?? {}).flatMap((one) => one?.access ?? []);
+  const network = await start({ seats, faulty, fault, seed, looking, rules, stores }, context);
   const connection = await embeddedConnection(network, context);
   return runThrough(connection, { request, networkMs: Date.now() - started }, values, context);
 }
@@ -394,29 +430,55 @@ async function runThrough(
     : values.unchecked
       ? [unlookedLine]
       : await passLaws(request, connection, request.named, context);
-  const leave = leaving(url, context);
-  const submitting = submitAndPrint(request, connection, context, (id) => {
-    doubts.forEach(output.note);
-    leave.following(hex(id));
-  }).catch(async (error: unknown) => {
-    throw await toldError(error);
-  });
-  const submitted = await leave.during(submitting).catch(refusing(request, context));
-  if (values.detach && url !== null) {
-    leave.over();
-    return detached(hex(submitted.prepared.id), url, context);
-  }
-  const finishing = finishAndPrint(submitted, connection, context, (id) =>
-    leave.following(hex(id)),
-  );
-  const job = await leave.during(finishing);
-  leave.over();
   const trust = trustWord(connection.trust, values.trust);
-  const again =
-    url === null
-      ? 'Its network ended with this command: run the job again for a receipt.'
-      : `The node has it: anwansi job receipt ${hex(job.prepared.id)} --out FILE --api ${url}`;
-  return keepAndTell(job, { networkMs, trust, work: request, again }, values, context);
+  let unsaid = doubts;
+  const submit = async (part: Partial<JobOptions>) => {
+    const leave = leaving(url, context);
+    const following = (id: Uint8Array): void => leave.following(hex(id));
+    const submitting = submitAndPrint({ ...request, ...part }, connection, context, (id) => {
+      unsaid.forEach(output.note);
+      unsaid = [];
+      following(id);
+    }).catch(async (error: unknown) => {
+      throw await toldError(error);
+    });
+    const submitted = await leave.during(submitting).catch(refusing(request, context));
+    const finish = async (): Promise<FinishedJob> => {
+      const job = await leave.during(finishAndPrint(submitted, connection, context, following));
+      leave.over();
+      return job;
+    };
+    return { id: submitted.prepared.id, finish, leave: leave.over };
+  };
+  const tell = (job: FinishedJob, files: JobValues): Promise<number> => {
+    const again =
+      url === null
+        ? 'Its network ended with this command: run the job again for a receipt.'
+        : `The node has it: anwansi job receipt ${hex(job.prepared.id)} --out FILE --api ${url}`;
+    return keepAndTell(job, { networkMs, trust, work: request, again }, files, context);
+  };
+  const { data } = request;
+  const input =
+    data &&
+    (await (
+      await import('./data-job.ts')
+    ).dataInput(request, data, values.upload, connection, context));
+  const { since, out } = values;
+  if (since !== undefined) {
+    const run = async (part: Partial<JobOptions>): Promise<FinishedJob> => {
+      const job = await (await submit(part)).finish();
+      // It ends the command, and its receipt must not replace the earlier ones.
+      if (job.conclusion.result === null) await tell(job, { ...values, receipt: undefined });
+      return job;
+    };
+    const files = { since, receipt: values.receipt ?? since, out };
+    const { runSince } = await import('./since.ts');
+    return runSince({ request, input: input ?? null, ...files, trust, run }, connection, context);
+  }
+  const job = await submit({ supplied: await input?.inputOf(input.all.items) });
+  if (!values.detach || url === null) return tell(await job.finish(), values);
+  job.leave();
+  return detached(hex(job.id), url, context);
 }
 
 /** Reports why a job would fail; nothing was submitted. */

@@ -22,6 +22,7 @@ import type { Program } from '../../program/program.ts';
 import type { SettledReceipt } from '../../program/result.ts';
 import { type Embedded, startEmbedded } from '../../runtime/embedded.ts';
 import type { FaultName } from '../../runtime/faults.ts';
+import type { StoreAccess } from '../../stores/client.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 import { measureWarnings } from '../print/forecast.ts';
@@ -39,6 +40,8 @@ export type EmbeddedJobOptions = {
   readonly looking: boolean;
   /** Version of the network's rules; 2 if it is left out. */
   readonly rules?: number | undefined;
+  /** What its seats may read. */
+  readonly stores?: readonly StoreAccess[];
 };
 
 /** A job that came to an end with a receipt. */
@@ -60,8 +63,8 @@ export type FinishedJob = SettledReceipt & {
 export async function startNetwork(wish: EmbeddedJobOptions, context: Context): Promise<Embedded> {
   const { output, onExit } = context;
   const nonce = wish.seed === null ? randomBytes(32) : sha256(utf8(wish.seed));
-  const { seats, faulty, fault, looking, rules = usualRules } = wish;
-  const common = { nonce, readable: [], unchecked: !looking, rules, sharesItems: true };
+  const { seats, faulty, fault, looking, rules = usualRules, stores = [] } = wish;
+  const common = { nonce, readable: [], unchecked: !looking, rules, sharesItems: true, stores };
   const starting = startEmbedded({ seats, faulty, fault, ...common });
   // Also one that is still starting when somebody has enough; one that fails stops itself.
   onExit(async () => (await starting.catch(() => null))?.stop());
@@ -142,7 +145,8 @@ export async function submitAndPrint(
       for (const note of notes) output.warn(note);
       return;
     }
-    if (cutFault != null && items > 1) throw cutDependent(cutFault, items);
+    if (cutFault != null && (items > 1 || wish.supplied?.isPart))
+      throw cutDependent(cutFault, items);
     if (cutFault != null)
       output.warn(`${cutFault}. This input is one item, but a larger one is cut. ${cutRemedy}`);
     for (const line of measureWarnings(measured, limitsOf(signed.job))) output.warn(line);

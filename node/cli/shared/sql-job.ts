@@ -16,6 +16,7 @@ import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes, usageError } from '../frame/error.ts';
 import { checkApart, readableFiles, standardInput } from '../frame/files.ts';
 import type { Present } from '../print/run.ts';
+import type { JobData } from './data-job.ts';
 import { type ReadJob, runAgain } from './failed-item.ts';
 import type { JobWork } from './job-command.ts';
 import { type JobNetworks, runJobCommand } from './job-command.ts';
@@ -24,6 +25,7 @@ export type SqlValues = {
   readonly query: string;
   readonly format: ResultFormat | undefined;
   readonly table: readonly string[];
+  readonly data: readonly string[];
   readonly type: readonly string[];
   readonly headerLine: number | undefined;
   readonly decimal: 'point' | 'comma' | undefined;
@@ -65,7 +67,7 @@ async function failedQuery(error: CliError, work: SqlWork, context: Context): Pr
 }
 
 async function sqlWork(values: SqlValues, context: Context): Promise<SqlWork> {
-  const { program, input } = await jobOf(values, context);
+  const { program, input, data } = await jobOf(values, context);
   const { out } = values;
   const named = { program: 'sql', input: [], params: undefined };
   const usual =
@@ -89,6 +91,7 @@ async function sqlWork(values: SqlValues, context: Context): Promise<SqlWork> {
     program: admittedProgram(program),
     parameters: '',
     input,
+    data,
     isLawful: true,
     fuel: sqlFuel,
     named,
@@ -114,7 +117,7 @@ export async function explainQuery(values: SqlValues, context: Context): Promise
   return exitCodes.done;
 }
 
-async function jobOf(values: SqlValues, context: Context): Promise<SqlJob> {
+async function jobOf(values: SqlValues, context: Context): Promise<SqlJob & Pick<JobWork, 'data'>> {
   const query = parseQuery(values.query);
   const types = pairsOf('--type', values.type, 'COLUMN=TYPE', 'last').map(([column, type]) => {
     if (sqlTypes.includes(type.toLowerCase() as SqlType))
@@ -128,8 +131,32 @@ async function jobOf(values: SqlValues, context: Context): Promise<SqlJob> {
       decimal: values.decimal === 'point' ? ('.' as const) : (',' as const),
     }),
   };
-  const sources = await sourcesOf(query.tables, values, context);
-  return sqlJob(await sqlEngine(), query, sources, options, context.signal);
+  const sets = await dataSources(query.tables, values.data, context);
+  const tables = query.tables.filter((table) => sets.every(({ name }) => name !== table));
+  const sources = [...sets, ...(await sourcesOf(tables, values, context))].sort(
+    (a, b) => query.tables.indexOf(a.name) - query.tables.indexOf(b.name),
+  );
+  const job = await sqlJob(await sqlEngine(), query, sources, options, context.signal);
+  return { ...job, data: sets.find(({ files }) => files === job.input.files)?.data };
+}
+
+const isSame = (a: string, b: string): boolean => a.toLowerCase() === b.toLowerCase();
+
+/** A data set is the table of its name. */
+async function dataSources(tables: readonly string[], names: readonly string[], context: Context) {
+  const unused = names.find((name) => !tables.some((table) => isSame(table, name)));
+  if (unused !== undefined)
+    throw usageError(
+      `--data ${unused}: the query reads no such table`,
+      `Write FROM "${unused}". It reads ${tables.join(', ')}.`,
+    );
+  const sources: (SqlSource & { readonly data: JobData })[] = [];
+  for (const name of tables.filter((table) => names.some((one) => isSame(table, one)))) {
+    const data = await (await import('./data-job.ts')).openData(name, context);
+    const files = dataFiles(data.files);
+    sources.push({ name, files: files.length > 0 ? files : data.files, data });
+  }
+  return sources;
 }
 
 async function sourcesOf(
@@ -138,7 +165,6 @@ async function sourcesOf(
   context: Context,
 ): Promise<SqlSource[]> {
   const given = pairsOf('--table', values.table, 'NAME=PATH', 'first');
-  const isSame = (a: string, b: string): boolean => a.toLowerCase() === b.toLowerCase();
   const unused = given.find(([name]) => !tables.some((table) => isSame(table, name)));
   if (unused !== undefined)
     throw usageError(
