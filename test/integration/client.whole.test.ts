@@ -32,7 +32,7 @@ let place: Place;
 beforeAll(async () => {
   machines = await createMachines(4);
   nodes = await machines.start([0, 1, 2, 3]);
-  const scratch = `${machines.root}/scratch`;
+  const scratch = `${machines.root}/api-scratch`;
   mkdirSync(scratch);
   const { app, parts } = testApi({ node: nodes[0]!, executor: machines.executor, scratch });
   const host = '127.0.0.1';
