@@ -33,6 +33,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   scale: async () => (await import('./scale.ts')).scale,
   collections: async () => (await import('./collections.ts')).collections,
   replicating: async () => (await import('./replicating.ts')).replicating,
+  stores: async () => (await import('./stores.ts')).stores,
   restart: async () => (await import('./restart.ts')).restart,
 };
 

@@ -54,7 +54,8 @@ export async function followJob(options: FollowOptions): Promise<JobEnding> {
     let reason: RenewalReason = 'INPUT_UNAVAILABLE';
     try {
       const ending = await followOne({ ...options, prepared }, startedAt);
-      if (ending.record.reason === reason) await refuseStoreFailure(prepared, options);
+      if (ending.record.reason === reason || ending.record.state === 'expired')
+        await refuseStoreFailure(prepared, options);
       const isLost = ending.record.reason === reason && prepared.renewals < renewalCountMax;
       if (!isLost || renewal === undefined) return ending;
     } catch (error) {

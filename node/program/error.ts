@@ -179,7 +179,7 @@ function describe(detail: ClientErrorDetail): string {
     case 'NETWORK_NO_QUORUM':
       return `no progress: the network is waiting for ${awaitedQuorum(detail.heard, detail.needed, detail.missing)}`;
     case 'OBJECT_UNAVAILABLE':
-      return `job ${detail.job} was voided, because seats could not read its input: ${detail.reason}`;
+      return `job ${detail.job} has no result, because seats could not read its input: ${detail.reason}`;
     case 'NODE_FAILED':
       return `the node failed: ${detail.reason}`;
     default:

@@ -16,6 +16,8 @@ export type StoreTrouble = { readonly error: StoreError; readonly atMs: number }
 /** Jobs whose failures are remembered, and different failures of one that are told. */
 const failedJobCountMax = 1_024;
 const toldCountMax = 8;
+/** Milliseconds for which a hint that has failed is not tried by further lanes of its job. */
+const shunnedMs = 60_000;
 /** Milliseconds that a peer has for its answer, which is short. */
 const answerMsMax = 3_000;
 
@@ -37,8 +39,10 @@ export type JobPlaces = {
   readonly ask: (job: Uint8Array, signal?: AbortSignal) => readonly Promise<PlacesAnswer | null>[];
   /** Keeps places that a peer gave, for other peers and the next start. */
   readonly keep: (job: Uint8Array, places: Uint8Array) => Promise<void>;
-  /** Tells the operator, once. */
-  readonly failed: (job: Uint8Array, error: StoreError) => void;
+  /** Tells the operator, once. @param hint - The places that have failed, if a store was asked. */
+  readonly failed: (job: Uint8Array, error: StoreError, hint?: Uint8Array) => void;
+  /** Whether a hint has failed a moment ago: the lane of a further wave need not wait for it again. */
+  readonly hasFailed: (job: Uint8Array, hint: Uint8Array) => boolean;
   /** The failures of this node and of its peers. */
   readonly failures: (job: Uint8Array) => Promise<readonly StoreFailure[]>;
   readonly lastTrouble: () => StoreTrouble | null;
@@ -51,6 +55,7 @@ export function jobPlaces(
   tell: (error: StoreError) => void,
 ): JobPlaces {
   const failed = recent<readonly StoreError[]>(failedJobCountMax);
+  const shunned = recent<number>(failedJobCountMax);
   let lastTrouble: StoreTrouble | null = null;
   const known: JobPlaces['known'] = async (job) => {
     const error = failed.get(hex(job))?.[0];
@@ -83,7 +88,9 @@ export function jobPlaces(
       if (before.isOrigin || (before.places !== null && sameBytes(before.places, places))) return;
       await store.batch([placesChange(job, places)], { durable: false });
     },
-    failed: (job, error) => {
+    hasFailed: (job, hint) => performance.now() < (shunned.get(hex(job) + hex(hint)) ?? 0),
+    failed: (job, error, hint) => {
+      if (hint !== undefined) shunned.set(hex(job) + hex(hint), performance.now() + shunnedMs);
       const told = failed.get(hex(job)) ?? [];
       const isTold = told.some(
         ({ code, detail }) => code === error.code && detail.url === error.detail.url,

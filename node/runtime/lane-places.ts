@@ -24,8 +24,8 @@ export type PlacesHint = {
   readonly cid: Uint8Array;
   /** Null for an item that was uploaded. */
   readonly locate: (item: number) => Promise<StoredPlace | StoreError | null>;
-  /** Why it is not used any more. */
-  failure: StoreError | null;
+  /** Its places are not used any more. */
+  hasFailed: boolean;
   /** A subtask has had its items from these places. */
   isProved: boolean;
 };
@@ -99,7 +99,7 @@ export function lanePlaces(duty: Duty, parts: PlacesParts, signal: AbortSignal):
       for (const hint of hints) {
         const place = await hint.locate(item);
         if (place instanceof StoreError) jobs.failed(duty.job, place);
-        else if (place !== null && hint.failure === null) return { kind: 'stored', place, hint };
+        else if (place !== null && !hint.hasFailed) return { kind: 'stored', place, hint };
         isBarred ||= place !== null;
       }
       return { kind: isBarred ? 'barred' : 'uploaded' };
@@ -114,8 +114,8 @@ export function lanePlaces(duty: Duty, parts: PlacesParts, signal: AbortSignal):
       await jobs.keep(duty.job, hint.cid);
     },
     failed: (hint, error) => {
-      hint.failure ??= error;
-      jobs.failed(duty.job, error);
+      hint.hasFailed = true;
+      jobs.failed(duty.job, error, hint.cid);
     },
   };
 }
@@ -123,8 +123,8 @@ export function lanePlaces(duty: Duty, parts: PlacesParts, signal: AbortSignal):
 /** Null if it cannot be had, or is no hint for this job. */
 async function openHint(
   cid: Uint8Array,
-  { signed: { job } }: Duty,
-  { stores, read }: PlacesParts,
+  { job: id, signed: { job } }: Duty,
+  { jobs, stores, read }: PlacesParts,
 ): Promise<PlacesHint | null> {
   if (!isCid(cid) || cidCodec(cid) !== listCodec) return null;
   const items = itemCount(job);
@@ -172,5 +172,5 @@ async function openHint(
     const reason = `the job reads ${sums.get(store)} bytes there; bytes_per_job is ${store.bytesPerJob}`;
     return new StoreError('OBJECT_NOT_ALLOWED', place.url, reason);
   };
-  return { cid, locate, failure: null, isProved: false };
+  return { cid, locate, hasFailed: jobs.hasFailed(id, cid), isProved: false };
 }

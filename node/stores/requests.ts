@@ -49,7 +49,7 @@ const refusalBytesMax = 16 * 1024;
 const signingKeys = new Map<string, ArrayBuffer>();
 
 /** Sends one request. The caller reads or destroys the answer, which has the status of a success. */
-export async function send(
+async function send(
   target: StoreTarget,
   { method, headers = {}, body }: StoreRequest,
   signal: AbortSignal,

@@ -7,7 +7,8 @@
  *
  * - A name is never dialled. It selects one of the stores that the operator has allowed
  *   (`allowed.ts`), whose address is followed by the rest of the name (`names.ts`).
- * - `requests.ts` signs, bounds and repeats requests; `credentials.ts` reads the keys.
+ * - `requests.ts` signs, bounds and repeats requests; `credentials.ts` reads the keys; `stalls.ts`
+ *   gives up on a store that sends nothing.
  * - `withStores`, in this file, fetches the stored items of subtasks into files that last as long as
  *   their execution. They are hashed once, and never enter the blob store: so no peer can get them.
  * - `client.ts` is for commands, which list, read and write whatever their user names.
@@ -33,7 +34,7 @@ import { systemRefusal } from '../system-error.ts';
 import { type StoreAccess, selectStore } from './allowed.ts';
 import { errorReason, StoreError } from './error.ts';
 import { placedBytes, rangeBytesMax } from './places.ts';
-import { readRange } from './requests.ts';
+import { readWatched } from './stalls.ts';
 
 export { allowedStores, type StoreAccess, storesSchema } from './allowed.ts';
 
@@ -180,13 +181,7 @@ async function fetchSpan(
   if (selected instanceof StoreError) throw selected;
   if (bytes > rangeBytesMax || placedBytes(items[0]!.place) > itemBytesMax)
     throw new StoreError('OBJECT_NOT_ALLOWED', url, `an item has at most ${itemBytesMax} bytes`);
-  const range = Buffer.allocUnsafe(bytes);
-  let filled = 0;
-  const wish = { start, end: start + bytes, skippedMax };
-  for await (const piece of readRange(selected.target, wish, signal)) {
-    range.set(piece, filled);
-    filled += piece.length;
-  }
+  const range = await readWatched(selected, { start, end: start + bytes, skippedMax }, signal);
   const checked: Uint8Array[] = [];
   for (const { cid, place } of items) {
     const at = place.start - start;

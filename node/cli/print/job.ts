@@ -4,6 +4,7 @@ import type { JobProgress } from '../../client/follow.ts';
 import type { JobSnapshot } from '../../client/gateway.ts';
 import type { JobView } from '../../client/http.ts';
 import { codeEntry } from '../../codes.ts';
+import { ClientError } from '../../program/error.ts';
 import { formatFuel } from '../../program/fuel.ts';
 import { plainText } from '../../text.ts';
 import type { Context } from '../frame/command.ts';
@@ -100,7 +101,8 @@ export function leaving(url: string | null, { output, signal, onExit }: Context)
       try {
         return await work;
       } catch (error) {
-        if (error instanceof CliError && !signal.aborted) job = null;
+        const hasEnded = error instanceof ClientError && error.code === 'OBJECT_UNAVAILABLE';
+        if ((error instanceof CliError || hasEnded) && !signal.aborted) job = null;
         throw error;
       }
     },

@@ -223,7 +223,16 @@ describe('a store', () => {
   ])('that is silent %s is given up', async (_, misbehave) => {
     mock.misbehave = misbehave;
     const hasty = [{ ...stores[0]!, patience: { ...littlePatience, idleMs: 30 } }];
-    expect(await seen([second], hasty)).toMatch(/UNREACHABLE .*it was silent/);
+    expect(await seen([second], hasty)).toMatch(/UNREACHABLE .*has sent nothing/);
+  });
+
+  test('that is silent is given up also if each subtask is cancelled before a timeout', async () => {
+    mock.misbehave = () => undefined;
+    const hasty = [{ ...stores[0]!, patience: { ...littlePatience, idleMs: 200 } }];
+    const said: string[] = [];
+    while (said.length < 20 && !said.at(-1)?.startsWith('unavailable'))
+      said.push(await seen([second], hasty, AbortSignal.timeout(100)));
+    expect(said.at(-1)).toMatch(/has sent nothing/);
   });
 
   test('gets signed requests with the region and the token, and may find them expired', async () => {

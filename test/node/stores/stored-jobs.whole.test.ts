@@ -3,7 +3,9 @@
 // Method: four whole nodes on a network in memory, with rclone or a mock as their store.
 import { randomUUID } from 'node:crypto';
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { get } from 'node:http';
 import { join, resolve } from 'node:path';
+import { zstdCompressSync } from 'node:zlib';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { wait } from '../../../node/async.ts';
 import { loadProgram } from '../../../node/authoring/load-program.ts';
@@ -22,7 +24,7 @@ import { hex, utf8 } from '../../../protocol/brand.ts';
 import { blobCid, type Cid } from '../../../protocol/merkle/blob.ts';
 import { devAccountSeed } from '../../../protocol/receipt/dev.ts';
 import { checkpointOf, devPolicy } from '../../../protocol/receipt/trust.ts';
-import { type MockStore, mockStore, refuses } from '../../support/mock-store.ts';
+import { type Misbehaviour, type MockStore, mockStore, refuses } from '../../support/mock-store.ts';
 import { createMachines, type Machines, until } from '../../support/nodes.ts';
 import { lacksS3, type S3Server, startS3 } from '../../support/s3.ts';
 
@@ -180,6 +182,35 @@ describe.skipIf(lacksS3)('with a real store', () => {
     expect(told[seat]).toEqual([expect.stringMatching(cause)]);
     const findings = await findingsOf({ node: nodes[seat]!, peers: () => [], directory: '.' });
     expect(findings.find(({ name }) => name === 'stores')?.cause).toContain(url);
+  });
+
+  test('packed items come through a way that is busy, slow, breaks, or drops ranges', async () => {
+    const items = wordItems(16);
+    const frames = items.map((item) => zstdCompressSync(item));
+    s3.write('lake/logs/words.txt', Buffer.concat(frames));
+    const forward: Misbehaviour = ({ url: path, headers }, response) =>
+      void get(`${s3.endpoint}${path}`, { headers }, (answer) =>
+        answer.pipe(response.writeHead(answer.statusCode!, answer.headers)),
+      );
+    const ways: Misbehaviour[] = [
+      refuses(503, 'SlowDown'),
+      (...parts) => void setTimeout(forward, 200, ...parts),
+      (_, response) => response.destroy(),
+      (request, ...rest) => {
+        delete request.headers.range;
+        forward(request, ...rest);
+      },
+    ];
+    mock.misbehave = (...parts) => ways[mock.requests.length % ways.length]!(...parts);
+    const [store] = await mock.allow({ credentials_file: s3.credentialsFile });
+    const patient = [{ ...store!, patience: { ...store!.patience, attempts: 30, pauseMs: 1 } }];
+    const [node] = await startSeats({ stores: () => patient });
+    const places = placesOf(frames).map((place, at) => ({
+      ...place,
+      plainBytes: items[at]!.length,
+    }));
+    expect(await (await prepare(node!, items, places)).run()).toMatch(counted(16));
+    expect(mock.requests.length).toBeGreaterThan(ways.length);
   });
 
   test('keys that the store refuses are told, and new ones are read without a restart', async () => {
