@@ -34,6 +34,9 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   collections: async () => (await import('./collections.ts')).collections,
   replicating: async () => (await import('./replicating.ts')).replicating,
   stores: async () => (await import('./stores.ts')).stores,
+  fleetTask: async () => (await import('./fleet.ts')).fleetTask,
+  fleetBusy: async () => (await import('./fleet.ts')).fleetBusy,
+  fleetSeat: async () => (await import('./fleet.ts')).fleetSeat,
   restart: async () => (await import('./restart.ts')).restart,
 };
 

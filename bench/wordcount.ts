@@ -120,7 +120,7 @@ async function countAsJob(network: MeasuredNetwork, inputPath: string): Promise<
 }
 
 /** A text of made-up words, few of them often and many of them rarely, the same each time. */
-function words(bytes: number): Uint8Array {
+export function words(bytes: number): Uint8Array {
   const chance = stream(hash('dev', 'words'));
   const letters = (): string =>
     String.fromCharCode(
