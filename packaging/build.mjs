@@ -66,7 +66,8 @@ async function build() {
   rmSync(at('dist'), { recursive: true, force: true });
   const tsc = [join(compiler, 'bin/tsc'), '-p', at('packaging/tsconfig.json')];
   execFileSync(process.execPath, tsc, { stdio: 'inherit' });
-  const isRead = (path) => ![at('programs/build.ts'), at('programs/wasi/build.ts')].includes(path);
+  const isRead = (path) =>
+    !['', 'wasi/', 'outputs/'].some((folder) => path === at(`programs/${folder}build.ts`));
   for (const path of data)
     cpSync(at(path), at(`dist/${path}`), { recursive: true, filter: isRead });
   const { version } = JSON.parse(readFileSync(at('package.json'), 'utf8'));

@@ -37,6 +37,7 @@ export function verifierText(): string {
     define: {
       version: quoted(version),
       workerSource: quoted(workerText()),
+      keeperText: quoted(readFileSync(`${root}/programs/outputs/keeper-1.wasm`, 'base64')),
       shimText: quoted(readFileSync(`${root}/programs/wasi/shim-1.wasm`, 'base64')),
     },
   });

@@ -297,6 +297,8 @@ export type AccountView = z.infer<typeof accountSchema>;
 export const blobSchema = z.object({ cid: z.string(), bytes: z.number().int() }).openapi('Blob');
 export type BlobView = z.infer<typeof blobSchema>;
 
+export const outputsSchema = z.object({ kept: z.boolean() }).openapi('Outputs');
+
 export const headerSchema = z
   .object({
     height: z.number().int(),

@@ -29,6 +29,7 @@ import { ApiServerError } from './error.ts';
 import { type StreamLimits, streamLimits } from './events.ts';
 import { jobRoutes } from './jobs.ts';
 import { machineRoutes } from './machines.ts';
+import { outputRoutes } from './outputs.ts';
 import { pageRoutes } from './pages.ts';
 import { type ApiEnv, isUnexpected, problemOf, problemResponse, type Route } from './route.ts';
 import { statusRoutes } from './status.ts';
@@ -54,6 +55,7 @@ export function createApi(parts: ApiParts, options: ApiOptions = {}): App {
   const routes = [
     ...statusRoutes(parts),
     ...jobRoutes(parts, { ...streamLimits, ...options.streams }),
+    ...outputRoutes(parts),
     ...accountRoutes(parts),
     ...machineRoutes(parts),
     ...blobRoutes(parts),

@@ -24,6 +24,7 @@ export type ApiServerErrorDetail = Readonly<
   | { code: 'API_MACHINE_UNKNOWN'; address: string }
   | { code: 'API_BLOB_UNKNOWN'; cid: string }
   | { code: 'API_BLOCK_UNKNOWN'; block: string }
+  | { code: 'API_OUTPUT_UNKNOWN'; hash: string }
   | { code: 'API_RANGE'; bytes: number }
   | { code: 'API_PAGE_MISSING' }
   | { code: 'API_REMOTE_REFUSED'; host: string }
@@ -77,6 +78,7 @@ export const apiStatuses: Readonly<Record<ApiServerErrorDetail['code'], number>>
   API_MACHINE_UNKNOWN: 404,
   API_BLOB_UNKNOWN: 404,
   API_BLOCK_UNKNOWN: 404,
+  API_OUTPUT_UNKNOWN: 404,
   API_RANGE: 416,
   API_PAGE_MISSING: 503,
   API_REMOTE_REFUSED: 500,
@@ -132,6 +134,8 @@ function describe(detail: ApiServerErrorDetail): string {
       return `there is no machine at ${detail.address}`;
     case 'API_BLOB_UNKNOWN':
       return `this node does not have the blob ${detail.cid}`;
+    case 'API_OUTPUT_UNKNOWN':
+      return `neither this node nor a peer gives the value ${detail.hash} of this job`;
     case 'API_BLOCK_UNKNOWN':
       return `this node has no final block "${shown(detail.block)}"`;
     case 'API_RANGE':

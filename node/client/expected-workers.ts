@@ -16,6 +16,8 @@ export type WorkShape = {
   readonly slowItemMs: number;
   readonly seats: number;
   readonly isOfDataSet?: boolean;
+  /** As few as have room for their outputs; null if seats keep none. */
+  readonly keptSubtasks?: number | null;
   /** Cores that work for each seat. */
   readonly expectWorkers?: number | undefined;
 };
@@ -28,10 +30,14 @@ export function sharedAmongWorkers({
   seats,
   expectWorkers,
   isOfDataSet = false,
+  keptSubtasks,
 }: WorkShape): { readonly subtasks: number; readonly slowItemMs: number } {
   const enough = Math.min(perWorkerCount * seats * (expectWorkers ?? 0), subtaskCountMax);
   const small = isOfDataSet ? Math.ceil(items / dataItemCount) : 0;
-  const subtasks = Math.min(wished ?? Math.max(subtaskCountUsual, enough, small), items);
+  const subtasks = Math.min(
+    wished ?? Math.max(keptSubtasks ?? subtaskCountUsual, enough, small),
+    items,
+  );
   // A job has at most one lane for each seat, and a subtask runs on one core.
   const busy = Math.max(1, Math.min(expectWorkers ?? 1, Math.floor(subtasks / seats)));
   return { subtasks, slowItemMs: Math.ceil(slowItemMs / busy) };

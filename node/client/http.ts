@@ -8,7 +8,7 @@ import { tryDecode } from '../../protocol/codec/codec.ts';
 import { type SignedJob, signedJobCodec } from '../../protocol/job/job.ts';
 import { type Genesis, genesisCodec } from '../../protocol/ledger/genesis.ts';
 import { blobCid, type Cid, formatCid, listBlob } from '../../protocol/merkle/blob.ts';
-import { blobBytesMax, smallBlobBytesMax } from '../../protocol/params.ts';
+import { blobBytesMax, smallBlobBytesMax, valueBytesMax } from '../../protocol/params.ts';
 import { receiptBytesMax } from '../../protocol/receipt/receipt.ts';
 import { trustTextLengthMax } from '../../protocol/receipt/trust.ts';
 import { joinBlobs } from '../api-schema/blob-set.ts';
@@ -44,6 +44,7 @@ import {
   type MachineView,
   machineSchema,
   machineTurnSchema,
+  outputsSchema,
   type Peer,
   peerSchema,
   type StateEntry,
@@ -164,6 +165,10 @@ export type Client = StoreQuestions & {
   /** The rendered result on the node's word. To believe it, audit the receipt. */
   readonly result: (id: string, asking?: Asking) => Promise<Uint8Array>;
   readonly receipt: (id: string, asking?: Asking) => Promise<Uint8Array>;
+  /** The value of a subtask that holds output files, by its SHA-256 in the receipt. Not checked. */
+  readonly output: (id: string, hash: string, asking?: Asking) => Promise<Uint8Array>;
+  /** Whether the node and its peers are new enough to keep the output files of a job. */
+  readonly keepsOutputs: (asking?: Asking) => Promise<boolean>;
   /** The node announces the job no more; it may be ordered all the same. */
   readonly cancel: (id: string, asking?: Asking) => Promise<void>;
   /** An account by its public key: its tokens, on the node's word. */
@@ -293,10 +298,11 @@ function chainQuestions(
 
 function jobQuestions(
   transport: Transport,
-): Part<'submit' | 'job' | 'jobs' | 'events' | 'result' | 'receipt' | 'cancel'> {
-  const longBytes = (path: string, accept: string, asking?: Asking): Promise<Uint8Array> => {
+): Part<'submit' | 'job' | 'jobs' | 'events' | 'result' | 'receipt' | 'cancel'> &
+  Part<'output' | 'keepsOutputs'> {
+  const longBytes = (path: string, accept: string, asking?: Asking, bytesMax = receiptBytesMax) => {
     const request = { path, accept, answerMs: receiptAnswerMs, ...asking };
-    return transport.again(() => transport.bytes(request, receiptBytesMax), asking);
+    return transport.again(() => transport.bytes(request, bytesMax), asking);
   };
   return {
     submit: async (signed, { name, places, ...asking } = {}) => {
@@ -317,6 +323,21 @@ function jobQuestions(
     events: (id, options = {}) => jobEvents(transport, `v1/jobs/${jobPath(id)}/events`, options),
     result: (id, asking) => longBytes(`v1/jobs/${jobPath(id)}/result`, bytesType, asking),
     receipt: (id, asking) => longBytes(`v1/jobs/${jobPath(id)}/receipt`, cborType, asking),
+    output: (id, hash, asking) =>
+      longBytes(
+        `v1/jobs/${jobPath(id)}/outputs/${jobPath(hash)}`,
+        bytesType,
+        asking,
+        valueBytesMax,
+      ),
+    keepsOutputs: (asking) =>
+      get(transport, 'v1/outputs', outputsSchema, asking).then(
+        ({ kept }) => kept,
+        (error: unknown) => {
+          if (error instanceof ApiError && error.detail.status === 404) return false;
+          throw error;
+        },
+      ),
     cancel: async (id, asking) => {
       const request = {
         path: `v1/jobs/${jobPath(id)}`,

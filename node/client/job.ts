@@ -27,6 +27,7 @@ import { ClientError } from '../program/error.ts';
 import type { FuelLimits } from '../program/fuel.ts';
 import { chooseLimits } from '../program/fuel-limits.ts';
 import { checkParameters, type InputOf, type JobInput, type ReadInput } from '../program/input.ts';
+import { keptSubtasks } from '../program/kept-outputs.ts';
 import {
   countItems,
   type JobItems,
@@ -68,6 +69,8 @@ export type JobOptions = {
   readonly unchecked?: boolean;
   /** Anwansi made the program's `combine`, and the cut is part of the question: neither is tested. */
   readonly isLawful?: boolean;
+  /** Asks whether the network keeps outputs that do not fit into the result. Default: it does not. */
+  readonly keepsOutputs?: () => Promise<boolean>;
 };
 
 /** A job that is ready to be submitted, with its measurement. */
@@ -179,6 +182,7 @@ export async function prepareJob(
     ...sharedAmongWorkers({
       isOfDataSet: wish.supplied !== undefined,
       ...{ items: items.count, subtasks: wish.subtasks, seats: gateway.seats },
+      keptSubtasks: keptSubtasks(program.bytes, items, measured),
       slowItemMs: slowItemMs(measured, fetcherCount(gateway)),
       expectWorkers: wish.expectWorkers,
     }),

@@ -30,7 +30,7 @@ import { defaultAdversary } from '../../protocol/sampling/plan.ts';
 import { judgeProgram } from '../executor/program.ts';
 import { type FiledExecutor, threadExecutor } from '../executor/thread.ts';
 import { ClientError, rejected } from '../program/error.ts';
-import { refuseForeseen, refuseOverflow } from '../program/forecast.ts';
+import { refuseForeseen, refuseUnkept } from '../program/forecast.ts';
 import { limitsOf, usualFee } from '../program/fuel.ts';
 import { filesInput, type InputData, memoryFile } from '../program/input.ts';
 import type { Program } from '../program/program.ts';
@@ -68,7 +68,7 @@ export async function submitJob(
   onStep({ kind: 'prepared', prepared });
   if (wish.unchecked !== true) {
     refuseForeseen(prepared.measured, limitsOf(prepared.signed.job));
-    refuseOverflow(wish.program.bytes, prepared);
+    await refuseUnkept(wish, { ...prepared, subtasks: prepared.signed.job.subtasks });
   }
   onStep({ kind: 'submitting', prepared });
   await submitter.gateway.submit(prepared.signed, signal, prepared.places);

@@ -77,7 +77,7 @@ export type ClientErrorDetail = Readonly<
       failure: PredictedFailure;
       sentence: string;
     }
-  | { code: 'RESULT_TOO_LARGE'; bytes: number; bytesMax: number }
+  | { code: 'RESULT_TOO_LARGE'; bytes: number; bytesMax: number; reason?: string | undefined }
   | { code: 'ACCOUNT_KEY_NEEDED' }
   | { code: 'FEE_TOO_HIGH'; fee: string; feeMax: string }
   | { code: 'JOB_REFUSED'; refusal: string }
@@ -158,7 +158,8 @@ function describe(detail: ClientErrorDetail): string {
     case 'RESULT_TOO_LARGE':
       return (
         `by the items that were tried, the output will have about ${Math.ceil(detail.bytes / 2 ** 20)} MiB, ` +
-        `and a result may have ${detail.bytesMax / 2 ** 20} MiB; nothing was submitted or paid`
+        `and a result may have ${detail.bytesMax / 2 ** 20} MiB; ` +
+        `${detail.reason === undefined ? '' : `${detail.reason}; `}nothing was submitted or paid`
       );
     case 'ACCOUNT_KEY_NEEDED':
       return 'this is not a development network: a job needs an account that pays for it';

@@ -4,6 +4,8 @@ import type { FailureClass } from '../ports.ts';
 import { ClientError } from './error.ts';
 import type { FailingLines, PredictedFailure } from './failure.ts';
 import { type FuelLimits, formatFuel } from './fuel.ts';
+import type { JobInput } from './input.ts';
+import { summedBytes } from './kept-outputs.ts';
 import { shownBytes, wholeLetters } from './laws/property.ts';
 import type { Measured, MeasuredItem } from './measure.ts';
 import { programOutput } from './output.ts';
@@ -163,23 +165,64 @@ export function refuseForeseen(measured: Measured, limits: FuelLimits): void {
   throw new ClientError({ code, failure, sentence: foreseenSentence(failure) });
 }
 
+/** A job's items, and the bytes of its input. */
+type SizedJob = {
+  readonly measured: Measured;
+  readonly items: number;
+  readonly inputBytes: number;
+};
+
 /**
  * Refuses a job whose result holds the output of all its items, if that will not fit.
- * @param job - Its items, and the bytes of its input.
+ * @param parts - Values that share the output.
  * @throws ClientError RESULT_TOO_LARGE
  */
 export function refuseOverflow(
   program: Uint8Array,
-  job: { readonly measured: Measured; readonly items: number; readonly inputBytes: number },
+  job: SizedJob,
+  parts = 1,
+  reason?: string,
 ): void {
+  const bytes = programOutput(program) === null ? 0 : outputBytes(job);
+  if (bytes / parts > valueBytesMax)
+    throw new ClientError({ code: 'RESULT_TOO_LARGE', bytes, bytesMax: valueBytesMax, reason });
+}
+
+/** The same for any program, also one whose outputs seats keep. @throws ClientError RESULT_TOO_LARGE */
+export async function refuseUnkept(
+  wish: {
+    readonly program: { readonly bytes: Uint8Array };
+    readonly input: Pick<JobInput, 'files'> | null;
+    readonly keepsOutputs?: () => Promise<boolean>;
+  },
+  job: SizedJob & { readonly subtasks: number },
+): Promise<void> {
+  const { bytes: program } = wish.program;
+  if (programOutput(program) !== 'kept') return refuseOverflow(program, job);
+  if (outputBytes(job) <= valueBytesMax) return;
+  if ((await wish.keepsOutputs?.()) !== true)
+    refuseOverflow(
+      program,
+      job,
+      1,
+      'the node or one of its peers is too old to keep larger outputs',
+    );
+  if (job.subtasks < job.items)
+    refuseOverflow(program, job, job.subtasks, `so may each of its ${job.subtasks} subtasks`);
   const tried = job.measured.items;
-  if (tried.length === 0 || programOutput(program) === null) return;
+  const share = tried.filter(({ valueBytes = 0 }) => valueBytes > 0).length / tried.length;
+  const bytes = Math.round(share * summedBytes(wish.input?.files.map(({ name }) => name) ?? []));
+  const reason = 'that counts only the paths and the hashes of the files';
+  if (bytes > valueBytesMax)
+    throw new ClientError({ code: 'RESULT_TOO_LARGE', bytes, bytesMax: valueBytesMax, reason });
+}
+
+/** What all items will put out, by those that were tried. */
+function outputBytes({ measured: { items: tried }, items, inputBytes }: SizedJob): number {
+  if (tried.length === 0) return 0;
   const sum = (of: (item: MeasuredItem) => number | null | undefined): number =>
     tried.reduce((all, item) => all + (of(item) ?? 0), 0);
   const [read, made] = [sum((item) => item.bytes), sum((item) => item.valueBytes)];
   // The largest item is always tried, so going by the number of items alone would overrate the rest.
-  const factor = Math.min(job.items / tried.length, Math.max(job.inputBytes / read, 1));
-  const bytes = Math.round(made * factor);
-  if (bytes > valueBytesMax)
-    throw new ClientError({ code: 'RESULT_TOO_LARGE', bytes, bytesMax: valueBytesMax });
+  return Math.round(made * Math.min(items / tried.length, Math.max(inputBytes / read, 1)));
 }

@@ -6,12 +6,13 @@ import { readModule } from '../../protocol/wasm/outline.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';
 
 /**
- * In both kinds the result holds all that the items have put out, so it grows with the input.
- * `joined` is their outputs one after the other, `files` a listing.
+ * In all kinds the result holds all that the items have put out, so it grows with the input.
+ * `joined` is their outputs one after the other, `files` a listing. `kept` is a listing while that
+ * fits, and else has the hashes of the files (`kept-outputs.ts`).
  */
-export type OutputKind = 'joined' | 'files';
+export type OutputKind = 'joined' | 'files' | 'kept';
 
-const outputSection = 'anwansi.output';
+export const outputSection = 'anwansi.output';
 
 /** A module with a custom section appended. */
 export function withSection(module: Uint8Array, name: string, text: string): Uint8Array {
@@ -41,7 +42,12 @@ export function packOutput(program: Uint8Array, kind: OutputKind): Uint8Array {
 
 export function programOutput(program: Uint8Array): OutputKind | null {
   const text = sectionText(program, outputSection);
-  return text === 'joined' || text === 'files' ? text : null;
+  return text === 'joined' || text === 'files' || text === 'kept' ? text : null;
+}
+
+/** Whether the result consists of files. */
+export function hasFiles(program: Uint8Array): boolean {
+  return ['files', 'kept'].includes(programOutput(program) ?? '');
 }
 
 /** Whether each item is a file, be it empty. Any bytes give an answer. */

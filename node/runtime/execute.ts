@@ -22,7 +22,9 @@ import type { LaneOutcome } from '../../protocol/replica/input.ts';
 import { type Resumable, stretchHashCount } from '../../protocol/steps.ts';
 import { unhurried } from '../async.ts';
 import type { Executor, ItemSource, SubtaskRun } from '../ports.ts';
+import type { KeptOutputs } from '../storage/kept-outputs.ts';
 import type { DoneOutcome, LaneJournal } from '../storage/lane-journal.ts';
+import { laneOutputs } from './lane-outputs.ts';
 import { runLedgerTask } from './ledger-task.ts';
 import { mindsOrder, sampleValues } from './order-check.ts';
 import { runSubtasks } from './subtask-runner.ts';
@@ -49,6 +51,8 @@ export type LaneParts = SupplyParts & {
   readonly progress: (key: string, items: number, fuel: bigint) => void;
   /** Keeps a result from being evicted: a receipt needs it. */
   readonly keep: (cid: Uint8Array) => void;
+  /** Keeps the values of subtasks, for programs whose outputs are fetched from the seats. */
+  readonly outputs?: Pick<KeptOutputs, 'put'>;
   /** Changes what is told, in a seat that plays a liar. */
   readonly lie: boolean;
   /** Told of a program whose result depends on the order; null where nobody is to look at that. */
@@ -98,6 +102,7 @@ async function execute(
   let mapFuel = 0n;
   const works: SubtaskWork[] = [];
   const fold = laneFold(programPath, duty, parts, signal);
+  const keepOutput = parts.outputs && (await laneOutputs(programPath, duty.job, parts.outputs));
   const leaves: LaneLeaf[] = [];
   // Nobody knows before what is folded again, and how.
   const chance = stream(new Uint8Array(randomBytes(32)));
@@ -129,6 +134,8 @@ async function execute(
     leaves.push({ subtask, result: work.result });
     mapFuel += outcome.mapFuel;
     if (outcome.value !== null && work.result.ok) {
+      if ((await keepOutput?.(work.result.valueHash, outcome.value)) === false)
+        throw new Abstention('unavailable');
       sample.add(outcome.value);
       await fold.add(outcome.value);
     }

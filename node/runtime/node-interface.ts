@@ -16,6 +16,7 @@ import type { JobPage, Submission } from '../storage/jobs.ts';
 import type { JobLabel } from './job-label.ts';
 import type { StoreFailure, StoreTrouble } from './job-places.ts';
 import type { MachineIndex } from './machine-index.ts';
+import type { NodeOutputs } from './outputs.ts';
 
 /** What watchers hear of. Each is a fact about this node, not a promise. */
 export type NodeEvent =
@@ -63,6 +64,7 @@ export type AnwansiNode = {
   readonly rules: LedgerRules;
   readonly blobs: Blobs;
   readonly machines: Omit<MachineIndex, 'follow'>;
+  readonly outputs: NodeOutputs;
   /** The seat of this node; null for an observer. */
   readonly seat: number | null;
   /** Milliseconds since 1970 at which it started. */

@@ -58,6 +58,7 @@ import { dutyChanges } from './duty-history.ts';
 import { judgeByChain } from './gossip-admission.ts';
 import { installHashes } from './hashes.ts';
 import type { AnwansiNode } from './node-interface.ts';
+import { servedBlobs } from './outputs.ts';
 import { faceOf } from './queries.ts';
 import {
   laneParts,
@@ -129,6 +130,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   await pins.restore(store, submissions, final);
   const open = openJobs(final);
   await parts.journals.remove((job) => !open.has(job));
+  await parts.outputs.prune();
   const hasMachines = rules.features.machines;
   if (hasMachines) parts.machines.follow(final);
   await blobs.trim();
@@ -161,6 +163,8 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
       if (effect.ended.length > 0) {
         const ended = new Set(effect.ended.map(({ id }) => hex(id)));
         track(parts.journals.remove((job) => ended.has(job)));
+        const lost = effect.ended.filter(({ record }) => record.state !== 'settled');
+        track(parts.outputs.prune(lost.map(({ id }) => hex(id))));
       }
       if (hasMachines) {
         parts.machines.follow(final);
@@ -173,6 +177,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
       tell(parts, { kind: 'final', chain: final, ended: effect.ended });
     },
   });
+  const served = servedBlobs(parts);
   const halt = (reason: unknown): void => {
     if (parts.failure !== null) return;
     parts.failure = { reason };
@@ -193,7 +198,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
       answer: (protocol, body) => {
         if (protocol === 'sync')
           return driver.whenWritten((state) => answerSync(state, store, body));
-        return protocol === 'places' ? parts.places.answer(body) : answerBlob(blobs, body);
+        return protocol === 'places' ? parts.places.answer(body) : answerBlob(served, body);
       },
     });
     // A boot whose words could not be kept is no start, and that is the first thing to be told.

@@ -27,6 +27,7 @@ import { dutyPageMax, readDuties } from './duty-history.ts';
 import { dutySummary } from './duty-summary.ts';
 import { jobLabels } from './job-label.ts';
 import type { AnwansiNode } from './node-interface.ts';
+import { nodeOutputs } from './outputs.ts';
 import { makeReceipt, stateProofOf } from './receipts.ts';
 import { fetch, type Parts, suite } from './resources.ts';
 import { transactionAnswers } from './transactions.ts';
@@ -66,6 +67,7 @@ export function faceOf(parts: Parts, driver: Driver, stop: () => Promise<void>):
     storeFailures: parts.places.failures,
     storeTrouble: parts.places.lastTrouble,
     machines: parts.machines,
+    outputs: nodeOutputs(parts),
     ...transactionAnswers(parts.transactions, driver),
     label: jobLabels(store, blobs),
     block: async (height) => {

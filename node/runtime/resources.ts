@@ -18,6 +18,7 @@ import { fetchBatch } from '../network/blob-batch.ts';
 import { fetchBlob } from '../network/blob-fetch.ts';
 import type { Executor, Network, Store } from '../ports.ts';
 import { type Blobs, openBlobStore } from '../storage/blobs.ts';
+import { type KeptOutputs, openKeptOutputs } from '../storage/kept-outputs.ts';
 import { type LaneJournals, openJournals } from '../storage/lane-journal.ts';
 import { openLevelStore } from '../storage/level.ts';
 import { type JobPins, jobPins } from '../storage/retention.ts';
@@ -29,12 +30,16 @@ import { type JobPlaces, jobPlaces } from './job-places.ts';
 import { createMachineIndex, type MachineIndex } from './machine-index.ts';
 import { type KeptPrograms, keepPrograms } from './machine-programs.ts';
 import type { NodeEvent, NodeFailure, UnknownVote } from './node-interface.ts';
+import { isOpenJob } from './outputs.ts';
 import { createTransactionBook, type TransactionTracker } from './transactions.ts';
 
 /** Maximum number of jobs whose first sender is remembered. */
 const originCountMax = 4_096;
 /** Maximum number of results of own lanes that are pinned for peers. */
 const keptResultCountMax = 2_048;
+
+/** Share of the quota that the outputs of jobs may have. */
+const outputShare = 1 / 2;
 
 // Nodes of one process share this cache of verified signatures.
 export const suite = rememberingSuite(nativeSuite);
@@ -91,6 +96,7 @@ export type Parts = {
   readonly store: Store;
   readonly blobs: Blobs;
   readonly journals: LaneJournals;
+  readonly outputs: KeptOutputs;
   readonly network: Network;
   readonly listeners: Set<(event: NodeEvent) => void>;
   /** When each seat of this epoch was heard last, milliseconds since 1970. */
@@ -144,8 +150,13 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
     fetch({ network, blobs }, cid, programBytesMax, signal, { absentMsMax: 2_000 }),
   );
   const listeners: Parts['listeners'] = new Set();
-  return {
-    ...{ options, rules, store, blobs, network, listeners, origin },
+  let parts: Parts | undefined;
+  const outputs = await openKeptOutputs({
+    ...{ directory: join(directory, 'outputs'), blobs, bytesMax: quotaBytes * outputShare },
+    isOpen: (job) => parts !== undefined && isOpenJob(parts, job),
+  });
+  parts = {
+    ...{ options, rules, store, blobs, network, listeners, origin, outputs },
     journals: await openJournals({ directory: join(directory, 'lanes') }),
     lastHeard: new Map(),
     clocks: createSeatClocks(options.seat),
@@ -165,6 +176,7 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
       if (origins.get(hex(job)) === undefined) origins.set(hex(job), peer);
     },
   };
+  return parts;
 }
 
 /** Directory of a node's database. */
@@ -214,6 +226,7 @@ export function laneParts(parts: Parts, duty: Duty): LaneParts {
     progress: (_, items) =>
       tell(parts, { kind: 'progress', job: hex(duty.job), seat: duty.seat, items }),
     keep: (cid) => keepResult(parts, cid),
+    outputs: parts.outputs,
     lie: options.fault === 'wrong-result',
     refused: options.unchecked
       ? null

@@ -15,23 +15,25 @@ import {
   refuseJobOptions,
   writeProved,
 } from '../../node/cli/shared/audit-files.ts';
+import { writeFolder } from '../../node/cli/shared/result-folder.ts';
 import { readInputCopy } from '../../node/client/input-copy.ts';
 import { nativeSuite } from '../../node/crypto.ts';
+import { keptLike } from '../../node/outputs/link.ts';
 import { findFiles } from '../../node/program/find-files.ts';
-import { takesFiles } from '../../node/program/output.ts';
+import { hasFiles, takesFiles } from '../../node/program/output.ts';
 import { systemRefusal } from '../../node/system-error.ts';
 import { readCommand } from '../../node/wasi/command.ts';
 import { linkedAgain } from '../../node/wasi/link.ts';
 import { programOrigin } from '../../node/wasi/origin.ts';
-import { tryDecode } from '../../protocol/codec/codec.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 import { programBytesMax } from '../../protocol/params.ts';
-import { auditReceipt, concludeAudit } from '../../protocol/receipt/audit.ts';
+import { concludeAudit } from '../../protocol/receipt/audit.ts';
+import { auditJobs, claimedJob } from '../../protocol/receipt/bundle.ts';
 import { proofKindOf } from '../../protocol/receipt/kind.ts';
-import { receiptCodec } from '../../protocol/receipt/receipt.ts';
 import { auditStateProof } from '../../protocol/receipt/state-audit.ts';
 
 /** Put here by the bundler. */
+declare const keeperText: string;
 declare const shimText: string;
 declare const version: string;
 declare const workerSource: string;
@@ -44,7 +46,7 @@ It cannot execute subtasks again; \`anwansi verify --reexecute\` can.
   --trust FILE|dev  Trust file with the network and your policy; dev for a development network.
   --input PATH      Your copy of the input: files, folders or patterns, after the receipt.
   --program FILE    Your copy of the built program, or its folder; the job must have run it.
-  --out FILE        Output file for the verified result.
+  --out FILE        Output file for the verified result; a folder if it consists of files.
   --source FILE     Output file for the source inside a JavaScript program.
   -v, --verbose     Print every check.
   --json            Print one JSON document.
@@ -103,14 +105,20 @@ async function verify(args: readonly string[], output: Output): Promise<number> 
     refuseJobOptions(file, { input: path, program: values.program, source });
     return tellStateProof(auditStateProof(bytes, trust, clock), output);
   }
-  const ran = tryDecode(receiptCodec, bytes)?.program ?? new Uint8Array();
+  const ran = claimedJob(bytes)?.program ?? new Uint8Array();
   const files = path === null ? null : await findFiles(paths, { mayBeEmpty: takesFiles(ran) });
-  const program = values.program === undefined ? null : await readModule(values.program, ran);
+  const copy = values.program === undefined ? null : await readModule(values.program, ran);
+  const keeper = Buffer.from(keeperText, 'base64');
+  const program = copy && { ...copy, bytes: keptLike(ran, copy.bytes, keeper) };
   const input = files === null ? undefined : await readInputCopy(bytes, files);
-  const audit = auditReceipt(bytes, trust, { ...clock, input, program: program?.bytes });
+  const audit = auditJobs(bytes, trust, { ...clock, input, program: program?.bytes });
   const fold = await foldAndRender(audit.work, { workerSource, startWorker: startThread });
   const audited = { audit, conclusion: concludeAudit(audit, { fold }) };
-  await writeProved(audited, { out, source }, writeFile, output);
+  const write = async (target: string, content: Uint8Array): Promise<void> => {
+    if (target === out && hasFiles(ran)) await writeFolder(target, content, false);
+    else await writeFile(target, content);
+  };
+  await writeProved(audited, { out, source }, write, output);
   return tellReceipt(audited, { out, input: path, program: program?.name ?? null }, output);
 }
 

@@ -11,19 +11,20 @@
 
 import { foldAndRender } from '../../node/browser/executor.ts';
 import { readInputCopy } from '../../node/client/input-copy.ts';
+import { keptLike } from '../../node/outputs/link.ts';
 import { memoryFile } from '../../node/program/input.ts';
 import { savedText } from '../../node/saved-text.ts';
 import { linkedAgain } from '../../node/wasi/link.ts';
 import { moduleBytesMax } from '../../node/wasi/module.ts';
+import keeper from '../../programs/outputs/keeper-1.wasm';
 import shim from '../../programs/wasi/shim-1.wasm';
 import { hex, sameBytes, utf8 } from '../../protocol/brand.ts';
-import { tryDecode } from '../../protocol/codec/codec.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { isAnswerProof } from '../../protocol/receipt/answer-proof.ts';
-import { auditReceipt, concludeAudit } from '../../protocol/receipt/audit.ts';
+import { concludeAudit } from '../../protocol/receipt/audit.ts';
+import { auditJobs, claimedJob, isBundle } from '../../protocol/receipt/bundle.ts';
 import { TrustError } from '../../protocol/receipt/error.ts';
 import { proofKindOf } from '../../protocol/receipt/kind.ts';
-import { receiptCodec } from '../../protocol/receipt/receipt.ts';
 import { auditStateProof } from '../../protocol/receipt/state-audit.ts';
 import {
   devTrust,
@@ -65,7 +66,7 @@ async function take(files: readonly File[], as?: keyof Copies): Promise<void> {
   }
   // Copies belong to the receipt that they came with, or after.
   copies = proof === before ? { ...copies, ...given } : given;
-  if (proof === null || proofKindOf(proof.bytes) !== 'receipt') {
+  if (proof === null || proofKindOf(proof.bytes) === 'state-proof') {
     for (const { name } of Object.values(given).flat())
       notices.push(`${visible(name)} is no receipt, state proof or trust file.`);
     copies = {};
@@ -88,7 +89,7 @@ async function takeFile(file: File, given: Copies, as?: keyof Copies): Promise<s
     given.program = file;
     return null;
   }
-  if (as === undefined && proofKindOf(start) !== null) {
+  if (as === undefined && (proofKindOf(start) !== null || isBundle(start))) {
     if (file.size > proofBytesMax) return 'is larger than any receipt or state proof';
     proof = { name: file.name, bytes: new Uint8Array(await file.arrayBuffer()) };
     return null;
@@ -165,9 +166,9 @@ async function reportOf(name: string, bytes: Uint8Array, given: Copies): Promise
       given.input.map((file) => memoryFile(file.name, file)),
     ));
   const module = given.program && new Uint8Array(await given.program.arrayBuffer());
-  const ran = module && tryDecode(receiptCodec, bytes)?.program;
-  const program = module && ran ? linkedAgain(module, ran, shim) : module;
-  const found = auditReceipt(bytes, believed, { ...clock, input, program });
+  const ran = module && claimedJob(bytes)?.program;
+  const program = module && ran ? keptLike(ran, linkedAgain(module, ran, shim), keeper) : module;
+  const found = auditJobs(bytes, believed, { ...clock, input, program });
   const fold = await foldAndRender(found.work, { workerSource });
   return receiptReport(found, concludeAudit(found, { fold }), name, {
     input: given.input?.map((file) => file.name).join(', ') ?? null,

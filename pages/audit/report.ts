@@ -4,6 +4,7 @@ import {
   type CopyWords,
   certaintySentences,
   dateText,
+  hashesSentence,
   type QuestionRow,
   questionRows,
 } from '../../node/cli/print/question.ts';
@@ -67,10 +68,14 @@ export function receiptReport(
   const sentences = isVerified ? certaintySentences(audit) : [];
   const isSql =
     result !== null && sqlQuestionOf(audit.receipt!.program, audit.question!.parameters) !== null;
+  const hashes = result && hashesSentence(audit.receipt!.program, result);
   const sections = [
     verdictPanel(verdict, words, { isDev, hasFailed: failure !== null }),
     verdict === 'refuted' || audit.question === null ? null : questionView(audit, copies),
     result === null ? null : resultView(result, file, isSql ? tableOf(result) : null),
+    hashes === null
+      ? null
+      : section('Files', element('p', {}, hashes), element('p', {}, checkWords)),
     isVerified ? section('How sure it is', ...sentences.map((one) => element('p', {}, one))) : null,
     audit.lanes === null ? null : seatsView(audit.lanes, audit.assurance!.seats),
     findingsView(findings),
@@ -136,6 +141,8 @@ function codeWords(verdict: AuditVerdict, code: string, isDev: boolean): string 
   return verdict === 'refuted' ? meaning : `${meaning} ${remedies[code] ?? remedy}`;
 }
 
+const checkWords = 'To check a folder, save the result, and run sha256sum -c with it there.';
+
 function verifiedWords({ failure, result, findings }: Conclusion): string {
   if (result !== null) return 'The network ran the program below, and this is its result.';
   if (failure !== null) return `${capitalized(failureSentence(failure))}.`;
@@ -150,7 +157,9 @@ function questionView({ question, receipt, jobId }: Audit, copies: CopyWords): H
     ...row,
     name: capitalized(row.name),
   }));
-  const asked = section('What was asked', facts([...rows, { name: 'Job', text: hex(jobId!) }]));
+  // A bundle has several jobs.
+  const job = jobId === null ? [] : [{ name: 'Job', text: hex(jobId) }];
+  const asked = section('What was asked', facts([...rows, ...job]));
   asked.className = 'question';
   const source = question!.program.bundled === null ? sourceOf(receipt!.program) : null;
   if (source === null) return asked;

@@ -16,8 +16,8 @@ export const checks = [
   'fold',
   'reexecution',
 ] as const;
-/** Beside them, comparisons with the reader's own copies of the input and the program. */
-export type Check = (typeof checks)[number] | 'same-input' | 'same-program';
+/** Beside them, comparisons with the reader's own copies of the input, the program and the outputs. */
+export type Check = (typeof checks)[number] | 'same-input' | 'same-program' | 'same-output';
 
 /** `skipped`: not checked. `unknown`: cannot be decided from the available data. */
 export type FindingStatus = 'ok' | 'failed' | 'skipped' | 'unknown';

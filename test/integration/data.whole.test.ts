@@ -6,10 +6,12 @@ import { appendFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { verifierText } from '../../packaging/bundle.ts';
 import { hex } from '../../protocol/brand.ts';
 import { encodeBundle, readBundle } from '../../protocol/receipt/bundle.ts';
 import { devAccount } from '../../protocol/receipt/dev.ts';
 import { anwansi, documentOf, newPlace, packageRoot, script } from '../support/anwansi-process.ts';
+import { lacksChromium, pageReports } from '../support/audit-page.ts';
 import { type Fleet, startFleet } from '../support/fleet.ts';
 import { lacksS3, type S3Server, startS3 } from '../support/s3.ts';
 import { catGuest } from '../support/wasi-guests.ts';
@@ -170,6 +172,42 @@ describe.skipIf(lacksS3)('data sets in S3', { timeout: 300_000 }, () => {
         'SINCE_OTHER_JOB',
       );
       expect(readFileSync(at('g.receipts')).equals(kept)).toBe(true);
+    });
+
+    test('anwansi-verify reads a bundle', () => {
+      writeFileSync(at('verifier.mjs'), verifierText());
+      const statusOf = (file: string) =>
+        spawnSync(process.execPath, [
+          at('verifier.mjs'),
+          at(file),
+          '--trust',
+          'dev',
+          '--input',
+          folder('open/grows'),
+        ]).status;
+      expect([statusOf('g.receipts'), statusOf('old.receipts')]).toEqual([0, 5]);
+    });
+
+    // It needs Chromium.
+    test.skipIf(lacksChromium)('the audit page reads a bundle', async () => {
+      const input = folder('open/grows/log');
+      const [own, old] = await pageReports([at('g.receipts'), input], [at('old.receipts'), input]);
+      expect(own).toMatch(/VERIFIED.*the same as log/s);
+      expect(old).toMatch(/CANNOT TELL.*NOT the same as log/s);
+    });
+
+    test('--since converts only the new files', async () => {
+      s3.write('lake/open/pages/a', 'one');
+      await run('data add pages s3://lake/open/pages/');
+      const since = () => run('exec cat.wasm --cut each --data pages --since p.receipts --out p');
+      await since();
+      s3.write('lake/open/pages/b', 'two');
+      await run('data update pages');
+      expect((await since()).data.work).toMatchObject({ items: 2, itemsRun: 1 });
+      expect(['a', 'b'].map((name) => readFileSync(at(`p/${name}`), 'utf8'))).toEqual([
+        'one',
+        'two',
+      ]);
     });
   });
 });

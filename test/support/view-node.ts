@@ -54,6 +54,7 @@ export function viewNode(wish: NodeWish): AnwansiNode {
   return {
     rules,
     blobs: {} as AnwansiNode['blobs'],
+    outputs: { value: async () => null, areKept: async () => true },
     seat,
     failure: () => wish.failure ?? null,
     machines: createMachineIndex(() => undefined),

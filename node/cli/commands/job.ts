@@ -221,6 +221,10 @@ export const jobResult = defineCommand({
       'anwansi job result 1a2b3c4d --out words.json --trust trust.json',
       'Write it to a file, and use your own trust file.',
     ],
+    [
+      'anwansi job result 1a2b3c4d --out html/',
+      'Fetch the files of the job that the folder lacks.',
+    ],
   ],
   arguments: { job: jobArgument },
   options: {
@@ -228,8 +232,9 @@ export const jobResult = defineCommand({
     out: {
       kind: 'target',
       orOutput: true,
-      placeholder: 'FILE',
-      describe: 'Output file for the result (default: standard output).',
+      orStore: true,
+      placeholder: 'PATH',
+      describe: 'File for the result; a folder or s3://PREFIX for files. Default: standard output.',
     },
     trust: {
       kind: 'text',
@@ -241,19 +246,29 @@ export const jobResult = defineCommand({
   run: (context, values) =>
     askNode(values, context, async (client) => {
       const { output, signal } = context;
-      if (values.out !== undefined) await checkTarget(values.out);
       const { auditRemote, receiptBill, resultOf } = await import('../shared/remote-job.ts');
       const id = await findJob(client, values.job, signal);
       const audited = await auditRemote(client, id, values.trust, context);
       const result = resultOf(audited);
       const out = values.out ?? null;
-      if (out !== null) await writeTarget(out, result);
       const { resultDocument } = await import('../print/audit.ts');
-      const fuel = receiptBill(audited.audit);
-      output.result(
-        { job: id, result: resultDocument(result, out), fuel, verdict: 'verified' },
-        out === null ? result : `result ${out}`,
-      );
+      const { refusePrefix, writeFiles } = await import('../shared/result-files.ts');
+      const { hasFiles } = await import('../../program/output.ts');
+      const { audit } = audited;
+      const fuel = receiptBill(audit);
+      const document = { job: id, result: resultDocument(result, out), fuel, verdict: 'verified' };
+      if (out !== null && hasFiles(audit.receipt!.program)) {
+        const job = { audit, node: client, url: client.url };
+        const { shown, fields } = await writeFiles(out, result, job, context);
+        output.result({ ...document, ...fields }, shown);
+        return undefined;
+      }
+      if (out !== null) {
+        refusePrefix(out);
+        await checkTarget(out);
+        await writeTarget(out, result);
+      }
+      output.result(document, out === null ? result : `result ${out}`);
       return undefined;
     }),
 });

@@ -68,8 +68,9 @@ export function runOn(
       ...jobOptions,
       out: {
         ...jobOptions.out,
+        orStore: true,
         describe:
-          'File for the result; a folder if it consists of files. Default: standard output.',
+          'File for the result; a folder or s3://PREFIX for files. Default: standard output.',
       },
     },
     misnamed: {
@@ -81,8 +82,8 @@ export function runOn(
         throw usageError('--input and --each exclude each other', 'Give one of them.');
       const paths = [...values.input, ...each];
       const program = await loadProgram(values.program, context.resolvePath);
-      const { outputOptions } = await import('../shared/result-folder.ts');
-      const { values: outputs, ...shown } = await outputOptions(program.bytes, values);
+      const { outputOptions } = await import('../shared/result-files.ts');
+      const { values: outputs, ...made } = await outputOptions(program, values, context);
       const work = async () => {
         const { findFiles } = await import('../../program/find-files.ts');
         const { filesInput } = await import('../../program/input.ts');
@@ -104,7 +105,7 @@ export function runOn(
           : null;
         const named = { program: values.program, input: paths, params };
         const isLawful = programOutput(program.bytes) !== null;
-        return { program, parameters: params ?? '', input, data, named, isLawful, ...shown };
+        return { parameters: params ?? '', input, data, named, isLawful, ...made };
       };
       return runJobCommand(context, { ...values, ...outputs }, work, { start, find });
     },

@@ -16,7 +16,7 @@ import { createExecutor } from '../../executor/pool.ts';
 import { folderFiles } from '../../program/files.ts';
 import { findFiles } from '../../program/find-files.ts';
 import type { InputFile } from '../../program/input.ts';
-import { programOutput, takesFiles } from '../../program/output.ts';
+import { hasFiles, takesFiles } from '../../program/output.ts';
 import { foldWork } from '../../program/result.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
@@ -49,6 +49,10 @@ export const verify = defineCommand({
     [
       'anwansi verify words.receipt --trust dev --out words.txt',
       'Write the proved result to a file.',
+    ],
+    [
+      'anwansi verify html.receipt --trust dev --output html/',
+      'Check the files that a job put out.',
     ],
     ['anwansi verify account.proof --trust trust.json', 'Verify a state entry.'],
     [
@@ -96,6 +100,17 @@ export const verify = defineCommand({
       describe:
         'Your copy of the program or WASI command, or the name of an example; the job must have run it.',
     },
+    output: {
+      kind: 'inputs',
+      orStore: true,
+      placeholder: 'PATH',
+      describe: 'Your folders, files or s3://PREFIX; they must be outputs of the job.',
+    },
+    next: {
+      kind: 'inputs',
+      placeholder: 'RECEIPT',
+      describe: 'Receipts of further jobs; each must have run on the outputs of the one before.',
+    },
     source: {
       kind: 'target',
       placeholder: 'FILE',
@@ -118,16 +133,17 @@ export const verify = defineCommand({
       throw usageError('--renew needs a trust file', 'Name one with --trust FILE.');
     const bytes = await readProof(file);
     const ran = claimedJob(bytes)?.program;
-    const hasFiles = ran !== undefined && programOutput(ran) === 'files';
-    if (out !== null) await (hasFiles ? checkFolder(out) : checkTarget(out));
+    const isFolder = ran !== undefined && hasFiles(ran);
+    if (out !== null) await (isFolder ? checkFolder(out) : checkTarget(out));
     if (source !== null) await checkTarget(source);
     const readProgram = async (ran: Uint8Array | undefined): Promise<ProgramCopy | null> => {
       if (values.program === undefined) return null;
       const { programCopy } = await import('../shared/program-copy.ts');
       return programCopy(values.program, ran ?? new Uint8Array(), context);
     };
+    const hasOutputs = values.output.length + values.next.length > 0;
     if (isAnswerProof(bytes)) {
-      if (renew || count > 0 || (input ?? out ?? source) !== null)
+      if (renew || hasOutputs || count > 0 || (input ?? out ?? source) !== null)
         throw usageError(
           `${file} proves the answer of a machine`,
           'It takes only --trust and --program.',
@@ -147,6 +163,7 @@ export const verify = defineCommand({
           'Leave out --reexecute and --input; they are for receipts.',
         );
       refuseJobOptions(file, { out, source, program: values.program });
+      refuseJobOptions(file, { output: values.output[0], next: values.next[0] });
       const trust = await readTrust(trustName, context);
       const audit = auditStateProof(bytes, trust, { suite: nativeSuite, nowMs: Date.now() });
       if (audit.verdict === 'verified') await remember(trust, audit.proof!);
@@ -173,11 +190,16 @@ export const verify = defineCommand({
     if (audited.conclusion.verdict === 'verified') await remember(trust, audited.audit.receipt!);
     const write = async (target: string, content: Uint8Array): Promise<void> => {
       // The names are a stranger's choice, so they replace nothing of the reader's.
-      if (hasFiles && target === out) await writeFolder(target, content, false);
+      if (isFolder && target === out) await writeFolder(target, content, false);
       else await writeTarget(target, content);
     };
     await writeProved(audited, { out, source }, write, output);
-    return tellReceipt(audited, { out, input, program: program?.name ?? null }, output);
+    const named = { out, input, program: program?.name ?? null };
+    if (!hasOutputs) return tellReceipt(audited, named, output);
+    const { verifyOutputs } = await import('../shared/verify-outputs.ts');
+    const further = (next: Uint8Array, input: Extras['input']) =>
+      verifyReceipt(next, trust, context, { count: 0, input, program: null });
+    return verifyOutputs({ file, audited, named }, values, further, context);
   },
 });
 

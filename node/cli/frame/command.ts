@@ -28,7 +28,12 @@ export type OptionSpec =
   /** May be given several times, each time with one value. */
   | { readonly kind: 'repeated'; readonly placeholder: string; readonly describe: string }
   /** As `sources`, but an argument of the command may follow its values. */
-  | { readonly kind: 'inputs'; readonly placeholder: string; readonly describe: string }
+  | {
+      readonly kind: 'inputs';
+      readonly placeholder: string;
+      readonly describe: string;
+      readonly orStore?: true;
+    }
   | {
       readonly kind: 'integer';
       readonly placeholder: string;
@@ -48,6 +53,8 @@ export type OptionSpec =
       readonly describe: string;
       /** Without it, or with `-`, the content goes to standard output. */
       readonly orOutput?: true;
+      /** It may also be a prefix of an object store, `s3://…`. */
+      readonly orStore?: true;
     };
 
 /** One argument; the last may take many. A path is resolved as an option's is. */
@@ -158,19 +165,22 @@ export function defineCommand<const A extends Arguments, const O extends Options
     command.addHelpText('after', examplesText(spec.examples));
     command.action((...given: unknown[]) => {
       const values: Record<string, unknown> = {};
-      const resolved = (kind: string, value: unknown): unknown => {
-        if (Array.isArray(value)) return value.map((one) => resolved(kind, one));
-        const isPath = ['path', 'source', 'sources', 'inputs', 'target'].includes(kind);
+      const resolved = (spec: { readonly kind: string }, value: unknown): unknown => {
+        if (Array.isArray(value)) return value.map((one) => resolved(spec, one));
+        if ('orStore' in spec && typeof value === 'string' && value.startsWith('s3://'))
+          return value;
+        const isPath = ['path', 'source', 'sources', 'inputs', 'target'].includes(spec.kind);
         return isPath && typeof value === 'string' && value !== '-' ? resolvePath(value) : value;
       };
-      argumentSpecs.forEach(([name, { kind }], index) => {
-        values[name] = resolved(kind, given[index]);
+      argumentSpecs.forEach(([name, argument], index) => {
+        values[name] = resolved(argument, given[index]);
       });
       const options = command.opts();
-      for (const [name, { kind }] of optionSpecs) {
+      for (const [name, option] of optionSpecs) {
+        const { kind } = option;
         const none = isList(kind) ? [] : undefined;
         values[name] =
-          kind === 'flag' ? options[name] === true : resolved(kind, options[name] ?? none);
+          kind === 'flag' ? options[name] === true : resolved(option, options[name] ?? none);
       }
       const specs = [
         ...argumentSpecs.map(([name, argument]) => ({ name, what: name, ...argument })),

@@ -7,13 +7,20 @@ import { type Audit, type Conclusion, failureSentence } from '../../../protocol/
 import type { AuditVerdict, Check, Finding } from '../../../protocol/receipt/finding.ts';
 import { developmentSentence, signerSentences } from '../../../protocol/receipt/signers.ts';
 import type { StateAudit, StateFinding } from '../../../protocol/receipt/state-audit.ts';
+import type { OutputComparison } from '../../outputs/compare.ts';
 import { tableLines, tableOf } from '../../sql/format.ts';
 import { sqlQuestionOf } from '../../sql/question.ts';
 import { oneLine } from '../../text.ts';
 import { commandDocument } from '../../wasi/rows.ts';
 import { exitCodes } from '../frame/error.ts';
 import type { Output } from '../frame/output.ts';
-import { type CopyWords, certaintySentences, questionDocument, questionRows } from './question.ts';
+import {
+  type CopyWords,
+  certaintySentences,
+  hashesSentence,
+  questionDocument,
+  questionRows,
+} from './question.ts';
 import { sqlDocument } from './sql.ts';
 import { stateDocument, stateVerdictLines } from './state.ts';
 
@@ -23,16 +30,28 @@ const marks = { ok: 'ok  ', failed: 'FAIL', skipped: 'skip', unknown: '?   ' } a
 export type ConcludedAudit = { readonly audit: Audit; readonly conclusion: Conclusion };
 
 /** The files that the reader named: for the result, and his copies. */
-export type NamedFiles = Pick<CopyWords, 'input' | 'program'> & { readonly out: string | null };
+export type NamedFiles = Pick<CopyWords, 'input' | 'program'> & {
+  readonly out: string | null;
+  readonly outputs?: readonly ComparedCopy[];
+};
+
+type ComparedCopy = OutputComparison & { readonly name: string };
 
 const howToGive = { input: 'give yours with --input', program: 'compare it with --program' };
 
 /** Prints what was asked, the result, how sure it is, and the verdict. Returns the exit code. */
-export function tellReceipt(
+export function tellReceipt(audited: ConcludedAudit, files: NamedFiles, output: Output): number {
+  const { document, lines, isVerbatim } = receiptReport(audited, files, output);
+  output.result(document, lines.join('\n'), isVerbatim);
+  return verdictCode(audited.conclusion);
+}
+
+/** The same as lines, of which the verdict is the last, and as a JSON document. */
+export function receiptReport(
   { audit, conclusion }: ConcludedAudit,
   files: NamedFiles,
   output: Output,
-): number {
+) {
   const { verdict, result, failure, findings } = conclusion;
   const isVerified = verdict === 'verified';
   const question = verdict === 'refuted' ? null : audit.question;
@@ -47,11 +66,14 @@ export function tellReceipt(
     : result !== null
       ? resultLines(result, files.out, sql === null ? shownText : shownTable)
       : [row('result', `none: ${failure === null ? ofCheck('fold') : failureSentence(failure)}`)];
+  const hashes = result && hashesSentence(audit.receipt!.program, result);
   const again = isVerified ? ofCheck('reexecution') : undefined;
   const lines = [
     ...developmentLines(verdict, audit),
     ...(isVerified ? asked : asked.map(withoutVerdict)),
     ...answer,
+    ...(hashes === null ? [] : hashesLines(hashes, files)),
+    ...(files.outputs ?? []).flatMap(copyLines).map(withoutVerdict),
     ...(again === undefined ? [] : [row('run again', again)]),
     ...(isVerified ? certaintySentences(audit) : []),
     ...findingLines(findings, output),
@@ -62,9 +84,42 @@ export function tellReceipt(
     ...receiptDocument(audit, conclusion, files.out),
     ...(sql && { sql: sqlDocument(sql) }),
     ...(command && { command }),
+    ...(files.outputs && {
+      outputs: files.outputs.map(({ proved, ...rest }) => ({ ...rest, proved: proved.size })),
+    }),
   };
-  output.result(document, lines.join('\n'), (sql ?? command) !== null);
-  return verdictCode(conclusion);
+  return { document, lines, isVerbatim: (sql ?? command) !== null };
+}
+
+function hashesLines(sentence: string, { out, outputs = [] }: NamedFiles): readonly string[] {
+  if (out !== null)
+    return [sentence, `${out} has the hashes alone, as SHA256SUMS for sha256sum -c.`];
+  return [
+    sentence,
+    ...(outputs.length > 0 ? [] : ['`anwansi verify --output FOLDER` checks yours.']),
+  ];
+}
+
+/** Paths of each kind that are printed; the JSON document has all. */
+const shownPathCountMax = 10;
+
+function copyLines({ name, proved, missing, changed, foreign }: ComparedCopy): readonly string[] {
+  const listed = (what: string, paths: readonly string[]): readonly string[] => {
+    const more = paths.length - shownPathCountMax;
+    const shown = paths.slice(0, shownPathCountMax).map((path) => `${what}: ${oneLine(path)}`);
+    return more > 0 ? [...shown, `${what}: ${more} more, which --json lists`] : shown;
+  };
+  const [first] = proved.keys();
+  const which = proved.size === 1 ? `1 file, ${oneLine(first!)}, is` : `${proved.size} files are`;
+  const faults = [
+    ...listed('missing', missing),
+    ...listed('changed', changed),
+    ...listed('not of the job', foreign),
+  ];
+  return [
+    row('output', `${oneLine(name)}: ${which} as the job put out`),
+    ...faults.map((line) => row('', line)),
+  ];
 }
 
 /** Prints the audit of a state proof; returns the exit code. */

@@ -4,6 +4,8 @@ import { plainAssurance } from '../../../protocol/receipt/assurance.ts';
 import type { Audit } from '../../../protocol/receipt/audit.ts';
 import type { ProgramIdentity, Question } from '../../../protocol/receipt/question.ts';
 import { signerSentences } from '../../../protocol/receipt/signers.ts';
+import { summedFiles } from '../../program/kept-outputs.ts';
+import { hasFiles } from '../../program/output.ts';
 import { sqlQuestionOf } from '../../sql/question.ts';
 import { oneLine } from '../../text.ts';
 import { commandRows } from '../../wasi/rows.ts';
@@ -82,6 +84,16 @@ function inputRow(
   const details = root === null ? [] : [list, ...(comparison === 'same' ? notes.map(oneLine) : [])];
   const doubtful = comparison === null ? root !== null : comparison !== 'same';
   return { name: 'input', text, details, doubtful };
+}
+
+/** What a result proves that has only the hashes of its files; null for other results. */
+export function hashesSentence(program: Uint8Array, result: Uint8Array): string | null {
+  const count = hasFiles(program) ? summedFiles(result)?.length : undefined;
+  if (count === undefined) return null;
+  return (
+    `The result has the SHA-256 of ${count} files, not the files. ` +
+    'It proves what they contain, not that anybody still has them.'
+  );
 }
 
 /** A chain time, which a forged file can put beyond all dates. */

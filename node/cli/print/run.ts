@@ -21,6 +21,7 @@ import {
 /** What is shown of a result, and what `--json` says of it beside the usual fields. */
 export type Present = (
   result: Uint8Array,
+  job: Pick<FinishedJob, 'audit' | 'node' | 'url'> | null,
 ) => Promise<{ readonly shown: Uint8Array; readonly fields?: Readonly<Record<string, unknown>> }>;
 
 type RunFiles = {
@@ -86,7 +87,7 @@ export async function tellRun(
     if (output.json) output.result(data(null), '');
     throw unrenderableJob(job.fold, terms, job.foldReason);
   }
-  const { shown, fields } = (await present?.(result)) ?? { shown: result };
+  const { shown, fields } = (await present?.(result, job)) ?? { shown: result };
   const unwritten =
     outFile === null ? null : await failureOf(writeTarget(outFile, shown), elsewhere);
   const file = unwritten === null ? outFile : null;

@@ -66,6 +66,28 @@ export async function shownReading<T>(
   }
 }
 
+/** Shows how many of some files are done, once that takes long. */
+export function shownCount(
+  state: string,
+  total: number,
+  output: Pick<Output, 'progress'>,
+): { readonly done: (count: number) => void; readonly end: () => void } {
+  const startedAt = performance.now();
+  const progress = output.progress();
+  const nothing = { lanes: [], bound: null, guess: null, awaited: null };
+  const done = (count: number): void => {
+    const elapsedMs = performance.now() - startedAt;
+    if (elapsedMs < shortWorkMs) return;
+    progress.show({
+      state,
+      elapsedMs,
+      subtasks: { done: count, total, name: 'files' },
+      ...nothing,
+    });
+  };
+  return { done, end: progress.end };
+}
+
 export type Execution = {
   readonly items: number;
   /** 0 for generated items. */

@@ -23,7 +23,7 @@ import { CliError, usageError } from '../frame/error.ts';
 import type { execOptions } from './exec-options.ts';
 import { type ReadJob, runAgain } from './failed-item.ts';
 import { type JobNetworks, runJobCommand } from './job-command.ts';
-import { outputOptions } from './result-folder.ts';
+import { outputOptions } from './result-files.ts';
 
 type ExecValues = Values<object, typeof execOptions> & {
   readonly module: string;
@@ -53,7 +53,7 @@ export async function runCommandJob(
         );
   const files = data?.files ?? (await findFiles(paths, { mayBeEmpty: isEach }));
   if (isEach && setting.combine === 'files') checkNamesDiffer(files, '--each');
-  const { values: outputs, ...shown } = await outputOptions(program.bytes, values);
+  const { values: outputs, ...made } = await outputOptions(program, values, context);
   const input = filesInput(files);
   const work = async () => {
     context.output.note(
@@ -62,10 +62,10 @@ export async function runCommandJob(
         : `${setting.name} runs once per file, and sees no other`,
     );
     const named = { program: values.module, input: paths, params: undefined };
-    return { program, parameters, input, data, isLawful: true, named, ...shown };
+    return { parameters, input, data, isLawful: true, named, ...made };
   };
   return runJobCommand(context, { ...values, ...outputs }, work, networks).catch(async (error) => {
-    throw await toldFailure(error, { program, parameters, input, data }, context);
+    throw await toldFailure(error, { program: made.program, parameters, input, data }, context);
   });
 }
 

@@ -53,11 +53,12 @@ export const execOptions = {
   ...jobOptions,
   subtasks: {
     ...jobOptions.subtasks,
-    describe: 'Number of subtasks. Default: one per item, at most 256; 64 for concat and files.',
+    describe: 'Number of subtasks. Default: one per item, at most 256; 64 or more for outputs.',
   },
   out: {
     ...jobOptions.out,
+    orStore: true,
     placeholder: 'PATH',
-    describe: 'File for the result; a folder for --combine files. Default: standard output.',
+    describe: 'File for the result; a folder or s3://PREFIX for files. Default: standard output.',
   },
 } as const;

@@ -7,6 +7,8 @@ import { buildProgram } from '../../authoring/build.ts';
 import { loadProgram } from '../../authoring/load-program.ts';
 import { openProject } from '../../authoring/project.ts';
 import { isFile, projectFile } from '../../authoring/project-folder.ts';
+import { readKeeper } from '../../outputs/keeper.ts';
+import { keptLike } from '../../outputs/link.ts';
 import { KitError } from '../../program/error.ts';
 import { readCommand, readShim } from '../../wasi/command.ts';
 import { linkedAgain } from '../../wasi/link.ts';
@@ -24,23 +26,28 @@ export async function programCopy(
   ran: Uint8Array,
   { resolvePath, output, signal }: Context,
 ): Promise<ProgramCopy> {
+  const keeper = await readKeeper();
+  const asRun = (bytes: Uint8Array): Uint8Array => keptLike(ran, bytes, keeper);
   const folder = resolvePath(name);
   if (programOrigin(ran) !== null && (await isFile(folder)))
-    return { name, bytes: linkedAgain(await readCommand(folder, name), ran, await readShim()) };
+    return {
+      name,
+      bytes: asRun(linkedAgain(await readCommand(folder, name), ran, await readShim())),
+    };
   if (!existsSync(join(folder, projectFile))) {
     const { bytes, bundled } = await loadProgram(name, resolvePath);
-    return { name, bytes: bundled && isSameExample(bytes, ran) ? ran : bytes };
+    return { name, bytes: bundled && isSameExample(bytes, ran) ? ran : asRun(bytes) };
   }
   const project = await openProject(folder);
   const kept = await loadProgram(project.target, resolvePath).catch(() => null);
-  const isKept = kept !== null && sameBytes(kept.bytes, ran);
+  const isKept = kept !== null && sameBytes(asRun(kept.bytes), ran);
   const module = { name: join(name, relative(folder, project.target)), bytes: ran };
   const unconfirmed = (why: string): ProgramCopy => {
     output.warn(`${why}: rely on that source only if you built ${module.name} yourself`);
     return module;
   };
   try {
-    const bytes = await buildProgram(project.recipe, { signal });
+    const bytes = asRun(await buildProgram(project.recipe, { signal }));
     if (isKept && compareProgram(ran, bytes).value === 'other-build')
       return unconfirmed(`this version builds other bytes from the source in ${name}`);
     return { name: `a new build of ${name}`, bytes };

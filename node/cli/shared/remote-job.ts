@@ -59,7 +59,7 @@ export async function remoteConnection(
   context.onExit(() => executor.close());
   return {
     ...{ gateway, executor, scratch, files, keys, trust, suite: nativeSuite },
-    ...{ signal, url: client.url, executed: null },
+    ...{ signal, node: client, url: client.url, executed: null },
   };
 }
 

@@ -2,15 +2,17 @@
 import { constants, lstatSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { access, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { setImmediate as pause } from 'node:timers/promises';
-import { sameBytes, utf8 } from '../../../protocol/brand.ts';
+import { valueBytesMax } from '../../../protocol/params.ts';
 import { makeFolder } from '../../folders.ts';
-import { listedFiles, programOutput, type ResultFile } from '../../program/output.ts';
-import { isMissing, systemReason } from '../../system-error.ts';
+import { deliver, type FileSink } from '../../outputs/fetch.ts';
+import { digestOf, isPlainPath, type OutputFile, outputFiles } from '../../outputs/files.ts';
+import { isMissing, systemCode, systemReason } from '../../system-error.ts';
 import { withoutControls } from '../../text.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 import { unwritable } from '../frame/options.ts';
-import type { Present } from '../print/run.ts';
+
+/** Whether a path is in a store. */
+export const isPrefix = (path: string | undefined): boolean => path?.startsWith('s3://') === true;
 
 /** Refuses a folder that cannot be written to or made, before the work starts. @throws CliError */
 export async function checkFolder(folder: string): Promise<void> {
@@ -28,8 +30,10 @@ export async function checkFolder(folder: string): Promise<void> {
   }
 }
 
-function unsafe(folder: string, reason: string, cause?: unknown): CliError {
-  const message = `the result cannot be written to ${folder}: ${withoutControls(reason)}`;
+/** @param reasons - One for each file that is not written. */
+export function unwritten(folder: string, reasons: readonly string[], cause?: unknown): CliError {
+  const more = reasons.length > 1 ? `; nor can ${reasons.length - 1} more of its files` : '';
+  const message = `the result cannot be written to ${folder}: ${withoutControls(reasons[0]!)}${more}`;
   const hint = 'The receipt holds it: `anwansi verify` with --out writes it to another folder.';
   return new CliError(
     { code: 'OUTPUT_UNWRITABLE', message, hint, exitCode: exitCodes.usage },
@@ -37,94 +41,103 @@ function unsafe(folder: string, reason: string, cause?: unknown): CliError {
   );
 }
 
-/** What Windows takes for a separator, a drive, a device, or another spelling of a name. */
-const windowsTraps = /[\\:]|[. ]$|^(con|prn|aux|nul|com\d|lpt\d)(\.|$)/i;
-
-function isPlainPath(path: string): boolean {
-  const isPlain = (name: string): boolean =>
-    !/^\.{0,2}$|\p{Cc}/u.test(name) && !(process.platform === 'win32' && windowsTraps.test(name));
-  return path.split('/').every(isPlain);
+/** @throws CliError OUTPUT_UNWRITABLE */
+export function filesFor(folder: string, result: Uint8Array): readonly OutputFile[] {
+  const files = outputFiles(result);
+  if (files !== null) return files;
+  throw unwritten(folder, ['it is not a listing of files with names in UTF-8']);
 }
-
-/** Files after which Ctrl+C is looked at. Small files are written several times faster in one go. */
-const filesAtOnce = 256;
 
 /**
  * No link below the folder is followed, and a file is replaced, not written through.
  * @param replaces - Whether a file with other content may be replaced.
- * @returns The number of files.
  * @throws CliError OUTPUT_UNWRITABLE
  */
-export async function writeFolder(
-  folder: string,
-  listing: Uint8Array,
-  replaces: boolean,
-): Promise<number> {
-  const files = listedFiles(listing);
-  if (files === null) throw unsafe(folder, 'it is not a listing of files with names in UTF-8');
-  const odd = files.find(({ path }) => !isPlainPath(path));
-  if (odd !== undefined) throw unsafe(folder, `it has the path ${JSON.stringify(odd.path)}`);
-  const made = new Set<string>();
+export async function folderSink(folder: string, replaces: boolean): Promise<FileSink> {
+  const entered = new Set<string>();
   const written = new Set<string>();
   const found = (path: string) => lstatSync(path, { bigint: true, throwIfNoEntry: false });
   const identity = (path: string): string => `${found(path)?.dev}:${found(path)?.ino}`;
-  const write = ({ path, bytes }: ResultFile): void => {
+  /** Makes the folders of a file. @returns Why it cannot lie there; null if it can. */
+  const enter = (place: string): string | null => {
+    if (!isPlainPath(place)) return `it has the path ${JSON.stringify(place)}`;
     let at = folder;
-    for (const name of path.split('/').slice(0, -1)) {
+    for (const name of place.split('/').slice(0, -1)) {
       at = join(at, name);
-      if (made.has(at)) continue;
+      if (entered.has(at)) continue;
       const there = found(at);
       if (there === undefined) mkdirSync(at);
-      else if (!there.isDirectory()) throw unsafe(folder, `${at} is a file or a link`);
-      made.add(at);
+      else if (!there.isDirectory()) return `${at} is a file or a link`;
+      entered.add(at);
     }
-    const file = join(folder, path);
+    return null;
+  };
+  const has = ({ place, digest }: OutputFile): boolean => {
+    const file = join(folder, place);
+    const there = enter(place) === null ? found(file) : undefined;
+    if (!there?.isFile() || there.size > valueBytesMax) return false;
+    if (digestOf(readFileSync(file)) !== digest) return false;
+    written.add(identity(file));
+    return true;
+  };
+  const write = ({ place }: OutputFile, bytes: Uint8Array): string | null => {
+    const refusal = enter(place);
+    if (refusal !== null) return refusal;
+    const file = join(folder, place);
     const there = found(file);
     if (there !== undefined) {
-      if (!there.isFile()) throw unsafe(folder, `${file} is a folder or a link`);
-      if (there.size === BigInt(bytes.length) && sameBytes(readFileSync(file), bytes))
-        return void written.add(identity(file));
+      if (!there.isFile()) return `${file} is a folder or a link`;
       // Some file systems take two spellings for one name.
-      if (written.has(identity(file))) throw unsafe(folder, `two of its files are ${file} here`);
-      if (!replaces) throw unsafe(folder, `${file} is there with other content, and is kept`);
+      if (written.has(identity(file))) return `two of its files are ${file} here`;
+      if (!replaces) return `${file} is there with other content, and is kept`;
       rmSync(file);
     }
     writeFileSync(file, bytes, { flag: 'wx' });
     written.add(identity(file));
+    return null;
   };
-  try {
-    await makeFolder(folder);
-    for (const [at, file] of files.entries()) {
-      if (at % filesAtOnce === 0) await pause();
-      write(file);
+  const fail = (cause: unknown): never => {
+    throw unwritten(folder, [(cause as Error).message], cause);
+  };
+  /** A full disk ends the work; one name that is refused does not. */
+  const tried = <T>(work: () => T, refused: (reason: string) => T): T => {
+    try {
+      return work();
+    } catch (error) {
+      const isOfOne = /^(ENAMETOOLONG|EINVAL|EILSEQ|EACCES|EPERM)$/.test(systemCode(error));
+      return isOfOne ? refused((error as Error).message) : fail(error);
     }
-  } catch (error) {
-    throw error instanceof CliError ? error : unsafe(folder, (error as Error).message, error);
-  }
-  return files.length;
+  };
+  await makeFolder(folder).catch(fail);
+  return {
+    width: 1,
+    has: async (file) =>
+      tried(
+        () => has(file),
+        () => false,
+      ),
+    write: async (file, bytes) => tried(() => write(file, bytes), String),
+  };
 }
 
-/** Each subtask costs a copy of the result so far, when they are folded from the left. */
-const growingSubtasks = 64;
-
-type OutValues = { readonly out: string | undefined; readonly subtasks: number | undefined };
+/** The file that gets a result which has only the hashes of its files. */
+const sumsName = 'SHA256SUMS';
 
 /**
- * The options of a job whose result may be files: then `present` writes them below `--out`.
+ * Writes what a receipt holds: the files of a listing, or else their hashes.
+ * @returns The number of files that are written.
  * @throws CliError OUTPUT_UNWRITABLE
  */
-export async function outputOptions(
-  program: Uint8Array,
-  { out, subtasks }: OutValues,
-): Promise<{ readonly values: OutValues; readonly present?: Present }> {
-  const kind = programOutput(program);
-  const values = { out, subtasks: subtasks ?? (kind === null ? undefined : growingSubtasks) };
-  if (kind !== 'files' || out === undefined) return { values };
-  await checkFolder(out);
-  const present: Present = async (result) => {
-    const files = await writeFolder(out, result, true);
-    const shown = utf8(`result ${files} ${files === 1 ? 'file' : 'files'} in ${out}\n`);
-    return { shown, fields: { result: { bytes: result.length, file: out, files } } };
-  };
-  return { values: { ...values, out: undefined }, present };
+export async function writeFolder(
+  folder: string,
+  result: Uint8Array,
+  replaces: boolean,
+): Promise<number> {
+  const named = filesFor(folder, result);
+  const files = named.some(({ bytes }) => bytes === null)
+    ? [{ path: sumsName, place: sumsName, digest: digestOf(result), bytes: result }]
+    : named;
+  const { refusals } = await deliver(files, await folderSink(folder, replaces), null);
+  if (refusals.length > 0) throw unwritten(folder, refusals);
+  return files.length;
 }

@@ -9,6 +9,7 @@ import { devTrust } from '../../../protocol/receipt/trust.ts';
 import { usualRules } from '../../../protocol/versions.ts';
 import type { Renewal } from '../../client/follow.ts';
 import { type Gateway, remoteGateway } from '../../client/gateway.ts';
+import type { Client } from '../../client/http.ts';
 import type { JobOptions, PreparedJob, Submitter } from '../../client/job.ts';
 import { type Auditor, finishJob, submitJob } from '../../client/run.ts';
 import { codeEntry } from '../../codes.ts';
@@ -45,19 +46,20 @@ export type EmbeddedJobOptions = {
 };
 
 /** A job that came to an end with a receipt. */
-export type FinishedJob = SettledReceipt & {
-  readonly prepared: PreparedJob;
-  readonly record: JobRecord;
-  readonly receipt: Uint8Array;
-  readonly genesis: Genesis;
-  readonly executedItems: number | null;
-  readonly timings: {
-    readonly networkMs: number;
-    readonly prepareMs: number;
-    readonly settleMs: number;
-    readonly receiptMs: number;
+export type FinishedJob = SettledReceipt &
+  Pick<JobConnection, 'node' | 'url'> & {
+    readonly prepared: PreparedJob;
+    readonly record: JobRecord;
+    readonly receipt: Uint8Array;
+    readonly genesis: Genesis;
+    readonly executedItems: number | null;
+    readonly timings: {
+      readonly networkMs: number;
+      readonly prepareMs: number;
+      readonly settleMs: number;
+      readonly receiptMs: number;
+    };
   };
-};
 
 /** Starts the embedded network; it is stopped and removed when the command ends. */
 export async function startNetwork(wish: EmbeddedJobOptions, context: Context): Promise<Embedded> {
@@ -86,6 +88,7 @@ export type JobConnection = Submitter &
     readonly scratch: string;
     /** Fires when the command is interrupted, or the embedded network has failed. */
     readonly signal: AbortSignal;
+    readonly node: Client;
     /** URL of the node; null for an embedded network, which ends with the command. */
     readonly url: string | null;
     /** Counts the executions of a job, on an embedded network. */
@@ -108,7 +111,7 @@ export async function embeddedConnection(
       throw new ClientError({ code: 'JOB_REFUSED', refusal: error.code });
     });
   return {
-    ...{ gateway: { ...gateway, submit }, executor, scratch, files, signal, url: null },
+    ...{ gateway: { ...gateway, submit }, executor, scratch, files, signal, node, url: null },
     ...{ keys: nativeKeys(devAccountSeed(0)), trust: devTrust, suite: nativeSuite },
     executed: countExecuted(nodes),
   };
@@ -132,7 +135,9 @@ export async function submitAndPrint(
   let prepareMs = 0;
   const submitter = { ...ground, executor: refusing(ground.executor, wish) };
   const input = wish.input && shownInput(wish.input, output);
-  const prepared = await submitJob({ ...wish, input }, submitter, ground.signal, (step) => {
+  const keepsOutputs = () => ground.node.keepsOutputs({ signal: ground.signal });
+  const asked = { ...wish, input, keepsOutputs };
+  const prepared = await submitJob(asked, submitter, ground.signal, (step) => {
     if (step.kind !== 'prepared' && step.kind !== 'submitting') return;
     const { id, items, signed, notes, reading, cutFault, measured } = step.prepared;
     if (step.kind === 'prepared') {
@@ -216,7 +221,8 @@ export async function finishAndPrint(
   const timings = { networkMs: 0, prepareMs, settleMs, receiptMs };
   const { genesis } = ground.gateway;
   const executedItems = executed?.(prepared.id).items ?? null;
-  return { ...audited, prepared, record, genesis, executedItems, timings };
+  const { node, url } = ground;
+  return { ...audited, prepared, record, genesis, executedItems, timings, node, url };
 }
 
 const cutRemedy =

@@ -128,7 +128,7 @@ export async function runSince(
   output.note(
     `receipts ${file}, verified on this machine; verify them again, offline: anwansi verify ${file} --trust ${run.trust}`,
   );
-  const { shown, fields } = (await request.present?.(result)) ?? { shown: result };
+  const { shown, fields } = (await request.present?.(result, null)) ?? { shown: result };
   const out = run.out ?? null;
   if (out !== null) await writeTarget(out, shown);
   const { loss, bound, condition } = audit.assurance!;

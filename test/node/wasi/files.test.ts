@@ -89,10 +89,20 @@ test('nothing outside of the folder changes', async () => {
   fs.linkSync(own, join(folder, 'hard'));
   const paths = ['../outside/own', own, 'a/../../outside/x', 'folder/own', 'file', 'dangling'];
   const odd = ['a//b', '.', 'a\u001b', 'x (9 bytes) <==\n'].map((path) => listing(path));
-  for (const bad of [...paths.map((path) => listing(path)), ...odd, listing('f', 'f/g')])
+  for (const bad of [...paths.map((path) => listing(path)), ...odd, listing('f', 'f')])
     await expect(writeFolder(folder, bad, true)).rejects.toMatchObject({
       code: 'OUTPUT_UNWRITABLE',
     });
   await writeFolder(folder, listing('hard'), true);
   expect([fs.readdirSync(outside), fs.readFileSync(own, 'utf8')]).toEqual([['own'], 'old']);
+});
+
+test('a file gives way to a folder of its name, and one bad name keeps no other file back', async () => {
+  const folder = join(root, 'both');
+  expect(await writeFolder(folder, listing('f', 'f/g', 'f~'), false)).toBe(3);
+  expect(fs.readdirSync(folder, { recursive: true }).sort()).toEqual(['f', 'f/g', 'f~', 'f~~']);
+  await expect(writeFolder(folder, listing('n'.repeat(300), 'z'), false)).rejects.toThrow(
+    'TOOLONG',
+  );
+  expect(fs.existsSync(join(folder, 'z'))).toBe(true);
 });

@@ -1,0 +1,72 @@
+/** Compares a reader's files with the outputs that a result proves. */
+import { createHash } from 'node:crypto';
+import { sep } from 'node:path';
+import type { Hex } from '../../protocol/brand.ts';
+import type { InputFile } from '../program/input.ts';
+import type { OutputFile } from './files.ts';
+
+export type HashedFile = { readonly file: InputFile; readonly digest: Hex };
+
+/** What a reader has named: the files below a folder or a prefix, or a single file. */
+export type OutputCopy = {
+  readonly name: string;
+  readonly isFolder: boolean;
+  readonly files: readonly HashedFile[];
+};
+
+export type OutputComparison = {
+  /** The reader's files that are outputs, by their places. */
+  readonly proved: ReadonlyMap<string, InputFile>;
+  /** Places of outputs that a folder lacks, and of those that have other content. */
+  readonly missing: readonly string[];
+  readonly changed: readonly string[];
+  /** Names of files that the job did not put out. */
+  readonly foreign: readonly string[];
+};
+
+export async function hashedFile(file: InputFile, signal?: AbortSignal): Promise<HashedFile> {
+  const hash = createHash('sha256');
+  for await (const piece of file.open(signal)) hash.update(piece);
+  return { file, digest: hash.digest('hex') as Hex };
+}
+
+/** Inputs leave these out, so a folder may have them beside the outputs. */
+export function isPassedOver(path: string): boolean {
+  return /(^|\/)\.|\.receipt(\/|$)/.test(path);
+}
+
+/** Outputs by their places, spelled as the names of files that are found. */
+export type OutputIndex = ReadonlyMap<string, OutputFile>;
+
+export function outputIndex(outputs: readonly OutputFile[]): OutputIndex {
+  const places = new Set(outputs.map(({ place }) => place));
+  // Two outputs that differ in their spelling alone stay two.
+  const nameOf = ({ place }: OutputFile): string =>
+    places.has(place.normalize('NFC')) ? place : place.normalize('NFC');
+  return new Map(outputs.map((one) => [nameOf(one), one]));
+}
+
+export function compareOutputs(
+  outputs: OutputIndex,
+  { isFolder, files }: OutputCopy,
+): OutputComparison {
+  const proved = new Map<string, InputFile>();
+  const [changed, foreign] = [new Set<string>(), new Set<string>()];
+  for (const { file, digest } of files) {
+    const name = isFolder ? file.name.normalize('NFC') : singleName({ file, digest }, outputs);
+    const output = outputs.get(name);
+    if (output?.digest === digest) proved.set(output.place, file);
+    else if (output !== undefined) changed.add(output.place);
+    else if (!isFolder || !isPassedOver(name)) foreign.add(name);
+  }
+  const places = isFolder ? [...outputs.values()].map(({ place }) => place) : [];
+  const missing = places.filter((place) => !proved.has(place) && !changed.has(place));
+  return { proved, missing, changed: [...changed], foreign: [...foreign] };
+}
+
+/** A single file is the output with which its path ends. Only if there is none may it be renamed. */
+function singleName({ file, digest }: HashedFile, outputs: OutputIndex): string {
+  const names = file.path.normalize('NFC').replaceAll(sep, '/').split('/');
+  const named = names.map((_, at) => names.slice(at).join('/')).find((end) => outputs.has(end));
+  return named ?? [...outputs].find(([, one]) => one.digest === digest)?.[0] ?? file.name;
+}

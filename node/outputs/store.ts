@@ -1,0 +1,66 @@
+/** Output files below a prefix of an object store, with the credentials of whoever runs the command. */
+import { buffer } from 'node:stream/consumers';
+import { valueBytesMax } from '../../protocol/params.ts';
+import type { InputFile } from '../program/input.ts';
+import { type ObjectStore, openStore, StoreError } from '../stores/client.ts';
+import { hashedFile, type OutputCopy } from './compare.ts';
+import { eachOf, type FileSink } from './fetch.ts';
+import { isPlainPath } from './files.ts';
+
+type StoreUser = {
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  readonly signal: AbortSignal;
+};
+
+/** Requests that are under way for a folder, or for a value. */
+const requestsAtOnce = 6;
+
+const asPrefix = (url: string): string => url.replace(/\/?$/, '/');
+
+/** One object, or those below a prefix by their names there. */
+async function storedFiles(store: ObjectStore, url: string, signal: AbortSignal) {
+  return (await store.list(url, signal)).map(
+    (object): InputFile => ({
+      path: object.url,
+      name: object.url.slice(object.url === url ? url.lastIndexOf('/') + 1 : asPrefix(url).length),
+      bytes: object.bytes,
+      open: () => store.read(object, signal),
+      slice: (start, end) =>
+        buffer(store.read(object, signal, { start, end: Math.min(end, object.bytes) })),
+    }),
+  );
+}
+
+/** Reads an object, or all below a prefix. @throws StoreError */
+export async function storedCopy(url: string, user: StoreUser): Promise<OutputCopy> {
+  const found = await storedFiles(await openStore(url, user), url, user.signal);
+  const files: OutputCopy['files'][number][] = [];
+  await eachOf([...found.entries()], requestsAtOnce, async ([at, file]) => {
+    files[at] = await hashedFile(file);
+  });
+  return { name: url, isFolder: found[0]!.path !== url, files };
+}
+
+/** Lists the prefix, so wrong credentials show before anything is written. @throws StoreError */
+export async function storeSink(url: string, user: StoreUser): Promise<FileSink> {
+  const prefix = asPrefix(url);
+  const store = await openStore(prefix, user);
+  const found = await storedFiles(store, prefix, user.signal).catch((error: unknown) => {
+    if (error instanceof StoreError && error.message.includes('no object lies there')) return [];
+    throw error;
+  });
+  const there = new Map(found.map((file) => [file.name, file]));
+  return {
+    width: requestsAtOnce,
+    has: async ({ place, digest }) => {
+      const file = there.get(place);
+      if (file === undefined || file.bytes! > valueBytesMax) return false;
+      return (await hashedFile(file)).digest === digest;
+    },
+    write: async ({ place }, bytes) => {
+      if (!isPlainPath(place)) return `it has the path ${JSON.stringify(place)}`;
+      await store.put(`${prefix}${place}`, bytes, user.signal);
+      return null;
+    },
+  };
+}

@@ -1,0 +1,83 @@
+/** The values and results of a program whose outputs seats keep (programs/outputs/keeper.c). */
+import { type Hex, hex, utf8 } from '../../protocol/brand.ts';
+import { subtaskItems } from '../../protocol/job/split.ts';
+import { subtaskCountMax } from '../../protocol/params.ts';
+import { utf8Text } from '../text.ts';
+import type { JobItems, Measured } from './measure.ts';
+import { programOutput } from './output.ts';
+
+/** A file by its SHA-256. Its path is a stranger's text. */
+export type SummedFile = { readonly path: string; readonly digest: Hex };
+
+/** A file of a value, and the item that made it. */
+export type KeptFile = SummedFile & { readonly item: number; readonly bytes: Uint8Array | null };
+
+/** Whether a value has the contents of its files, and not only their hashes. */
+export function isWholeValue(value: Uint8Array): boolean {
+  return value[0] !== 0;
+}
+
+/** The item, the size, the digest and the length of the path. */
+const headBytes = 4 + 4 + 32 + 4;
+
+/** The files of a value, as far as it is well formed. Only a result proves them. */
+export function* keptFiles(value: Uint8Array): Generator<KeptFile, void, undefined> {
+  const view = new DataView(value.buffer, value.byteOffset, value.length);
+  const isWhole = isWholeValue(value);
+  for (let at = 1; at + headBytes <= value.length; ) {
+    const start = at + headBytes + view.getUint32(at + 40, true);
+    const end = start + (isWhole ? view.getUint32(at + 4, true) : 0);
+    const path = utf8Text(value.subarray(at + headBytes, start));
+    if (end > value.length) return;
+    const [item, digest] = [view.getUint32(at, true), hex(value.subarray(at + 8, at + 40))];
+    if (path !== null)
+      yield { item, path, digest, bytes: isWhole ? value.subarray(start, end) : null };
+    at = end;
+  }
+}
+
+/** The files of a result that has lines as `sha256sum` prints them; null for other results. */
+export function summedFiles(result: Uint8Array): SummedFile[] | null {
+  if (result[0] === 0x3d || result.at(-1) !== 0x0a) return null;
+  const files: SummedFile[] = [];
+  for (const line of utf8Text(result)?.slice(0, -1).split('\n') ?? ['']) {
+    if (!/^[0-9a-f]{64} {2}./s.test(line)) return null;
+    files.push({ digest: line.slice(0, 64) as Hex, path: line.slice(66) });
+  }
+  return files;
+}
+
+/** Bytes of such a result. */
+export function summedBytes(paths: readonly string[]): number {
+  return paths.reduce((sum, path) => sum + 67 + utf8(path).length, 0);
+}
+
+/** Each subtask costs a copy of the result so far, when they are folded from the left. */
+export const growingSubtasks = 64;
+/** Expected bytes of a subtask with several items: beyond four times as many its files are lost. */
+const subtaskBytesMax = 4 * 1024 * 1024;
+
+/** As few subtasks as have room for their outputs; null for a program whose outputs are not kept. */
+export function keptSubtasks(
+  program: Uint8Array,
+  { count, size }: Pick<JobItems, 'count' | 'size'>,
+  { items: tried }: Pick<Measured, 'items'>,
+): number | null {
+  if (size === undefined || programOutput(program) !== 'kept') return null;
+  const made = tried.map(({ valueBytes = 0 }) => valueBytes);
+  const read = tried.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0);
+  // The items that were not tried may be the ones that put out much.
+  const factor = Math.max(1, made.reduce((sum, bytes) => sum + bytes, 0) / Math.max(read, 1));
+  const usual = made.toSorted((a, b) => a - b)[(made.length - 1) >> 1] ?? 0;
+  const before = new Float64Array(count + 1);
+  for (let at = 0; at < count; at++)
+    before[at + 1] = before[at]! + Math.max(usual, factor * size(at));
+  const hasRoom = (subtasks: number): boolean =>
+    Array.from({ length: subtasks }, (_, at) => subtaskItems(count, subtasks, at)).every(
+      ({ first, end }) => end === first + 1 || before[end]! - before[first]! <= subtaskBytesMax,
+    );
+  const most = Math.min(count, subtaskCountMax);
+  let subtasks = growingSubtasks;
+  while (subtasks < most && !hasRoom(subtasks)) subtasks *= 2;
+  return Math.min(subtasks, most);
+}

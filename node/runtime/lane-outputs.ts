@@ -1,0 +1,31 @@
+/** What a lane keeps of the values of its subtasks, for a program whose outputs seats keep. */
+import { readFile } from 'node:fs/promises';
+import { valueBytesMax } from '../../protocol/params.ts';
+import { isWholeValue } from '../program/kept-outputs.ts';
+import { programOutput } from '../program/output.ts';
+import type { KeptOutputs } from '../storage/kept-outputs.ts';
+
+/** Takes the values of a lane's subtasks in order; false once there is no room for them. */
+export type TakeOutput = (valueHash: Uint8Array, value: Uint8Array) => Promise<boolean>;
+
+/**
+ * A lane whose files fit into its own value keeps nothing: the receipt has them.
+ * @returns Null for a program whose outputs are not kept.
+ */
+export async function laneOutputs(
+  programPath: string,
+  job: Uint8Array,
+  kept: Pick<KeptOutputs, 'put'>,
+): Promise<TakeOutput | null> {
+  if (programOutput(await readFile(programPath)) !== 'kept') return null;
+  const held: (readonly [valueHash: Uint8Array, value: Uint8Array])[] = [];
+  let bytes = 0;
+  return async (valueHash, value) => {
+    if (value.length === 0) return true;
+    held.push([valueHash, value]);
+    bytes += isWholeValue(value) ? value.length : Infinity;
+    if (bytes <= valueBytesMax) return true;
+    for (const one of held.splice(0)) if (!(await kept.put(job, ...one))) return false;
+    return true;
+  };
+}

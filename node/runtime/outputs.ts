@@ -1,0 +1,145 @@
+import { mark } from '../../protocol/assert.ts';
+import { type Hex, sameBytes, unhex } from '../../protocol/brand.ts';
+import { recordCodec } from '../../protocol/ledger/jobs/record.ts';
+import { StateCursor } from '../../protocol/ledger/state.ts';
+import { recent } from '../../protocol/lru.ts';
+import {
+  type Cid,
+  cidCodec,
+  cidDigest,
+  isCid,
+  listCodec,
+  rawCid,
+  rawCodec,
+} from '../../protocol/merkle/cid.ts';
+import { digestBytes, valueBytesMax } from '../../protocol/params.ts';
+import { nativeSha256 } from '../crypto.ts';
+import { blobRequestCodec, decodeBlobAnswer } from '../network/blob-codec.ts';
+import { fetchBlob } from '../network/blob-fetch.ts';
+import type { Network } from '../ports.ts';
+import type { Blobs } from '../storage/blobs.ts';
+import { readEnded } from '../storage/jobs.ts';
+import { outputKey, outputTag } from '../storage/kept-outputs.ts';
+import type { Parts } from './resources.ts';
+
+type OutputParts = Pick<Parts, 'outputs' | 'blobs' | 'store' | 'stored' | 'network'>;
+
+/** Whether a job is ordered and has not ended, by the chain on the disk. */
+export function isOpenJob({ stored }: Pick<Parts, 'stored'>, job: Hex): boolean {
+  return stored !== null && new StateCursor(stored.chain.map).job(unhex(job)!)?.ended === null;
+}
+
+/** The blob of a value, once its job is settled: before that another seat could copy it. */
+async function settledBlob(parts: OutputParts, key: Uint8Array): Promise<Uint8Array | null> {
+  const found = parts.outputs.find(key);
+  if (found === null) return null;
+  const [job, { stored }] = [unhex(found.job)!, parts];
+  const end = await readEnded(parts.store, job);
+  const record =
+    end === null
+      ? stored && new StateCursor(stored.chain.map).job(job)
+      : recordCodec.decode(end.record);
+  return record?.state === 'settled' && (await parts.blobs.has(found.cid)) ? found.cid : null;
+}
+
+/** The key that every node answers which keeps outputs. */
+const probeKey = outputKey(new Uint8Array(digestBytes), new Uint8Array(digestBytes));
+
+/**
+ * The blobs as peers get them. A raw content id has no manifest, so that request is free to ask for
+ * the blob of a value, and older nodes answer that they have none.
+ * @see spec/protocol/outputs.md O6, O7
+ */
+export function servedBlobs(parts: OutputParts): Blobs {
+  const manifest: Blobs['manifest'] = async (cid) => {
+    if (!isCid(cid) || cidCodec(cid) !== rawCodec) return parts.blobs.manifest(cid);
+    const isProbe = sameBytes(cidDigest(cid), probeKey);
+    mark(isProbe ? 'O7' : 'O6');
+    return isProbe ? cid : settledBlob(parts, cidDigest(cid));
+  };
+  return { ...parts.blobs, manifest };
+}
+
+/** Milliseconds for a peer's answer to whether it has a value, and for the value. */
+const answerMsMax = 5_000;
+const valueMsMax = 45_000;
+/** Peers whose failure is remembered. */
+const failedCountMax = 256;
+
+export type NodeOutputs = {
+  /** The value of a subtask of a settled job, from whoever has it; null if nobody gives it. */
+  readonly value: (
+    job: Uint8Array,
+    valueHash: Uint8Array,
+    signal: AbortSignal,
+  ) => Promise<Uint8Array | null>;
+  /** False if a peer is too old to keep outputs. */
+  readonly areKept: (signal: AbortSignal) => Promise<boolean>;
+};
+
+export function nodeOutputs(parts: OutputParts): NodeOutputs {
+  const { network, blobs } = parts;
+  const failed = recent<boolean>(failedCountMax);
+  const ask = (peer: string, key: Uint8Array, signal: AbortSignal) => {
+    const body = blobRequestCodec.encode({ kind: 'manifest', cid: rawCid(key) });
+    const either = AbortSignal.any([signal, AbortSignal.timeout(answerMsMax)]);
+    return network.request(peer, 'blob', body, either).then(decodeBlobAnswer, () => null);
+  };
+  /** The peers that name a blob, as they answer; those that have failed before come last. */
+  async function* holders(key: Uint8Array, signal: AbortSignal) {
+    const named = async (peer: string) => ({ peer, answer: await ask(peer, key, signal) });
+    const asked = new Map(network.peers().map((peer) => [peer, named(peer)]));
+    const doubted: (readonly [peer: string, cid: Cid])[] = [];
+    while (asked.size > 0) {
+      const { peer, answer } = await Promise.race(asked.values());
+      asked.delete(peer);
+      const cid = answer?.kind === 'piece' ? answer.bytes : null;
+      if (cid === null || !isCid(cid) || cidCodec(cid) === listCodec) continue;
+      if (failed.get(peer) === true) doubted.push([peer, cid]);
+      else yield [peer, cid] as const;
+    }
+    yield* doubted;
+  }
+  const value: NodeOutputs['value'] = async (job, valueHash, signal) => {
+    const key = outputKey(job, valueHash);
+    const checked = (blob: Uint8Array | null): Uint8Array | null => {
+      const bytes = blob?.subarray(outputTag.length);
+      return bytes !== undefined && sameBytes(nativeSha256(bytes), valueHash) ? bytes : null;
+    };
+    const own = await settledBlob(parts, key);
+    const here = own && checked(await blobs.read(own).catch(() => null));
+    if (here !== null) return here;
+    for await (const [peer, cid] of holders(key, signal)) {
+      const bytes = checked(await blobFrom(network, peer, cid, signal));
+      if (bytes === null && signal.aborted) return null;
+      failed.set(peer, bytes === null);
+      if (bytes !== null) return bytes;
+    }
+    return null;
+  };
+  const areKept: NodeOutputs['areKept'] = async (signal) => {
+    const answers = await Promise.all(network.peers().map((peer) => ask(peer, probeKey, signal)));
+    return answers.every((answer) => answer?.kind !== 'absent');
+  };
+  return { value, areKept };
+}
+
+/** A blob of one peer, which only passes through this node; null if the peer does not give it. */
+async function blobFrom(
+  network: Network,
+  peer: string,
+  cid: Cid,
+  signal: AbortSignal,
+): Promise<Uint8Array | null> {
+  let blob: Uint8Array | null = null;
+  const lied = new AbortController();
+  const putAs: Blobs['putAs'] = async (_, bytes) => {
+    blob = bytes;
+  };
+  await fetchBlob({
+    ...{ network, cid, store: { has: async () => false, putAs }, peers: () => [peer] },
+    ...{ bytesMax: outputTag.length + valueBytesMax, absentMsMax: 0, blame: () => lied.abort() },
+    signal: AbortSignal.any([signal, lied.signal, AbortSignal.timeout(valueMsMax)]),
+  }).catch(() => undefined);
+  return blob;
+}

@@ -1,0 +1,139 @@
+/**
+ * Keeps the values of subtasks that hold a job's output files, until its submitter has fetched them.
+ *
+ * Each is a pinned blob. A file for each job lists their keys and content ids, so that they are pinned
+ * again after a restart.
+ */
+import { appendFile, readdir, readFile, rm, stat, truncate } from 'node:fs/promises';
+import { join } from 'node:path';
+import { mark } from '../../protocol/assert.ts';
+import { concatBytes, type Hex, hex, utf8 } from '../../protocol/brand.ts';
+import { isCid } from '../../protocol/merkle/cid.ts';
+import { cidBytes, digestBytes } from '../../protocol/params.ts';
+import { nativeSha256 } from '../crypto.ts';
+import { makeFolder } from '../folders.ts';
+import type { Blobs } from './blobs.ts';
+
+/** Milliseconds for which the outputs of a job are kept, if no other job needs their room. */
+export const keptMsMax = 7 * 24 * 3_600_000;
+/** Bytes that a value counts at least, as a file takes on a disk. */
+const countedBytesMin = 4_096;
+const recordBytes = digestBytes + cidBytes + 4;
+
+/** Begins each blob. A lane's leaves have the hashes of its values, which thus name no blob. */
+export const outputTag: Uint8Array = utf8('anwansi output 1');
+
+/** The name of a value, by its SHA-256. */
+export function outputKey(job: Uint8Array, valueHash: Uint8Array): Uint8Array {
+  return nativeSha256(concatBytes(outputTag, job, valueHash));
+}
+
+export type KeptOutputs = {
+  /** Keeps a value; false if there is no room for it. */
+  readonly put: (job: Uint8Array, valueHash: Uint8Array, value: Uint8Array) => Promise<boolean>;
+  readonly find: (key: Uint8Array) => { readonly job: Hex; readonly cid: Uint8Array } | null;
+  /** Gives up the outputs of these jobs, and all that are too old. */
+  readonly prune: (jobs?: readonly Hex[]) => Promise<void>;
+};
+
+export type KeptOutputsOptions = {
+  /** Created with the first value. */
+  readonly directory: string;
+  readonly blobs: Pick<Blobs, 'put' | 'pin' | 'release'>;
+  /** Of all values together. */
+  readonly bytesMax: number;
+  /** The outputs of a job that has not ended make room for no others. */
+  readonly isOpen: (job: Hex) => boolean;
+  /** Milliseconds since 1970. */
+  readonly now?: () => number;
+};
+
+type JobOutputs = { readonly keys: Hex[]; bytes: number; writtenMs: number };
+
+/** @see spec/protocol/outputs.md O4, O5 */
+export async function openKeptOutputs(options: KeptOutputsOptions): Promise<KeptOutputs> {
+  const { directory, blobs, bytesMax, isOpen, now = Date.now } = options;
+  const jobs = new Map<Hex, JobOutputs>();
+  const values = new Map<Hex, { readonly job: Hex; readonly cid: Uint8Array }>();
+  let total = 0;
+
+  const add = (job: Hex, key: Hex, cid: Uint8Array, bytes: number, writtenMs: number): void => {
+    if (values.has(key)) return;
+    const own = jobs.get(job) ?? { keys: [], bytes: 0, writtenMs };
+    jobs.set(job, own);
+    own.keys.push(key);
+    own.bytes += bytes;
+    own.writtenMs = writtenMs;
+    total += bytes;
+    values.set(key, { job, cid });
+    blobs.pin(cid);
+  };
+  const drop = (job: Hex): Promise<void> => {
+    for (const key of jobs.get(job)?.keys ?? []) {
+      blobs.release(values.get(key)!.cid);
+      values.delete(key);
+    }
+    total -= jobs.get(job)?.bytes ?? 0;
+    jobs.delete(job);
+    return rm(join(directory, job), { force: true }).catch(() => undefined);
+  };
+  /** The jobs that have ended, the oldest first. */
+  const ended = (): (readonly [Hex, JobOutputs])[] =>
+    [...jobs].filter(([job]) => !isOpen(job)).sort(([, a], [, b]) => a.writtenMs - b.writtenMs);
+  /** Drops nothing unless that makes the room. */
+  const makeRoom = (bytes: number, own: Hex | null): boolean => {
+    if (total + bytes <= bytesMax) return true;
+    mark('O5');
+    const others = ended().filter(([job]) => job !== own);
+    if (others.reduce((left, [, one]) => left - one.bytes, total) + bytes > bytesMax) return false;
+    for (const [job] of others) if (total + bytes > bytesMax) void drop(job);
+    return true;
+  };
+  const prune: KeptOutputs['prune'] = async (named = []) => {
+    const old = [...jobs].filter(([job, one]) => now() - one.writtenMs > keptMsMax && !isOpen(job));
+    for (const job of [...named, ...old.map(([job]) => job)]) if (jobs.has(job)) await drop(job);
+  };
+
+  for (const name of await readdir(directory).catch(() => [])) {
+    if (!/^[0-9a-f]{64}$/.test(name)) continue;
+    const path = join(directory, name);
+    try {
+      const [bytes, { mtimeMs }] = [await readFile(path), await stat(path)];
+      const whole = bytes.length - (bytes.length % recordBytes);
+      if (whole < bytes.length) await truncate(path, whole);
+      for (let at = 0; at < whole; at += recordBytes) {
+        const key = hex(bytes.subarray(at, at + digestBytes));
+        const cid = bytes.subarray(at + digestBytes, at + digestBytes + cidBytes);
+        const counted = bytes.readUint32BE(at + recordBytes - 4);
+        if (isCid(cid)) add(name as Hex, key, cid, counted, mtimeMs);
+      }
+    } catch {
+      // Other seats have these outputs too.
+    }
+  }
+  makeRoom(0, null);
+
+  const put: KeptOutputs['put'] = async (id, valueHash, value) => {
+    const [job, key] = [hex(id), outputKey(id, valueHash)];
+    const bytes = Math.max(countedBytesMin, outputTag.length + value.length);
+    if (values.has(hex(key))) return true;
+    if (!makeRoom(bytes, job)) return false;
+    mark('O4');
+    // Other lanes write meanwhile.
+    total += bytes;
+    try {
+      const cid = await blobs.put(concatBytes(outputTag, value));
+      add(job, hex(key), cid, bytes, now());
+      const size = Buffer.alloc(4);
+      size.writeUint32BE(bytes);
+      await makeFolder(directory, 0o700);
+      await appendFile(join(directory, job), concatBytes(key, cid, size), { mode: 0o600 });
+      return true;
+    } catch {
+      return false;
+    } finally {
+      total -= bytes;
+    }
+  };
+  return { put, find: (key) => values.get(hex(key)) ?? null, prune };
+}
