@@ -1,5 +1,7 @@
+/** A node's part in outputs that seats keep: who gets them, and how they are fetched. */
 import { mark } from '../../protocol/assert.ts';
-import { type Hex, sameBytes, unhex } from '../../protocol/brand.ts';
+import { sameBytes, unhex } from '../../protocol/brand.ts';
+import type { ChainState } from '../../protocol/ledger/chain.ts';
 import { recordCodec } from '../../protocol/ledger/jobs/record.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { recent } from '../../protocol/lru.ts';
@@ -16,18 +18,18 @@ import { digestBytes, valueBytesMax } from '../../protocol/params.ts';
 import { nativeSha256 } from '../crypto.ts';
 import { blobRequestCodec, decodeBlobAnswer } from '../network/blob-codec.ts';
 import { fetchBlob } from '../network/blob-fetch.ts';
-import type { Network } from '../ports.ts';
+import type { Network, Store } from '../ports.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import { readEnded } from '../storage/jobs.ts';
-import { outputKey, outputTag } from '../storage/kept-outputs.ts';
-import type { Parts } from './resources.ts';
+import { type KeptOutputs, outputKey, outputTag } from '../storage/kept-outputs.ts';
 
-type OutputParts = Pick<Parts, 'outputs' | 'blobs' | 'store' | 'stored' | 'network'>;
-
-/** Whether a job is ordered and has not ended, by the chain on the disk. */
-export function isOpenJob({ stored }: Pick<Parts, 'stored'>, job: Hex): boolean {
-  return stored !== null && new StateCursor(stored.chain.map).job(unhex(job)!)?.ended === null;
-}
+type OutputParts = {
+  readonly outputs: KeptOutputs;
+  readonly blobs: Blobs;
+  readonly store: Store;
+  readonly stored: { readonly chain: ChainState } | null;
+  readonly network: Network;
+};
 
 /** The blob of a value, once its job is settled: before that another seat could copy it. */
 async function settledBlob(parts: OutputParts, key: Uint8Array): Promise<Uint8Array | null> {

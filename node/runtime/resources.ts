@@ -1,13 +1,14 @@
 /** Opens what a node is made of before it runs: store, blobs, network. */
 
 import { join } from 'node:path';
-import { hex } from '../../protocol/brand.ts';
+import { type Hex, hex, unhex } from '../../protocol/brand.ts';
 import type { Certificate } from '../../protocol/consensus/message.ts';
 import type { SeatKeys } from '../../protocol/crypto/suite.ts';
 import type { SignedJob } from '../../protocol/job/job.ts';
 import { type ChainState, type LedgerRules, ledgerRules } from '../../protocol/ledger/chain.ts';
 import type { Genesis } from '../../protocol/ledger/genesis.ts';
 import { contractsOf } from '../../protocol/ledger/pricing.ts';
+import { StateCursor } from '../../protocol/ledger/state.ts';
 import { recent } from '../../protocol/lru.ts';
 import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
 import { programBytesMax } from '../../protocol/params.ts';
@@ -30,7 +31,6 @@ import { type JobPlaces, jobPlaces } from './job-places.ts';
 import { createMachineIndex, type MachineIndex } from './machine-index.ts';
 import { type KeptPrograms, keepPrograms } from './machine-programs.ts';
 import type { NodeEvent, NodeFailure, UnknownVote } from './node-interface.ts';
-import { isOpenJob } from './outputs.ts';
 import { createTransactionBook, type TransactionTracker } from './transactions.ts';
 
 /** Maximum number of jobs whose first sender is remembered. */
@@ -262,4 +262,9 @@ function peersFrom(network: Parts['network'], first: string | null): readonly st
   return first !== null && all.includes(first)
     ? [first, ...all.filter((peer) => peer !== first)]
     : all;
+}
+
+/** Whether a job is ordered and has not ended, by the chain on the disk. */
+function isOpenJob({ stored }: Pick<Parts, 'stored'>, job: Hex): boolean {
+  return stored !== null && new StateCursor(stored.chain.map).job(unhex(job)!)?.ended === null;
 }
