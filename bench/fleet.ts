@@ -271,7 +271,7 @@ async function seatShare(effort: Effort): Promise<readonly Row[]> {
     const hint = await blobs.putList(await Promise.all(pages.map((page) => blobs.put(page))));
     const known = async () => ({ places: hint, isOrigin: true });
     const places = {
-      jobs: { known, keep: async () => undefined } as unknown as JobPlaces,
+      jobs: { known, keep: async () => undefined, hasFailed: () => false } as unknown as JobPlaces,
       stores: (await readWorkerSettings(nats.fileOf('a'))).stores,
     };
     const root = cidDigest((await blobs.putList(items.map(({ cid }) => cid))) as Cid);
