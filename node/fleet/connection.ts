@@ -45,9 +45,12 @@ const retryMs = { min: 100, max: 2_000 };
 
 /** @throws FleetError `FLEET_DENIED`, `FLEET_UNREACHABLE` */
 export async function dial({ url, user, password, ca }: FleetLogin): Promise<NatsConnection> {
+  const { host, hostname } = new URL(url);
+  // The client passes on no IP address, and Node would check the certificate against `localhost`.
+  const tls = { host: hostname.replace(/^\[|\]$/g, ''), ...(ca === null ? {} : { ca }) };
   try {
     return await connect({
-      ...{ servers: new URL(url).host, user, pass: password, tls: ca === null ? {} : { ca } },
+      ...{ servers: host, user, pass: password, tls },
       ...{ inboxPrefix: `inbox.${user}`, name: user, timeout: requestMs, pingInterval: pingMs },
       ...{ reconnect: false, ignoreClusterUpdates: true, noAsyncTraces: true },
     });

@@ -282,8 +282,7 @@ const isInstance = (text: string | undefined): boolean => /^[\w-]{1,63}$/.test(t
 async function createStream(nats: NatsConnection, leaseMs: number): Promise<JetStreamManager> {
   if ((await askStatus(nats, leaseMs)) !== null)
     throw new FleetError('FLEET_IN_USE', 'another node uses this server: a fleet serves one seat');
-  // The two packages have the type of a connection from two releases of their common core.
-  const api = await jetstreamManager(nats as never, { timeout: requestMs });
+  const api = await jetstreamManager(nats, { timeout: requestMs });
   await api.streams.delete(streamName).catch(() => false);
   await api.streams.add({
     ...{ name: streamName, subjects: ['task.*'] },

@@ -411,6 +411,8 @@ describe.skipIf(lacksNats)('a fleet', () => {
       const login = await scene.loginOf('a');
       await expect(dial({ ...login, user: 'b' })).rejects.toMatchObject({ code: 'FLEET_DENIED' });
       await expect(dial({ ...login, ca: null })).rejects.toThrow(/self-signed certificate/);
+      const url = login.url.replace('127.0.0.1', 'localhost');
+      await expect(dial({ ...login, url })).rejects.toThrow(/does not match/);
     });
 
     test.each(['rewriter', 'costTable', 'messages'])(
