@@ -1,9 +1,10 @@
 /** The commands `fleet init`, `fleet add`, `fleet status` and `worker start`. */
 import { availableParallelism } from 'node:os';
 import type { FleetStatus } from '../../fleet/messages.ts';
+import { OperatorError } from '../../operator/error.ts';
 import { plainText, shellWord } from '../../text.ts';
 import { defineCommand } from '../frame/command.ts';
-import { usageError } from '../frame/error.ts';
+import { CliError, exitCodes, usageError } from '../frame/error.ts';
 import { table } from '../frame/output.ts';
 import { dataDirectory, dataDirOption } from '../shared/connect.ts';
 import { orphaned } from './node-start.ts';
@@ -16,6 +17,16 @@ const dir = {
   placeholder: 'DIR',
   describe: 'Folder of the fleet. Default: fleet.',
 } as const;
+
+/** The usual hint for an unusable folder names --data-dir, which these commands lack. */
+function withHint(hint: string): (error: unknown) => never {
+  return (cause) => {
+    if (!(cause instanceof OperatorError) || cause.detail.code !== 'DIRECTORY_UNUSABLE')
+      throw cause;
+    const { detail, message } = cause;
+    throw new CliError({ code: detail.code, message, hint, exitCode: exitCodes.usage }, { cause });
+  };
+}
 
 const fleetInit = defineCommand({
   name: 'fleet init',
@@ -47,7 +58,9 @@ const fleetInit = defineCommand({
         'Name the machine of the NATS server as the others reach it, and its port with --port.',
       );
     const directory = values.dir ?? resolvePath('fleet');
-    const settings = await createFleet(directory, host, values.port);
+    const settings = await createFleet(directory, host, values.port).catch(
+      withHint('Correct what the message names, or choose another folder with --dir.'),
+    );
     const place = values.dir === undefined ? '' : ` --dir ${shellWord(directory)}`;
     output.note(`made ${directory}`);
     output.note(`add workers: anwansi fleet add NAME${place}`);
@@ -69,7 +82,11 @@ const fleetAdd = defineCommand({
     const fault = workerNameFault(name);
     if (fault !== null) throw usageError(`name of the worker: ${fault}`, 'Choose another name.');
     const directory = given ?? resolvePath('fleet');
-    const file = await addWorker(directory, name);
+    const file = await addWorker(directory, name).catch(
+      withHint(
+        'Correct what the message names. A name is free once its file and its line in users.conf are gone.',
+      ),
+    );
     const reload = `nats-server --signal reload=${shellWord(`${directory}/nats.pid`)}`;
     output.note(`if the server runs, let it read its users again: ${reload}`);
     output.note(
