@@ -27,14 +27,12 @@ closeInheritedFiles();
 const programCountMax = 8;
 /** Paths that are remembered: some for each program and embedded node. */
 const pathCountMax = 1_024;
-/** Minimum interval between two progress messages to the parent, in ms. */
-const stepIntervalMs = 5;
 
 /** Open programs by their hash: a client and each embedded node have a file of their own. */
 const programs = recent<OpenedProgram>(programCountMax);
 /** Hashes by path. A path always has the same program. */
 const digests = recent<string>(pathCountMax);
-let lastStepMs = 0;
+let [lastStepMs, stepIntervalMs] = [0, 5];
 
 const unreadable = (reason: string): HostFailure => new HostFailure('killed', reason);
 
@@ -176,7 +174,7 @@ process.on('message', (message: ParentMessage) => {
     step();
     return;
   }
-  lastStepMs = performance.now();
+  [lastStepMs, stepIntervalMs] = [performance.now(), message.stepMs];
   const result = attempt(message.task, parts);
   parts = [];
   closeShared();

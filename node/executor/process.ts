@@ -19,6 +19,7 @@ import {
 
 /** Milliseconds that a child may take to come up on a busy machine. */
 const startMsMax = 30_000;
+const stepMsMax = 250;
 const complaintCharactersMax = 2_000;
 
 export type ExecutorErrorDetail =
@@ -171,7 +172,11 @@ export function startProcess({ command, args }: ChildCommand): SandboxProcess {
           );
         },
       };
-      void send(child, task, (reason) => pending?.settle(local('killed', reason)));
+      // A sign of progress costs both processes as much as a small item.
+      const stepMs = Math.min(guard.wallMs / 32, stepMsMax);
+      void send(child, { kind: 'task', task, stepMs }, (reason) =>
+        pending?.settle(local('killed', reason)),
+      );
     });
   const lost = (): boolean => child.killed || child.exitCode !== null || child.signalCode !== null;
   const signal = (name: 'SIGSTOP' | 'SIGCONT'): boolean => {
@@ -219,7 +224,7 @@ function keepAlive(child: ChildProcess, needed: boolean): void {
  */
 async function send(
   child: ChildProcess,
-  task: Task,
+  whole: Extract<ParentMessage, { kind: 'task' }>,
   failed: (reason: string) => void,
 ): Promise<void> {
   const post = (message: ParentMessage): void => {
@@ -227,7 +232,8 @@ async function send(
       if (error !== null) failed(error.message);
     });
   };
-  if (task.kind !== 'subtasks') return post({ kind: 'task', task });
+  const { task } = whole;
+  if (task.kind !== 'subtasks') return post(whole);
   const { items } = task;
   for (let first = 0; first < items.length; first += partItemCount) {
     if (first > 0) await immediate();
@@ -235,7 +241,7 @@ async function send(
     // With absolute paths: a child has a directory of its own.
     post({ kind: 'items', part: packItems(part, resolve) });
   }
-  post({ kind: 'task', task: { ...task, items: [] } });
+  post({ ...whole, task: { ...task, items: [] } });
 }
 
 /** What a child says of its times includes its halts: it cannot know of them. */

@@ -113,7 +113,8 @@ export type TaskResult =
 /** What a child is told: all parts of a subtask's items in order, then the task. */
 export type ParentMessage =
   | { readonly kind: 'items'; readonly part: ItemPart }
-  | { readonly kind: 'task'; readonly task: Task };
+  /** `stepMs`: the least time between two signs of progress. */
+  | { readonly kind: 'task'; readonly task: Task; readonly stepMs: number };
 
 /** Places of one part; the last part of a subtask may have fewer. */
 export const partItemCount = 8_192;

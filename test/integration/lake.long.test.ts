@@ -21,7 +21,7 @@ const lacksDuckDb = spawnSync('duckdb', ['-version']).status !== 0;
 test.skipIf(lacksS3 || lacksNats || lacksDuckDb)('a query over 5 GB', async () => {
   const place = newPlace();
   onTestFinished(place.remove);
-  const s3 = await startS3({ hasEtags: false });
+  const s3 = await startS3({ hasEtags: false, seesChanges: false });
   onTestFinished(s3.stop);
   const folder = join(s3.folder, 'lake/big');
   await mkdir(folder);

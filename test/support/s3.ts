@@ -30,8 +30,9 @@ export type S3Server = {
 /**
  * Starts the server, with the empty bucket `lake`.
  * @param hasEtags - Turn it off for large objects: the server hashes a whole file for each request.
+ * @param seesChanges - Turn it off for many objects: the server reads their folder for each request.
  */
-export async function startS3({ hasEtags = true } = {}): Promise<S3Server> {
+export async function startS3({ hasEtags = true, seesChanges = true } = {}): Promise<S3Server> {
   const root = mkdtempSync(join(tmpdir(), 'anwansi-s3-'));
   const folder = join(root, 'buckets');
   mkdirSync(join(folder, 'lake'), { recursive: true });
@@ -41,7 +42,12 @@ export async function startS3({ hasEtags = true } = {}): Promise<S3Server> {
   writeFileSync(credentialsFile, keys, { mode: 0o600 });
   const words = [
     ...['serve', 's3', folder, '--addr', '127.0.0.1:0', '--config', join(root, 'rclone.conf')],
-    ...['--auth-key', `${accessKeyId},${secretAccessKey}`, '--dir-cache-time', '0s'],
+    ...[
+      '--auth-key',
+      `${accessKeyId},${secretAccessKey}`,
+      '--dir-cache-time',
+      seesChanges ? '0s' : '1h',
+    ],
     ...['--etag-hash', hasEtags ? 'MD5' : '', '--buffer-size', '0'],
   ];
   const env = { PATH: process.env.PATH, HOME: root };
