@@ -167,6 +167,15 @@ function attempt(task: Task, parts: readonly ItemPart[]): TaskResult {
   }
 }
 
+let weighed = { bytes: 0, atMs: Number.NEGATIVE_INFINITY };
+
+/** As of the last tenth of a second: asking the system costs as much as a small task. */
+function residentBytes(): number {
+  const atMs = performance.now();
+  if (atMs - weighed.atMs > 100) weighed = { bytes: process.memoryUsage.rss(), atMs };
+  return weighed.bytes;
+}
+
 let parts: ItemPart[] = [];
 process.on('message', (message: ParentMessage) => {
   if (message.kind === 'items') {
@@ -178,7 +187,7 @@ process.on('message', (message: ParentMessage) => {
   const result = attempt(message.task, parts);
   parts = [];
   closeShared();
-  send({ kind: 'end', result, residentBytes: process.memoryUsage.rss(), worn: isBaseline });
+  send({ kind: 'end', result, residentBytes: residentBytes(), worn: isBaseline });
 });
 process.on('disconnect', () => process.exit(0));
 send({ kind: 'ready' });

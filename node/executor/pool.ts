@@ -7,7 +7,8 @@
  * 1. `createExecutor` finds out what the machine can take away from a child (`sandbox.ts`), and
  *    runs the test vectors of the WebAssembly engine in one (`self-test.ts`).
  * 2. Tasks wait here by turn. Each gets a child for a *slice* of time; when another turn waits, the
- *    task is halted and continues later in the same child.
+ *    task is halted and continues later in the same child. A child costs as much as hundreds of short
+ *    tasks, so more than one for each core are started only behind tasks that outlast a slice.
  * 3. `process.ts` starts a child, sends it one task at a time, and kills it when a task takes too
  *    long.
  * 4. In the child, `child.ts` compiles the program and `instance.ts` makes each call in a fresh
@@ -36,6 +37,12 @@ const sliceMsDefault = 1_000;
 const testGuard: TaskTimeout = { wallMs: 30_000, each: 'task' };
 /** Tasks that may be begun and halted. */
 const haltedCountMaxDefault = 8;
+/** Milliseconds in which a cancelled task may still end: a new child would take as long to start. */
+const graceMsDefault = 250;
+/** Milliseconds between two dismissals of spare children, which the next job may want again. */
+const spareMs = 30_000;
+/** Milliseconds between two looks at the memory of a child: it cannot fill much in less. */
+const weighMs = 100;
 
 export type ExecutorOptions = {
   /** Children that run at once; as many as the machine has cores unless given. */
@@ -46,6 +53,7 @@ export type ExecutorOptions = {
   readonly recycleTaskCount?: number;
   readonly recycleBytes?: number;
   readonly sliceMs?: number;
+  readonly graceMs?: number;
   /** Milliseconds that a call with that much fuel may take: {@link wallGuardMs} but for tests. */
   readonly guard?: (fuel: bigint) => number;
   /** Children that may be halted amid a task, and bytes of memory that these hold together. */
@@ -157,8 +165,8 @@ type Waiting = {
 
 function openPool(command: ChildCommand, places: number, options: ExecutorOptions): Pool {
   const { sliceMs = sliceMsDefault, haltedCountMax = haltedCountMaxDefault } = options;
-  const { haltedBytesMax = usualHaltedBytesMax() } = options;
-  const { recycleTaskCount = 4_096, recycleBytes = 768 * 1024 * 1024 } = options;
+  const { haltedBytesMax = usualHaltedBytesMax(), graceMs = graceMsDefault } = options;
+  const { recycleTaskCount = 65_536, recycleBytes = 768 * 1024 * 1024 } = options;
   const watch = options.watch ?? (() => undefined);
   const order = rotation<Waiting>();
   let closed = false;
@@ -172,6 +180,7 @@ function openPool(command: ChildCommand, places: number, options: ExecutorOption
     member.overdue = false;
     member.slice = setTimeout(() => {
       member.overdue = true;
+      member.long = true;
       pump();
     }, sliceMs);
     member.slice.unref();
@@ -209,6 +218,20 @@ function openPool(command: ChildCommand, places: number, options: ExecutorOption
     crew.dismiss(member);
   };
 
+  /** Nobody waits for its task any more. */
+  const abandon = (member: Member): void => {
+    clearTimeout(member.slice);
+    if (member.long) release(member);
+    else member.slice = setTimeout(() => release(member), graceMs);
+  };
+
+  const isHeavy = (member: Member): boolean => {
+    const nowMs = performance.now();
+    if (nowMs - member.weighedMs < weighMs) return false;
+    member.weighedMs = nowMs;
+    return member.process.residentBytes() > recycleBytes;
+  };
+
   const begin = async (member: Member, waiting: Waiting): Promise<void> => {
     member.task = waiting;
     waiting.member = member;
@@ -220,9 +243,10 @@ function openPool(command: ChildCommand, places: number, options: ExecutorOption
     // It may have said the last word just before it was halted.
     if (member.halted) member.process.goOn();
     member.halted = false;
+    member.long = false;
     member.task = null;
     member.taskCount += 1;
-    const worn = member.process.worn() || member.process.residentBytes() > recycleBytes;
+    const worn = member.process.worn() || isHeavy(member);
     if (worn || member.process.lost() || member.taskCount >= recycleTaskCount) crew.dismiss(member);
     watch({ kind: 'ended', turn: waiting.turn });
     waiting.settle(result);
@@ -265,19 +289,25 @@ function openPool(command: ChildCommand, places: number, options: ExecutorOption
     return false;
   };
 
-  /** Has as many children as are wanted: one a place, and one more for each turn without any. */
+  /** Turns that wait and have no child. */
+  const newcomerCount = (): number => {
+    const busy = new Set(all().map(({ task }) => task?.turn));
+    return order.waitingTurns().filter((turn) => !busy.has(turn)).length;
+  };
+  /** Starts a child for each place that is wanted, and for newcomers that long tasks hold up. */
   const engage = (): void => {
-    const busy = new Set(all().flatMap(({ task }) => (task === null ? [] : [task.turn])));
-    const newcomers = order.waitingTurns().filter((turn) => !busy.has(turn)).length;
-    const present = idle().length + running().length;
-    const vacant = Math.min(order.waitingCount(), places - present);
-    for (let more = Math.max(newcomers - idle().length, vacant) - crew.starting(); more > 0; more--)
+    const vacant = Math.min(order.waitingCount(), places - idle().length - running().length);
+    const soonFree = all().filter(({ long }) => !long).length;
+    const lacking = soonFree < places ? Math.min(newcomerCount(), places) - soonFree : 0;
+    for (let more = Math.max(vacant, lacking) - crew.starting(); more > 0; more--)
       if (!crew.start((error) => order.next(newcomerOnly)?.settle(stopped(error.message)))) break;
-    if (newcomers > 0) return;
+  };
+  const trimming = setInterval(() => {
+    if (newcomerCount() > 0) return;
     // One may stay beside those that are busy, so that the next short task begins at once.
     const spare = Math.max(places - running().length, 1);
     for (const surplus of idle().slice(spare)) crew.dismiss(surplus);
-  };
+  }, spareMs).unref();
   // A machine that starts no child answers each task, instead of trying for ever.
   const newcomerOnly = { begin: true, turn: () => true };
 
@@ -291,7 +321,7 @@ function openPool(command: ChildCommand, places: number, options: ExecutorOption
       const cancel = (): void => {
         const { member } = waiting;
         order.drop(turn, waiting);
-        if (member !== null && member.task === waiting) release(member);
+        if (member !== null && member.task === waiting) abandon(member);
         waiting.settle(stopped('cancelled'));
       };
       const waiting: Waiting = {
@@ -307,6 +337,7 @@ function openPool(command: ChildCommand, places: number, options: ExecutorOption
     });
   const close = async (): Promise<void> => {
     closed = true;
+    clearInterval(trimming);
     for (const { member, settle } of order.clear())
       if (member === null) settle(stopped('the executor is closed'));
     for (const { slice } of crew.members) clearTimeout(slice);
@@ -324,8 +355,12 @@ export type Member = {
   halted: boolean;
   /** Its slice is over: it goes on only because nobody else wants its place. */
   overdue: boolean;
+  /** Its task has outlasted a slice. */
+  long: boolean;
   slice: NodeJS.Timeout | undefined;
   taskCount: number;
+  /** When its memory was last looked at. */
+  weighedMs: number;
 };
 
 export type PoolState = {
@@ -372,8 +407,8 @@ export function gatherCrew(
     }
     if (closed) return child.kill();
     const member: Member = {
-      ...{ process: child, task: null, halted: false, overdue: false },
-      ...{ slice: undefined, taskCount: 0 },
+      ...{ process: child, task: null, halted: false, overdue: false, long: false },
+      ...{ slice: undefined, taskCount: 0, weighedMs: 0 },
     };
     members.add(member);
     void child.exited.then(() => {

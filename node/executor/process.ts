@@ -115,6 +115,7 @@ export function startProcess({ command, args }: ChildCommand): SandboxProcess {
   let pending: Pending | null = null;
   let residentBytes = 0;
   let worn = false;
+  const workedMs = processorClock(child.pid);
   let announce: () => void;
   let fail: (error: ExecutorError) => void;
   const ready = new Promise<void>((resolve, reject) => {
@@ -152,7 +153,7 @@ export function startProcess({ command, args }: ChildCommand): SandboxProcess {
 
   const run = (task: Task, guard: TaskTimeout): Promise<TaskResult> =>
     new Promise((resolve) => {
-      const watch = watchWall(guard, child.pid, () => {
+      const watch = watchWall(guard, workedMs, () => {
         child.kill('SIGKILL');
         pending?.settle(local('timeout', `nothing came back within ${guard.wallMs} ms`));
       });
@@ -290,6 +291,18 @@ function processorMs(pid: number | undefined): number | null {
   }
 }
 
+/** {@link processorMs} as it was at most `ageMsMax` ago: a look costs as much as a small item. */
+type ProcessorClock = (ageMsMax: number) => number | null;
+
+function processorClock(pid: number | undefined): ProcessorClock {
+  let last = { ms: null as number | null, atMs: Number.NEGATIVE_INFINITY };
+  return (ageMsMax) => {
+    const atMs = performance.now();
+    if (atMs - last.atMs >= ageMsMax) last = { ms: processorMs(pid), atMs };
+    return last.ms;
+  };
+}
+
 /** How often in a row a time goes on because the child had no processor: it may also just hang. */
 const lackCountMax = 16;
 
@@ -309,13 +322,15 @@ type WallWatch = {
  */
 function watchWall(
   { wallMs, each }: TaskTimeout,
-  pid: number | undefined,
+  workedMs: ProcessorClock,
   expired: () => void,
 ): WallWatch {
   let steps = 0;
   let lacks = 0;
-  /** What the child had of the processor when the time began, and when we looked. */
-  let had = { processorMs: processorMs(pid), atMs: performance.now() };
+  // One look for several tasks and steps makes the time at most so much shorter.
+  const ageMsMax = wallMs / 16;
+  /** What the child had of the processor when the time began. */
+  let hadMs = workedMs(ageMsMax);
   let stopped = false;
   let halted = false;
   /** Of the time at hand: when it began, or went on, and how long it may still be. */
@@ -330,8 +345,8 @@ function watchWall(
     setImmediate(() => {
       if (stopped || halted) return;
       if (each === 'step' && steps !== seen) return;
-      const hasMs = processorMs(pid);
-      const lackMs = hasMs === null ? 0 : wallMs - (hasMs - (had.processorMs ?? 0));
+      const hasMs = workedMs(0);
+      const lackMs = hasMs === null ? 0 : wallMs - (hasMs - (hadMs ?? 0));
       if (lackMs <= wallMs / 8 || lacks === lackCountMax) return expired();
       lacks += 1;
       pass();
@@ -357,9 +372,7 @@ function watchWall(
       pass();
       leftMs = wallMs;
       lacks = 0;
-      // Steps come often; one look for several makes the time at most so much shorter.
-      const atMs = performance.now();
-      if (atMs - had.atMs > wallMs / 16) had = { processorMs: processorMs(pid), atMs };
+      hadMs = workedMs(ageMsMax);
       arm();
     },
     halt: () => {

@@ -222,7 +222,7 @@ async function gone(pids: readonly number[]): Promise<void> {
 }
 
 describe('the pool', () => {
-  test('cancels waiting work at once and running work by killing', async () => {
+  test('cancels waiting work at once and running work that does not end by killing', async () => {
     const running = new AbortController();
     const waiting = new AbortController();
     const first = run(loops, ['a'], { signal: running.signal, fuel: fuelCallMax });

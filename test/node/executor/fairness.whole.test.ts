@@ -1,6 +1,7 @@
 // Goal: a large or hostile job never keeps a small one from a child, and harms only itself.
 // Method: real children, endless and long programs, short slices; slices are counted, never timed.
 // One child at a time; where first come, first served would wait for ever, the test would hang.
+import { subscribe } from 'node:diagnostics_channel';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -153,6 +154,53 @@ describe('turns', () => {
       expect(await run(executor, endless, { turn: 'busy' })).toMatchObject({ class: 'timeout' });
     },
   );
+});
+
+describe('processes are started', () => {
+  let starts = 0;
+  subscribe('child_process', () => starts++);
+  async function counted(options: Partial<ExecutorOptions>): Promise<ChildPool> {
+    const executor = await pool(options);
+    starts = 0;
+    return executor;
+  }
+  const shortJobs = async (executor: ChildPool, name: string): Promise<void> => {
+    const jobs = Array.from({ length: 50 }, (_, at) => run(executor, plain, { turn: name + at }));
+    for (const outcome of await Promise.all(jobs)) expect(outcome).toMatchObject(done);
+  };
+
+  test('for cores, and not for jobs that merely wait', async () => {
+    const executor = await counted({ children: 2, sliceMs: 1_000_000 });
+    for (const round of ['a', 'b', 'c']) await shortJobs(executor, round);
+    expect(starts).toBe(1);
+  });
+
+  test('once for all short jobs behind long ones that take turns', async () => {
+    const executor = await counted({ sliceMs: 500 });
+    const stop = new AbortController();
+    const long = ['x', 'y'].map((turn) => run(executor, endless, { turn, signal: stop.signal }));
+    await until(() => count('halted', 'x') > 0);
+    for (const round of ['a', 'b']) await shortJobs(executor, round);
+    // One for the second long job; a busy machine may stretch the first short task beyond a slice.
+    expect([2, 3]).toContain(starts);
+    expect(count('ended', 'x') + count('ended', 'y')).toBe(0);
+    stop.abort();
+    for (const outcome of await Promise.all(long)) expect(outcome).toEqual(cancelled);
+  });
+
+  test.each([
+    ['not for a cancelled task that ends soon', plain, 60_000, 0],
+    ['for one that does not', endless, 10, 1],
+  ])('%s', async (_, path, graceMs, expected) => {
+    const executor = await counted({ sliceMs: 1_000_000, graceMs });
+    const stop = new AbortController();
+    const task = run(executor, path, { turn: 'a', signal: stop.signal });
+    expect(count('begun', 'a')).toBe(1);
+    stop.abort();
+    expect(await task).toEqual(cancelled);
+    expect(await run(executor, plain, { turn: 'b' })).toMatchObject(done);
+    expect(starts).toBe(expected);
+  });
 });
 
 describe('a halted task', () => {
