@@ -21,7 +21,7 @@ const keyObjectCountMax = 2 * seatCountMax;
 const publicFront = unhex('302a300506032b6570032100')!;
 const secretFront = unhex('302e020100300506032b657004220420')!;
 /** The neutral element: the only point of small order that can be R in a valid signature. */
-const identity = Uint8Array.of(1, ...new Uint8Array(31));
+export const identity: Uint8Array = Uint8Array.of(1, ...new Uint8Array(31));
 
 const keyObjects: Recent<KeyObject> = recent(keyObjectCountMax);
 
@@ -34,23 +34,55 @@ export function nativeSha256(bytes: Uint8Array): Uint8Array {
   return digest;
 }
 
+/** Ed25519 and the VRF by one library. Secret keys have 32 bytes, as in RFC 8032. */
+export type CurveLibrary = CryptoSuite & {
+  readonly signer: (secretKey: Uint8Array) => SeatKeys['sign'];
+  readonly prover: (secretKey: Uint8Array) => SeatKeys['vrfProve'];
+};
+
 /**
- * The suite of a node. The portable code validates keys and verifies VRF proofs.
+ * What Node.js has by itself. The portable code validates keys and does all of the VRF.
  *
  * Hosts differ on an R of small order: Node 24.21 refuses it, older versions compare it like any
  * other (nodejs/node#64026). For a key of prime order only one such R can be valid, so the portable
  * code handles that one, and every host gives the same result.
  */
-export const nativeSuite: CryptoSuite = {
+export const hostLibrary: CurveLibrary = {
   validKey: validPublicKey,
   verify: (publicKey, message, signature) => {
-    if (signature.length !== signatureBytes) return false;
+    if (publicKey.length !== publicKeyBytes || signature.length !== signatureBytes) return false;
     if (sameBytes(signature.subarray(0, identity.length), identity))
       return verifySignature(publicKey, message, signature);
-    const key = publicKeyObject(publicKey);
-    return key !== null && verifyNatively(null, message, key, signature);
+    const name = hex(publicKey);
+    const known = keyObjects.get(name);
+    if (known !== undefined) return verifyNatively(null, message, known, signature);
+    const der = Buffer.from(concatBytes(publicFront, publicKey));
+    const key = createPublicKey({ key: der, format: 'der', type: 'spki' });
+    // The key last: checking it costs many signatures.
+    if (!verifyNatively(null, message, key, signature) || !validPublicKey(publicKey)) return false;
+    keyObjects.set(name, key);
+    return true;
   },
   vrfVerify,
+  signer: (secretKey) => {
+    const key = secretKeyObject(secretKey);
+    return (message) => plain(signNatively(null, message, key));
+  },
+  prover: (secretKey) => vrfProver(secretKey).prove,
+};
+
+let library = hostLibrary;
+
+/** Has {@link nativeSuite} and all {@link nativeKeys} of this process use a quicker library. */
+export function installCurveLibrary(quicker: CurveLibrary): void {
+  library = quicker;
+}
+
+/** The suite of nodes and commands. */
+export const nativeSuite: CryptoSuite = {
+  validKey: (publicKey) => library.validKey(publicKey),
+  verify: (publicKey, message, signature) => library.verify(publicKey, message, signature),
+  vrfVerify: (publicKey, input, proof) => library.vrfVerify(publicKey, input, proof),
 };
 
 /** Cache size: the signatures of a few blocks. */
@@ -99,34 +131,32 @@ function name(...parts: readonly Uint8Array[]): string {
 /** The keys of a seat, from its 32-byte seed: identical to those of `portableKeys`. */
 export function nativeKeys(seed: Uint8Array): SeatKeys {
   const secrets = seatSecrets(seed);
-  const key = createPrivateKey({
-    key: Buffer.from(concatBytes(secretFront, secrets.signing)),
-    format: 'der',
-    type: 'pkcs8',
-  });
-  const spki = createPublicKey(key).export({ format: 'der', type: 'spki' });
-  const { publicKey: vrfPublicKey, prove: vrfProve } = vrfProver(secrets.vrf);
+  let sign: SeatKeys['sign'] | undefined;
+  let prove: SeatKeys['vrfProve'] | undefined;
   return {
-    publicKey: plain(spki.subarray(-publicKeyBytes)),
-    vrfPublicKey,
-    sign: (message) => plain(signNatively(null, message, key)),
-    vrfProve,
+    publicKey: publicKeyOf(secrets.signing),
+    vrfPublicKey: publicKeyOf(secrets.vrf),
+    // Keys are read before their node installs its library.
+    sign: (message) => {
+      sign ??= library.signer(secrets.signing);
+      return sign(message);
+    },
+    vrfProve: (input) => {
+      prove ??= library.prover(secrets.vrf);
+      return prove(input);
+    },
     keyedHash: (bytes) => plain(createHmac('sha256', secrets.salt).update(bytes).digest()),
   };
 }
 
-function publicKeyObject(publicKey: Uint8Array): KeyObject | null {
-  const name = hex(publicKey);
-  const known = keyObjects.get(name);
-  if (known !== undefined) return known;
-  if (!validPublicKey(publicKey)) return null;
-  const key = createPublicKey({
-    key: Buffer.from(concatBytes(publicFront, publicKey)),
-    format: 'der',
-    type: 'spki',
-  });
-  keyObjects.set(name, key);
-  return key;
+function secretKeyObject(secretKey: Uint8Array): KeyObject {
+  const der = Buffer.from(concatBytes(secretFront, secretKey));
+  return createPrivateKey({ key: der, format: 'der', type: 'pkcs8' });
+}
+
+function publicKeyOf(secretKey: Uint8Array): Uint8Array {
+  const spki = createPublicKey(secretKeyObject(secretKey)).export({ format: 'der', type: 'spki' });
+  return plain(spki.subarray(-publicKeyBytes));
 }
 
 /** A copy as a plain Uint8Array: a Buffer may keep a shared pool alive. */

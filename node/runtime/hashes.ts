@@ -1,11 +1,16 @@
-/** Chooses the fastest SHA-256 of this host for a node. */
+/** Chooses the fastest hashes and signatures of this host for a node. */
 import { installSha256 } from '../../protocol/crypto/hash.ts';
 import { installPairHasher } from '../../protocol/merkle/map-node.ts';
-import { nativeSha256 } from '../crypto.ts';
+import { type CurveLibrary, hostLibrary, installCurveLibrary, nativeSha256 } from '../crypto.ts';
+import { openSodium } from '../sodium.ts';
+
+let library: CurveLibrary | undefined;
 
 /** Returns whether the state map hashes many nodes at once: that addon is not built for every system. */
 export async function installHashes(): Promise<boolean> {
   installSha256(nativeSha256);
+  library ??= openSodium() ?? hostLibrary;
+  installCurveLibrary(library);
   const addon = await import('@chainsafe/hashtree').catch(() => null);
   installPairHasher(addon?.hashInto);
   return addon !== null;

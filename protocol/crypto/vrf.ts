@@ -81,9 +81,7 @@ export function vrfVerify(
 ): Uint8Array | null {
   const key = keyPoint(publicKey);
   if (key === null) return null;
-  const gammaText = proof.subarray(0, gammaBytes);
-  const challenge = proof.subarray(gammaBytes, gammaBytes + challengeBytes);
-  const s = littleEndian(proof.subarray(gammaBytes + challengeBytes));
+  const { gammaText, challenge, s } = proofParts(proof);
   const gamma = decodePoint(gammaText);
   if (proof.length !== vrfProofBytes || gamma === null || s >= order) {
     mark('K12');
@@ -133,8 +131,7 @@ function possessionInput(publicKey: Uint8Array, vrfPublicKey: Uint8Array): Uint8
 /** RFC 9381 section 5.4.1.1, salted with the public key. Half of all counters give a point. */
 function encodeToCurve(publicKey: Uint8Array, alpha: Uint8Array): EdwardsPoint {
   for (let counter = 0; counter < 256; counter++) {
-    const text = sha512Of(encodeFront, publicKey, alpha, Uint8Array.of(counter), back);
-    const point = decodePoint(text.subarray(0, gammaBytes))?.clearCofactor();
+    const point = decodePoint(candidateOf(publicKey, alpha, counter))?.clearCofactor();
     if (point !== undefined && !point.is0()) {
       mark('K10');
       return point;
@@ -143,11 +140,28 @@ function encodeToCurve(publicKey: Uint8Array, alpha: Uint8Array): EdwardsPoint {
   assert(false, '256 hashes in a row are no points: less likely than 2^-250');
 }
 
-function challengeOf(...points: readonly Uint8Array[]): Uint8Array {
+/** The bytes that K10 tries as a point. */
+export function candidateOf(publicKey: Uint8Array, alpha: Uint8Array, counter: number): Uint8Array {
+  return sha512Of(encodeFront, publicKey, alpha, Uint8Array.of(counter), back).slice(0, gammaBytes);
+}
+
+export function proofParts(proof: Uint8Array): {
+  readonly gammaText: Uint8Array;
+  readonly challenge: Uint8Array;
+  readonly s: bigint;
+} {
+  return {
+    gammaText: proof.subarray(0, gammaBytes),
+    challenge: proof.subarray(gammaBytes, gammaBytes + challengeBytes),
+    s: littleEndian(proof.subarray(gammaBytes + challengeBytes)),
+  };
+}
+
+export function challengeOf(...points: readonly Uint8Array[]): Uint8Array {
   return sha512Of(challengeFront, ...points, back).subarray(0, challengeBytes);
 }
 
-function outputOf(clearedGamma: Uint8Array): Uint8Array {
+export function outputOf(clearedGamma: Uint8Array): Uint8Array {
   return sha512Of(outputFront, clearedGamma, back);
 }
 

@@ -9,7 +9,8 @@ import { ed25519 } from '@noble/curves/ed25519.js';
 import { numberToBytesLE } from '@noble/curves/utils.js';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { nativeKeys, nativeSha256, nativeSuite } from '../../node/crypto.ts';
+import { hostLibrary, nativeKeys, nativeSha256, nativeSuite } from '../../node/crypto.ts';
+import { openSodium } from '../../node/sodium.ts';
 import { concatBytes, hex, unhex, utf8 } from '../../protocol/brand.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import {
@@ -42,10 +43,16 @@ const numberBytes = (number: bigint): Uint8Array => numberToBytesLE(number, 32);
 /** p: coordinates are numbers modulo it. */
 const fieldPrime = 2n ** 255n - 19n;
 
-/** What both real suites say; a disagreement fails the test that asked. */
+/** `test/node/sodium.test.ts` sees to it that the addon is there. */
+const libraries = { host: hostLibrary, sodium: openSodium() ?? hostLibrary };
+
+/** What all real suites say; a disagreement fails the test that asked. */
 function verdict(key: Uint8Array, message: Uint8Array, signature: Uint8Array): boolean {
   const portable = portableSuite.verify(key, message, signature);
-  expect(nativeSuite.verify(key, message, signature), 'native agrees with portable').toBe(portable);
+  for (const [name, library] of Object.entries(libraries)) {
+    expect(library.verify(key, message, signature), name).toBe(portable);
+    expect(library.validKey(key), name).toBe(portableSuite.validKey(key));
+  }
   return portable;
 }
 
@@ -164,7 +171,7 @@ describe('both suites, on constructed triples', () => {
     }
   });
 
-  // Hosts disagree on this one by their version: see the comment on `nativeSuite`.
+  // Hosts disagree on this one by their version: see the comment on `hostLibrary`.
   test('a small-order R is good only as the identity in its one encoding', () => {
     for (const [index, point] of torsion.entries()) {
       const triple = signedWith(honestKey, point.toBytes(), message, 0n);
