@@ -1,6 +1,8 @@
 /** Measure a start from disk, and how fast a node catches up. */
 import { wait } from '../node/async.ts';
 import { nativeSha256 } from '../node/crypto.ts';
+import { openLevelStore } from '../node/storage/level.ts';
+import { readKept } from '../node/storage/recovery.ts';
 import { utf8 } from '../protocol/brand.ts';
 import { installSha256, sha256, uint64 } from '../protocol/crypto/hash.ts';
 import { usualRules } from '../protocol/versions.ts';
@@ -42,9 +44,12 @@ function startOf(keys: number, runs: number): Promise<number[]> {
   return withStoredState(
     usualRules,
     () => entries,
-    async (read) => {
+    async (options) => {
+      const store = await openLevelStore(options);
       const taken = [];
-      for (let i = 0; i < runs; i++) taken.push(await take(read));
+      for (let i = 0; i < runs; i++)
+        taken.push(await take(() => readKept(store, options.directory)));
+      await store.close();
       return wall(taken);
     },
   );

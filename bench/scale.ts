@@ -1,19 +1,30 @@
 /** Measure the start, the memory and the blocks of a node whose state has many machines and entries. */
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
-import { immediate } from '../node/async.ts';
+import { execFile } from 'node:child_process';
+import { join, resolve } from 'node:path';
+import { promisify } from 'node:util';
 import { installHashes } from '../node/runtime/hashes.ts';
-import { createMachineIndex } from '../node/runtime/machine-index.ts';
+import type { LevelStoreOptions } from '../node/storage/level.ts';
+import { hex } from '../protocol/brand.ts';
 import { hash } from '../protocol/crypto/hash.ts';
 import { machineKeys } from '../protocol/ledger/machines/store.ts';
 import { applyBlock } from '../protocol/ledger/transition.ts';
 import { publicCapability } from '../protocol/machine/capability.ts';
 import { jsonValue, ownedEntryCodec } from '../protocol/machine/value.ts';
-import { type MapChange, mapEntries, mapGet, type StateMap } from '../protocol/merkle/map.ts';
+import {
+  emptyMap,
+  type MapChange,
+  mapEntries,
+  mapGet,
+  mapRoot,
+  mapUpdate,
+  type StateMap,
+} from '../protocol/merkle/map.ts';
 import { machineRules } from '../protocol/versions.ts';
+import { packageRoot } from '../test/support/anwansi-process.ts';
 import { logging, MachineWorld } from '../test/support/machine-world.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
-import { exactly, growthRow, spread, take } from './measure.ts';
+import { exactly, growthRow, paired, spread } from './measure.ts';
+import type { StartFigures } from './start-once.ts';
 import { withStoredState } from './stored-state.ts';
 
 const machineCount = 10_000;
@@ -36,7 +47,7 @@ async function run(effort: Effort): Promise<readonly Row[]> {
   ]);
 }
 
-function rowsOf(entries: number, runs: number): Promise<readonly Row[]> {
+async function rowsOf(entries: number, runs: number): Promise<readonly Row[]> {
   const world = new MachineWorld();
   const { owner, admin } = world.create(logging);
   world.call(admin, 'publish', { methods: ['add'] });
@@ -52,26 +63,45 @@ function rowsOf(entries: number, runs: number): Promise<readonly Row[]> {
       value: ownedEntryCodec.encode({ value: jsonValue(at), deposit: 2n, envelope: null }),
     })),
   ];
-  return withStoredState(machineRules, state, async (read) => {
-    const before = await liveMegabytes();
-    const index = createMachineIndex(() => undefined);
-    const start = await take(async () => {
-      const final = (await read()).final!;
-      index.follow(final);
-      return final.map;
-    });
-    const megabytes = (await liveMegabytes()) - before;
-    if ([...index.addresses()].length <= machineCount) throw new Error('machines are missing');
-    return [
-      { what: 'start from disk', unit: 'ms', figure: exactly(start.ms) },
-      { what: 'live memory', unit: 'MB', figure: exactly(megabytes) },
-      {
-        what: `the three blocks of ${busyCount} turns`,
-        unit: 'ms',
-        figure: spread(blockTimes(world, start.value, runs)),
-      },
-    ];
+  const starts = await withStoredState(machineRules, state, async (store) => {
+    // The store is like one of a released version: the first start makes the index.
+    const first = await startOnce(packageRoot, store);
+    const usual = await startOnce(packageRoot, store);
+    const released = process.env.BENCH_RELEASED;
+    return { first, usual, old: released ? await startOnce(resolve(released), store) : null };
   });
+  const startRow = (what: string, unit: string, field: keyof StartFigures): Row =>
+    starts.old === null
+      ? { what, unit, figure: exactly(starts.usual[field]) }
+      : paired(what, unit, [starts.usual[field]], {
+          name: 'released',
+          values: [starts.old[field]],
+        });
+  const map = mapUpdate(emptyMap, state());
+  mapRoot(map);
+  return [
+    startRow('start from disk', 'ms', 'ms'),
+    startRow('processor time of a start', 'ms', 'cpuMs'),
+    { what: 'first start after an upgrade', unit: 'ms', figure: exactly(starts.first.ms) },
+    startRow('live memory', 'MB', 'megabytes'),
+    {
+      what: `the three blocks of ${busyCount} turns`,
+      unit: 'ms',
+      figure: spread(blockTimes(world, map, runs)),
+    },
+  ];
+}
+
+/** In a process of its own, with the code of a checkout. */
+async function startOnce(
+  checkout: string,
+  { directory, network }: LevelStoreOptions,
+): Promise<StartFigures> {
+  const words = [join(import.meta.dirname, 'start-once.ts'), checkout, directory, hex(network)];
+  const { stdout } = await promisify(execFile)(process.execPath, words);
+  const figures: StartFigures = JSON.parse(stdout);
+  if (figures.machines <= machineCount) throw new Error('machines are missing');
+  return figures;
 }
 
 function blockTimes(world: MachineWorld, map: StateMap, runs: number): readonly number[] {
@@ -96,17 +126,6 @@ function blockTimes(world: MachineWorld, map: StateMap, runs: number): readonly 
     if (world.fate(sends.at(-1)!) !== 1) throw new Error('a message has failed');
     return ms;
   });
-}
-
-async function liveMegabytes(): Promise<number> {
-  setFlagsFromString('--expose-gc');
-  // Buffers are freed after the collection that finds them dead.
-  for (let round = 0; round < 2; round++) {
-    await immediate();
-    runInNewContext('gc')();
-  }
-  const { heapUsed, arrayBuffers } = process.memoryUsage();
-  return (heapUsed + arrayBuffers) / 1e6;
 }
 
 export const scale: Benchmark = {

@@ -5,8 +5,7 @@ import { join } from 'node:path';
 import { nativeSuite } from '../node/crypto.ts';
 import type { Store } from '../node/ports.ts';
 import { createKeeper } from '../node/runtime/driver.ts';
-import { openLevelStore } from '../node/storage/level.ts';
-import { readKept } from '../node/storage/recovery.ts';
+import { type LevelStoreOptions, openLevelStore } from '../node/storage/level.ts';
 import {
   type ChainState,
   childHistory,
@@ -23,17 +22,19 @@ import { devGenesis } from '../protocol/receipt/dev.ts';
 export async function withStoredState<T>(
   version: number,
   entries: () => readonly MapChange[],
-  use: (read: () => ReturnType<typeof readKept>) => Promise<T>,
+  use: (options: LevelStoreOptions) => Promise<T>,
 ): Promise<T> {
   const directory = await mkdtemp(join(tmpdir(), 'anwansi-restart-'));
   const genesis = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 0, version });
   const rules = ledgerRules(genesis, nativeSuite, contractsOf(genesis));
-  const store = await openLevelStore({ directory, network: rules.network });
+  const options = { directory, network: rules.network };
   try {
-    await write(store, genesisChain(rules), entries);
-    return await use(() => readKept(store, directory));
+    const store = await openLevelStore(options);
+    await write(store, genesisChain(rules), entries).finally(store.close);
+    // Opening turns the log of that one large batch into tables, as a node has them.
+    await (await openLevelStore(options)).close();
+    return await use(options);
   } finally {
-    await store.close();
     await rm(directory, { recursive: true, force: true });
   }
 }

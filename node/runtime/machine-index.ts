@@ -1,5 +1,14 @@
-/** Lists what the state only has under hashed keys: machines, the entries of an owner, who holds what. */
-import { hex } from '../../protocol/brand.ts';
+/**
+ * Lists what the state only has under hashed keys: machines, the entries of an owner, who holds what.
+ *
+ * The lists are in memory. A start decodes no value of the state for them: the names of entries are
+ * in the keys that it reads anyway, and the rest is stored as *rows*. The row of a machine is its
+ * program; of an entry, the machines for which it has capabilities; of a turn's job, its machine.
+ * @see spec/protocol/storage.md B21, B22
+ */
+import { mark } from '../../protocol/assert.ts';
+import { concatBytes, hex, sameBytes, utf8 } from '../../protocol/brand.ts';
+import type { ChainState } from '../../protocol/ledger/chain.ts';
 import { recordCodec } from '../../protocol/ledger/jobs/record.ts';
 import {
   type MachineStore,
@@ -7,14 +16,21 @@ import {
   machineStore,
 } from '../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
-import { readStateKey } from '../../protocol/ledger/state-entry.ts';
 import { heldIn, ownedEntryCodec, textOf } from '../../protocol/machine/value.ts';
-import { emptyMap, mapChanges, mapGet, type StateMap } from '../../protocol/merkle/map.ts';
+import {
+  emptyMap,
+  type MapChange,
+  mapChanges,
+  mapGet,
+  type StateMap,
+} from '../../protocol/merkle/map.ts';
+import { digestBytes } from '../../protocol/params.ts';
+import type { Store, StoreChange } from '../ports.ts';
 import { machineOf, serialOf } from '../program/machine.ts';
+import { readRows, replaceRows, rowChanges } from '../storage/machine-rows.ts';
 
-/** Addresses are hexadecimal. It is made anew from the state at each start. */
-export type MachineIndex = {
-  readonly follow: (final: { readonly map: StateMap }) => void;
+/** Addresses are hexadecimal. */
+export type MachineLists = {
   /** The state that it lists. */
   readonly store: () => MachineStore;
   readonly addresses: () => Iterable<string>;
@@ -27,7 +43,19 @@ export type MachineIndex = {
   readonly turns: (machine: string) => Iterable<string>;
 };
 
-/** @param replaced - Hears of each machine that changes, with its program before and after. */
+type IndexedChain = Pick<ChainState, 'map' | 'hash'>;
+
+export type MachineIndex = MachineLists & {
+  /** To be called with each key of the stored state, before `restore`. */
+  readonly noteKey: (key: Uint8Array) => void;
+  /** Reads the rows of the final chain of a start; makes and stores them if they are missing. */
+  readonly restore: (store: Store, final: IndexedChain) => Promise<void>;
+  /** What the batch of a final chain must hold. The lists change only with `follow`. */
+  readonly changes: (before: IndexedChain, final: IndexedChain) => readonly StoreChange[];
+  readonly follow: (final: { readonly map: StateMap }) => void;
+};
+
+/** @param replaced - Hears of each machine that gets a program, with the one that it had. */
 export function createMachineIndex(
   replaced: (before: Uint8Array | null, after: Uint8Array) => void,
 ): MachineIndex {
@@ -35,14 +63,31 @@ export function createMachineIndex(
   const addresses = new Set<string>();
   const [keys, holders] = [new Map<string, Set<string>>(), new Map<string, Set<string>>()];
   const [received, turns] = [new Map<string, Set<number>>(), new Map<string, Set<string>>()];
-  const noteJob = (id: Uint8Array, before: Uint8Array | null, after: Uint8Array | null): void => {
-    if (before !== null && after !== null) return;
-    const { tier, submitter, fee } = recordCodec.decode((before ?? after)!);
-    // The end of a computation has the same tier, and a fee.
-    if (tier === 'ledger' && fee === 0n) note(turns, hex(submitter), hex(id), after !== null);
+  /** What `changes` has found and `follow` has not yet taken, by the later state. */
+  const ahead = new Map<StateMap, { readonly from: StateMap; readonly found: Differences }>();
+  const ownerOf = ownerReader();
+
+  const noteEntry = (key: Uint8Array, isIn: boolean): void => {
+    const [owner, name] = [ownerOf(key), nameOf(key)];
+    note(keys, owner, name, isIn);
+    if (name.startsWith('inbox/')) note(received, owner, serialOf(name), isIn);
   };
-  const targets = (entry: Uint8Array | null): readonly string[] =>
-    heldIn(entry && ownedEntryCodec.decode(entry)).map((one) => hex(machineOf(one)));
+  const noteRow = (key: Uint8Array, before: Row, after: Row): void => {
+    if (begins(key, fronts.machine)) {
+      addresses.add(hex(key.subarray(fronts.machine.length)));
+      replaced(before, after!);
+    } else if (begins(key, fronts.job)) {
+      note(turns, hex((before ?? after)!), hex(key.subarray(fronts.job.length)), after !== null);
+    } else {
+      const place = ownerOf(key) + nameOf(key);
+      for (const target of targetsIn(before)) note(holders, target, place, false);
+      for (const target of targetsIn(after)) note(holders, target, place, true);
+    }
+  };
+  const take = ({ entries, rows }: Differences): void => {
+    for (const { key, value } of entries) noteEntry(key, value !== null);
+    for (const { key, before, value } of rows) noteRow(key, before, value);
+  };
   return {
     store: () => machineStore(new StateCursor(map)),
     addresses: () => addresses,
@@ -50,30 +95,110 @@ export function createMachineIndex(
     holders: (machine) => holders.get(machine) ?? [],
     received: (account) => received.get(account) ?? [],
     turns: (machine) => turns.get(machine) ?? [],
+    noteKey: (key) => {
+      if (begins(key, fronts.entry)) noteEntry(key, true);
+    },
+    restore: async (store, final) => {
+      map = final.map;
+      if (await readRows(store, final.hash, (key, row) => noteRow(key, null, row))) return;
+      mark('B22');
+      const found = differences(emptyMap, map);
+      await replaceRows(store, final.hash, found.rows);
+      take(found);
+    },
+    changes: (before, final) => {
+      mark('B21');
+      const found = differences(before.map, final.map);
+      ahead.set(final.map, { from: before.map, found });
+      return rowChanges(found.rows, final.hash);
+    },
     follow: (final) => {
-      for (const { key, value } of mapChanges(map, final.map)) {
-        const known = readStateKey(key);
-        if (known?.kind === 'job') noteJob(known.parts[0]!, mapGet(map, key), value);
-        if (known?.kind !== 'machine' && known?.kind !== 'entry') continue;
-        const [owner, old] = [hex(known.parts[0]!), mapGet(map, key)];
-        if (known.kind === 'machine') {
-          addresses.add(owner);
-          replaced(old && machineCodec.decode(old).program, machineCodec.decode(value!).program);
-          continue;
-        }
-        const name = textOf(known.parts[1]!);
-        note(keys, owner, name, value !== null);
-        if (name.startsWith('inbox/')) note(received, owner, serialOf(name), value !== null);
-        for (const target of targets(old)) note(holders, target, owner + name, false);
-        for (const target of targets(value)) note(holders, target, owner + name, true);
-      }
+      const known = ahead.get(final.map);
+      ahead.delete(final.map);
+      take(known?.from === map ? known.found : differences(map, final.map));
       map = final.map;
     },
   };
 }
 
+/** Null where a value of the state has none. */
+type Row = Uint8Array | null;
+
+/** The entries that differ between two states, and the rows. */
+type Differences = {
+  readonly entries: MapChange[];
+  readonly rows: (MapChange & { readonly before: Row })[];
+};
+
+const fronts = { machine: utf8('machine/'), entry: utf8('entry/'), job: utf8('job/') };
+const nameAt = fronts.entry.length + digestBytes;
+
+function differences(from: StateMap, to: StateMap): Differences {
+  const found: Differences = { entries: [], rows: [] };
+  for (const change of mapChanges(from, to)) {
+    const { key, value } = change;
+    const rowOf = rowReader(key);
+    if (rowOf === null) continue;
+    if (rowOf === entryRow) found.entries.push(change);
+    const old = from === emptyMap ? null : mapGet(from, key);
+    // The record of a job changes often, its row never.
+    if (rowOf === jobRow && old !== null && value !== null) continue;
+    const [before, after] = [old && rowOf(old), value && rowOf(value)];
+    const isSame = before === null || after === null ? before === after : sameBytes(before, after);
+    if (!isSame) found.rows.push({ key, before, value: after });
+  }
+  return found;
+}
+
+function rowReader(key: Uint8Array): ((value: Uint8Array) => Row) | null {
+  if (begins(key, fronts.entry)) return entryRow;
+  if (begins(key, fronts.job)) return jobRow;
+  return begins(key, fronts.machine) ? (value) => machineCodec.decode(value).program : null;
+}
+
+function entryRow(value: Uint8Array): Row {
+  // Anybody can make a capability whose context is no address.
+  const targets = heldIn(ownedEntryCodec.decode(value))
+    .map(machineOf)
+    .filter(({ length }) => length === digestBytes);
+  return targets.length === 0 ? null : concatBytes(...targets);
+}
+
+function jobRow(value: Uint8Array): Row {
+  const { tier, submitter, fee } = recordCodec.decode(value);
+  // The end of a computation has the same tier, and a fee.
+  return tier === 'ledger' && fee === 0n ? submitter : null;
+}
+
+function* targetsIn(row: Row): Generator<string, void, undefined> {
+  for (let at = 0; row !== null && at < row.length; at += digestBytes)
+    yield hex(row.subarray(at, at + digestBytes));
+}
+
+function begins(key: Uint8Array, front: Uint8Array): boolean {
+  for (let at = 0; at < front.length; at++) if (key[at] !== front[at]) return false;
+  return true;
+}
+
+const nameOf = (key: Uint8Array): string => textOf(key.subarray(nameAt));
+
+/** Reads the owner in the key of an entry. A start brings the keys of one owner in a row. */
+function ownerReader(): (key: Uint8Array) => string {
+  let front: Uint8Array | null = null;
+  let owner = '';
+  return (key) => {
+    if (front === null || !begins(key, front)) {
+      front = key.slice(0, nameAt);
+      owner = hex(front.subarray(fronts.entry.length));
+    }
+    return owner;
+  };
+}
+
 function note<T>(sets: Map<string, Set<T>>, name: string, member: T, isIn: boolean): void {
-  const set = sets.get(name) ?? new Set();
-  if (isIn) sets.set(name, set.add(member));
+  const set = sets.get(name);
+  if (set === undefined) {
+    if (isIn) sets.set(name, new Set([member]));
+  } else if (isIn) set.add(member);
   else if (set.delete(member) && set.size === 0) sets.delete(name);
 }

@@ -15,7 +15,7 @@ import type { Blobs } from '../storage/blobs.ts';
 import type { JobPage, Submission } from '../storage/jobs.ts';
 import type { JobLabel } from './job-label.ts';
 import type { StoreFailure, StoreTrouble } from './job-places.ts';
-import type { MachineIndex } from './machine-index.ts';
+import type { MachineLists } from './machine-index.ts';
 import type { NodeOutputs } from './outputs.ts';
 
 /** What watchers hear of. Each is a fact about this node, not a promise. */
@@ -63,7 +63,7 @@ export type TransactionStatus = {
 export type AnwansiNode = {
   readonly rules: LedgerRules;
   readonly blobs: Blobs;
-  readonly machines: Omit<MachineIndex, 'follow'>;
+  readonly machines: MachineLists;
   readonly outputs: NodeOutputs;
   /** The seat of this node; null for an observer. */
   readonly seat: number | null;

@@ -100,7 +100,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   const directory = storeDirectoryOf(options.directory);
   // Where seats change, a seat has another number in another epoch: its key tells.
   const expected = hasEpochs(rules) ? undefined : seat;
-  const kept = await readKept(store, directory, expected);
+  const kept = await readKept(store, directory, expected, parts.machines.noteKey);
   const genesis = genesisChain(rules);
   if (hasEpochs(rules))
     await refuseOtherKey(store, directory, keys?.publicKey ?? null, kept.final ?? genesis, rules);
@@ -132,7 +132,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   await parts.journals.remove((job) => !open.has(job));
   await parts.outputs.prune();
   const hasMachines = rules.features.machines;
-  if (hasMachines) parts.machines.follow(final);
+  if (hasMachines) await parts.machines.restore(store, final);
   await blobs.trim();
   const certified = kept.finalCertificate?.block ?? null;
   if (kept.final !== null && certified !== null && sameBytes(certified, kept.final.hash))
@@ -237,7 +237,7 @@ function bootKept({ options, rules: ledger }: Parts, kept: Kept): Stepped {
 type Finalize = Extract<Effect, { kind: 'finalize' }>;
 type Ask = (question: Extract<Effect, { kind: 'request' }>) => void;
 
-/** What a new final chain adds to the store besides itself: lists of jobs, the own duties. */
+/** What a new final chain adds to the store besides itself: lists of jobs and machines, the own duties. */
 function derive(
   parts: Parts,
   before: ChainState,
@@ -245,7 +245,12 @@ function derive(
 ): readonly StoreChange[] {
   const { rules, options } = parts;
   const { seat, keys } = options;
-  const lists = [...orderedChanges(blocks), ...jobLogChanges(blocks), ...endedChanges(ended)];
+  const lists = [
+    ...orderedChanges(blocks),
+    ...jobLogChanges(blocks),
+    ...endedChanges(ended),
+    ...(rules.features.machines ? parts.machines.changes(before, chain) : []),
+  ];
   const stretch = { before, ended, chain };
   try {
     if (!hasEpochs(rules))

@@ -40,6 +40,9 @@ const bareSchema = 2;
 /** File beside the database with the id of the process that has it open. */
 const ownerFile = 'owner.pid';
 
+/** Bytes that LevelDB's thread reads of a range before it hands them over; its own are 16 KiB. */
+const highWaterMarkBytes = 1024 * 1024;
+
 type Database = ClassicLevel<Uint8Array, Uint8Array>;
 
 export type LevelStoreOptions = {
@@ -121,10 +124,10 @@ function store(database: Database, directory: string, found: OpenedStore): Store
         const high = to === undefined ? Uint8Array.of(buckets[bucket] + 1) : fullKey(bucket, to);
         if (compareBytes(low, high) >= 0) return [];
         const first = from === undefined || from.length === 0 ? { gt: low } : { gte: low };
-        const options = { ...first, lt: high, limit: limit ?? -1, reverse };
+        const options = { ...first, lt: high, limit: limit ?? -1, reverse, highWaterMarkBytes };
         const entries = await database.iterator(options).all();
         return entries.map(
-          ([key, value]) => [plain(key).slice(1), whole(bucket, key, value)] as const,
+          ([key, value]) => [plain(key).subarray(1), whole(bucket, key, value)] as const,
         );
       }),
     close: async () => {

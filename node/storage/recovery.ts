@@ -15,13 +15,8 @@ import type { ChainState, LedgerRules } from '../../protocol/ledger/chain.ts';
 import { headerHash } from '../../protocol/ledger/header.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { frontierRoot } from '../../protocol/merkle/list.ts';
-import {
-  emptyMap,
-  type MapChange,
-  mapRoot,
-  mapUpdate,
-  type StateMap,
-} from '../../protocol/merkle/map.ts';
+import { mapRoot, type StateMap } from '../../protocol/merkle/map.ts';
+import { mapBuilder } from '../../protocol/merkle/map-builder.ts';
 import { type Kept, nothingKept } from '../../protocol/replica/boot.ts';
 import { openDrawHeights } from '../../protocol/replica/duty.ts';
 import { type SealedBlock, sealedBlockCodec } from '../../protocol/replica/wire.ts';
@@ -30,23 +25,27 @@ import { StorageError } from './error.ts';
 import { readFrontier } from './history.ts';
 import { type EpochEndProof, pages, readBlock, readCertificate, readOverrun } from './records.ts';
 
+type KeyListener = (key: Uint8Array) => void;
+
 /**
  * Everything that a replica needs to continue. If the stored state does not match the stored final
  * header, the store is damaged and must not be used.
  * @param seat - The seat whose votes they must be; null for an observer, which has none.
+ * @param noteKey - Hears of each key of the state, in ascending order.
  * @throws StorageError STORE_CORRUPT, STORE_OTHER_SEAT
  */
 export async function readKept(
   store: Store,
   directory: string,
   seat?: number | null,
+  noteKey: KeyListener = () => undefined,
 ): Promise<Kept> {
   const damaged = (): never => {
     throw new StorageError({ code: 'STORE_CORRUPT', directory });
   };
   try {
     if (seat !== undefined) await refuseOtherSeat(store, directory, seat);
-    const top = await readFinal(store);
+    const top = await readFinal(store, noteKey);
     if (top === 'damaged') return damaged();
     const view = top === null ? 0 : top.final.header.view;
     // Those of the next epoch, if this one has ended, have higher views too.
@@ -115,7 +114,7 @@ export async function refuseOtherKey(
 type Final = { readonly final: ChainState; readonly finalCertificate: Certificate };
 
 /** The final chain; null if the store has none. */
-async function readFinal(store: Store): Promise<Final | 'damaged' | null> {
+async function readFinal(store: Store, noteKey: KeyListener): Promise<Final | 'damaged' | null> {
   const certified = await lastHeight(store, 'certificate');
   const overrunAt = await lastHeight(store, 'overrun');
   const height = Math.max(certified, overrunAt);
@@ -128,7 +127,7 @@ async function readFinal(store: Store): Promise<Final | 'damaged' | null> {
   if (block === null || history === null) return 'damaged';
   const { header } = block;
   const hash = headerHash(header);
-  const map = await readMap(store);
+  const map = await readMap(store, noteKey);
   mark('B7');
   const fits =
     sameBytes(certifiedHash(hash, overrun), finalCertificate.block) &&
@@ -151,17 +150,14 @@ function certifiedHash(hash: Uint8Array, overrun: EpochEndProof | null): Uint8Ar
   return link;
 }
 
-/** Entries that enter the map together: each update copies the paths of its keys. */
-const mapBatchCount = 65_536;
-
-async function readMap(store: Store): Promise<StateMap> {
-  let map = emptyMap;
-  const held: MapChange[] = [];
-  for await (const page of pages(store, 'state', new Uint8Array(0))) {
-    for (const [key, value] of page) held.push({ key, value });
-    if (held.length >= mapBatchCount) map = mapUpdate(map, held.splice(0));
-  }
-  return mapUpdate(map, held);
+async function readMap(store: Store, noteKey: KeyListener): Promise<StateMap> {
+  const builder = mapBuilder();
+  for await (const page of pages(store, 'state', new Uint8Array(0)))
+    for (const [key, value] of page) {
+      noteKey(key);
+      builder.add(key, value);
+    }
+  return builder.finish();
 }
 
 /** The open jobs at the final block, our statements about them, and the beacons that drew them. */

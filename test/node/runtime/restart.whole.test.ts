@@ -28,6 +28,8 @@ reachEveryLine('storage', {
   B15: 'test/ports/blobs.test.ts',
   B17: 'test/node/runtime/node-failure.whole.test.ts',
   B18: 'test/integration/rules-2.whole.test.ts',
+  B21: 'test/node/runtime/machine-index.test.ts',
+  B22: 'test/node/runtime/machine-index.test.ts',
   B19: 'test/node/storage/handovers.test.ts',
   B20: 'test/node/runtime/execute.test.ts',
 });
