@@ -108,6 +108,35 @@ export function awakeClock(now: () => number = () => performance.now()): () => n
   };
 }
 
+/** A timer that does not run while this process has no processor. */
+export type AwakeTimer = {
+  /** Milliseconds that have counted so far. */
+  readonly elapsedMs: () => number;
+  readonly isOver: () => boolean;
+  readonly clear: () => void;
+};
+
+/**
+ * Waits in slices, of which each counts as long as it was meant to be. A plain timer fires as soon as
+ * a stopped process runs again, before the answers that came meanwhile are read.
+ */
+export function awakeTimer(ms: number, fire?: () => void): AwakeTimer {
+  const slices = Math.max(4, Math.ceil(ms / gapMsMax));
+  const sliceMs = Math.min(ms / slices || gapMsMax, ms);
+  let [done, sinceMs] = [0, performance.now()];
+  const next = (): void => {
+    [done, sinceMs] = [done + 1, performance.now()];
+    if (done < slices) timer = setTimeout(next, sliceMs);
+    else fire?.();
+  };
+  let timer = setTimeout(next, sliceMs);
+  return {
+    elapsedMs: () => done * sliceMs + Math.min(performance.now() - sinceMs, sliceMs),
+    isOver: () => done === slices,
+    clear: () => clearTimeout(timer),
+  };
+}
+
 /** Places for so many at once; the others wait in the order in which they came. */
 export type Semaphore = {
   /** Resolves to what gives the place back, to be called once. @throws the signal's reason */

@@ -21,7 +21,7 @@ import {
   serialOf,
 } from '../program/machine.ts';
 import { sentJson } from '../program/machine-json.ts';
-import type { Client } from './http.ts';
+import type { Client, EntryView } from './http.ts';
 import { outlast, type Retrier } from './retry.ts';
 
 /** Milliseconds that the node is asked to wait for a message, and between questions if it does not. */
@@ -38,17 +38,27 @@ export type InboxParts = {
   readonly patience: Retrier;
 };
 
-/** The oldest message that fits, with its key; null if none has come for some seconds. */
-export async function nextMessage(
+type InboxFilter = { readonly context?: string; readonly from?: string; readonly cursor?: string };
+
+/** The oldest messages that fit; none if none has come for some seconds. */
+export async function nextMessages(
   { node, address, patience }: InboxParts,
-  filter: { readonly context?: string; readonly from?: string; readonly cursor?: string },
-): Promise<readonly [string, OwnedEntry] | null> {
+  filter: InboxFilter & { readonly limit: number },
+): Promise<readonly EntryView[]> {
   const { signal } = patience;
-  const ask = () => node.inbox(address, { ...filter, limit: 1, waitMs, signal });
-  const [found] = (await outlast(ask, patience)).data;
-  if (found !== undefined) return [found.key, ownedEntryCodec.decode(unhex(found.bytes)!)];
-  await wait(pauseMs, signal);
-  return null;
+  const ask = () => node.inbox(address, { ...filter, waitMs, signal });
+  const { data } = await outlast(ask, patience);
+  if (data.length === 0) await wait(pauseMs, signal);
+  return data;
+}
+
+/** The oldest of them, with its key. */
+export async function nextMessage(
+  parts: InboxParts,
+  filter: InboxFilter,
+): Promise<readonly [string, OwnedEntry] | null> {
+  const [found] = await nextMessages(parts, { ...filter, limit: 1 });
+  return found === undefined ? null : [found.key, ownedEntryCodec.decode(unhex(found.bytes)!)];
 }
 
 export type ListenOptions = {

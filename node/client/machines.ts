@@ -1,10 +1,18 @@
 /** An account that creates machines, sends them messages, and gives and revokes capabilities. */
 
-import { hex, unhex } from '../../protocol/brand.ts';
+import { hex, sameBytes, unhex } from '../../protocol/brand.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
 import { machineKeys } from '../../protocol/ledger/machines/store.ts';
 import { machinePrice } from '../../protocol/ledger/pricing.ts';
-import { capabilityName, narrowed, publicCapability } from '../../protocol/machine/capability.ts';
+import { recent } from '../../protocol/lru.ts';
+import {
+  builtInAt,
+  capabilityName,
+  narrowed,
+  publicCapability,
+  publicContext,
+} from '../../protocol/machine/capability.ts';
+import { turnBatchCountMax } from '../../protocol/machine/turn.ts';
 import { isReserved, reserveOf } from '../../protocol/machine/update.ts';
 import {
   emptyUpdate,
@@ -20,6 +28,7 @@ import { formatCid } from '../../protocol/merkle/cid.ts';
 import { devAccount } from '../../protocol/receipt/dev.ts';
 import { parseTrust } from '../../protocol/receipt/trust.ts';
 import { featuresOf } from '../../protocol/versions.ts';
+import { abortable, awakeTimer, type Semaphore, semaphore } from '../async.ts';
 import { threadExecutor } from '../executor/thread.ts';
 import {
   type Adapter,
@@ -34,19 +43,27 @@ import {
   replyTo,
   unpacking,
 } from '../program/machine.ts';
+import { openAnswers, type ReceivedEntry } from './answers.ts';
 import { type AskedAnswer, askMachine } from './ask.ts';
 import { freshNonce } from './job.ts';
 import { type ListenOptions, listenTo, nextMessage } from './listen.ts';
+import { isRefusal, openOutbox, sharing } from './outbox.ts';
 import type { RunOptions } from './run.ts';
-import { type TransactionRequest, transact } from './transaction.ts';
+import type { TransactionRequest } from './transaction.ts';
 
 /** The budget of a message and the tokens of a new machine, in the network's prices. */
 const usualPrices = 10_000n;
 const invitationPrices = 64n;
 /** Longer than twelve waves of a turn. */
 const answerMsMax = 240_000;
-/** Answers that one transaction deletes. */
-const sweptCountMax = 64;
+/** Unanswered messages to one machine: three full turns, and room for others in its inbox. */
+const unansweredCountMax = 3 * turnBatchCountMax;
+/** Milliseconds after which a message counts no more among them: a machine may answer much later. */
+const unansweredMsMax = 10_000;
+/** Names whose capabilities are remembered. */
+const rememberedCountMax = 4_096;
+/** Refusals of an update that uses a name which has changed. */
+const staleCodes: readonly string[] = ['UPDATE_ENTRY_MISSING', 'CAPABILITY_NOT_HELD'];
 /** Of one name from one account. */
 const revocationCountMax = 10_000;
 
@@ -89,7 +106,10 @@ export type MachineAccount = {
     options?: { readonly lossExponent?: number; readonly tokens?: bigint | undefined },
   ) => Promise<string>;
   readonly upgrade: (name: string, program: Uint8Array) => Promise<void>;
-  /** Sends a message, and returns the answer once it is final. */
+  /**
+   * Sends a message, and returns the answer once it is final. Messages that are sent at the same time
+   * share transactions; each succeeds or fails by itself, and they arrive in any order.
+   */
   readonly send: (
     name: string,
     method: string,
@@ -137,22 +157,22 @@ export async function openAccount(
     );
   const address = (request.keys ?? devAccount(0)).publicKey;
   const price = machinePrice({ genesis });
-  const read: string[] = [];
   const inbox = { node, address, patience: { ...patience, signal } };
+  const outbox = openOutbox({ ...request, signal }, genesis);
+  const { read } = outbox;
+  const awaitAnswer = openAnswers(inbox);
+  const remembered = recent<OwnedEntry | null>(rememberedCountMax);
+  const unanswered = new Map<string, Semaphore>();
 
-  const entry: ReadEntry = async (key) => {
+  const entry: ReadEntry = sharing(async (key) => {
     const { value } = await node.state(machineKeys.entry(address, key), { signal });
-    return value === null ? null : ownedEntryCodec.decode(unhex(value)!);
-  };
+    const found = value === null ? null : ownedEntryCodec.decode(unhex(value)!);
+    remembered.set(key, isCheckedByLedger(found, address) ? found : null);
+    return found;
+  });
   const update = async (wished: Update): Promise<void> => {
     checkLimits(wished);
-    const writes = read.splice(0, sweptCountMax).map((key) => ({ key, value: null }));
-    const actions = [{ ...emptyUpdate, writes }, wished].map(
-      (one) => ({ kind: 'update', ...one }) as const,
-    );
-    const { id, state, reason } = await transact({ ...request, actions });
-    if (state !== 'ordered')
-      throw new MachineError(reason ?? 'TRANSACTION_FATE_UNKNOWN', `transaction ${id} is ${state}`);
+    await outbox.update(wished);
   };
   const checkFree = async (
     names: readonly string[],
@@ -176,15 +196,46 @@ export async function openAccount(
     await update(unpacking(key, found, names));
     return names;
   };
-  const receive = async (
-    filter: { context: string } | { from: string },
-  ): Promise<readonly [string, OwnedEntry]> => {
-    const start = performance.now();
-    while (performance.now() - start < answerMsMax) {
-      const found = await nextMessage(inbox, filter);
-      if (found !== null) return found;
+  const receive = (from: Uint8Array): Promise<ReceivedEntry> =>
+    inAnswerTime(async (over) => {
+      for (;;) {
+        over.throwIfAborted();
+        const found = await nextMessage(inbox, { from: hex(from) });
+        if (found !== null) return found;
+      }
+    });
+  /** Waits until a further message would not overflow the inbox of a machine. Returns what frees its place. */
+  const placeAt = async (target: Uint8Array): Promise<() => void> => {
+    if (builtInAt(target) !== null) return () => undefined;
+    const name = hex(target);
+    const places = unanswered.get(name) ?? semaphore(unansweredCountMax);
+    unanswered.set(name, places);
+    let give: (() => void) | null = await places.take(signal);
+    return () => {
+      give?.();
+      give = null;
+      if (places.count() === 0 && unanswered.get(name) === places) unanswered.delete(name);
+    };
+  };
+  /** Sends an update with one message, which has a reply, and returns its answer. */
+  const exchange = async (sending: Update): Promise<ReceivedEntry> => {
+    checkLimits(sending);
+    const { to, reply } = sending.sends[0]!;
+    const free = await placeAt(to.to);
+    try {
+      const { answer, forget } = await awaitAnswer(reply!.context);
+      let timer: ReturnType<typeof setTimeout> | undefined;
+      try {
+        await outbox.send(sending, answer);
+        timer = setTimeout(free, unansweredMsMax);
+        return await inAnswerTime((over) => abortable(answer, over));
+      } finally {
+        clearTimeout(timer);
+        forget();
+      }
+    } finally {
+      free();
     }
-    throw new MachineError('MACHINE_NO_ANSWER', 'the message was sent, and has no answer yet');
   };
   /** What an answer says, once its capabilities are kept. */
   const open = async (key: string, answer: OwnedEntry, keep: readonly string[]) => {
@@ -204,23 +255,30 @@ export async function openAccount(
       { tokens = 0n, budget = usualPrices * price, keep = [], capabilities = [] } = {},
     ]: Parameters<MachineAccount['send']>
   ): Promise<unknown> => {
-    const draft = draftUpdate(entry);
-    const reply = replyTo(address, `${label}${freshNonce()}`);
-    const message = plainMessage(
-      await draft.take(name),
-      method,
-      await draft.value(data, capabilities),
-    );
-    const sending = draft.sending([{ ...message, tokens, budget, reply }]);
-    await checkFree(
-      keep,
-      sending.writes.map(({ key }) => key),
-    );
-    await update(sending);
-    const { notice, data: answer } = await open(
-      ...(await receive({ context: reply.context })),
-      keep,
-    );
+    const drafted = async (from: ReadEntry): Promise<Update> => {
+      const draft = draftUpdate(from);
+      const reply = replyTo(address, `${label}${freshNonce()}`);
+      const message = plainMessage(
+        await draft.take(name),
+        method,
+        await draft.value(data, capabilities),
+      );
+      const sending = draft.sending([{ ...message, tokens, budget, reply }]);
+      await checkFree(
+        keep,
+        sending.writes.map(({ key }) => key),
+      );
+      return sending;
+    };
+    // With a second name, the ledger could find the capability under that one.
+    const known = (capabilities.length === 0 && remembered.get(name)) || null;
+    const received = await exchange(
+      await drafted(known === null ? entry : async () => known),
+    ).catch(async (error: unknown) => {
+      if (known === null || !isRefusal(error) || !staleCodes.includes(error.code)) throw error;
+      return exchange(await drafted(entry));
+    });
+    const { notice, data: answer } = await open(...received, keep);
     if (notice === undefined) return answer;
     const { code, detail, returned } = notice;
     const back = returned === null ? '' : `; its capabilities are back in ${returned}`;
@@ -350,7 +408,7 @@ export async function openAccount(
       const sends = [{ ...message, budget: 2n * reserveOf([message], price) }];
       const guest = await openAccount({ ...request, keys });
       await guest.update({ ...emptyUpdate, uses: [key], writes: [{ key, value: null }], sends });
-      const [received] = await receive({ from: hex(keys.publicKey) });
+      const [received] = await receive(keys.publicKey);
       await accept(received, [name]);
     },
     revoke: async (name, from) => {
@@ -364,6 +422,29 @@ export async function openAccount(
       while (read.length > 0) await update(emptyUpdate);
     },
   };
+}
+
+/**
+ * Whether the ledger refuses a message by the capability of this entry once the name stands for anything
+ * else, so that it need not be read again. It takes public and own ones from anybody, and a narrow copy
+ * where a wider one is held.
+ */
+function isCheckedByLedger(entry: OwnedEntry | null, account: Uint8Array): boolean {
+  const [one, another] = heldIn(entry);
+  if (one?.use !== 'many' || another !== undefined || one.context === publicContext) return false;
+  const isNarrow = one.methods !== null || one.expiresMs !== null;
+  return !isNarrow && !sameBytes(one.links.at(-1)!.maker, account);
+}
+
+/** Runs a wait, whose signal fires with MACHINE_NO_ANSWER when it has taken too long. */
+async function inAnswerTime<T>(receive: (over: AbortSignal) => Promise<T>): Promise<T> {
+  const over = new AbortController();
+  const timer = awakeTimer(answerMsMax, () =>
+    over.abort(
+      new MachineError('MACHINE_NO_ANSWER', 'the message was sent, and has no answer yet'),
+    ),
+  );
+  return receive(over.signal).finally(timer.clear);
 }
 
 function checkLimits(update: Update): void {

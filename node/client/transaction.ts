@@ -8,13 +8,13 @@ import {
 } from '../../protocol/account/transaction.ts';
 import { hex } from '../../protocol/brand.ts';
 import type { SeatKeys } from '../../protocol/crypto/suite.ts';
-import { networkId } from '../../protocol/ledger/genesis.ts';
+import { type Genesis, networkId } from '../../protocol/ledger/genesis.ts';
 import { leastPrice } from '../../protocol/ledger/pricing.ts';
 import { devAccount } from '../../protocol/receipt/dev.ts';
 import { isDevGenesis } from '../../protocol/receipt/trust.ts';
-import { wait } from '../async.ts';
+import { awakeTimer, wait } from '../async.ts';
 import { ApiError, ClientError } from '../program/error.ts';
-import type { Client } from './http.ts';
+import type { Client, Status } from './http.ts';
 import { freshNonce } from './job.ts';
 import { outlast, type Retrier } from './retry.ts';
 
@@ -24,6 +24,9 @@ const lifeMs = 30_000;
 const pauseMs = { first: 100, most: 1_000 } as const;
 /** Milliseconds after which a network that does not move is waited for no longer. */
 const waitMsMax = 120_000;
+/** Times that it is signed again because an overloaded node let its time run out: five minutes. */
+const renewalCountMax = 10;
+const lateCode = 'TRANSACTION_NOT_INCLUDED_IN_TIME';
 
 export type TransactionRequest = {
   readonly node: Client;
@@ -33,7 +36,10 @@ export type TransactionRequest = {
   readonly keys?: Pick<SeatKeys, 'publicKey' | 'sign'> | undefined;
   /** Stops waiting. A transaction that was submitted may still be ordered. */
   readonly signal?: AbortSignal | undefined;
-  /** Hears of the transaction before it is sent. `id` has 64 hexadecimal digits. */
+  /**
+   * Hears of the transaction before it is sent, and of each that replaces one whose time ran out at an
+   * overloaded node. `id` has 64 hexadecimal digits.
+   */
   readonly sending?: (transaction: { readonly id: string; readonly price: bigint }) => void;
   /** For a node that is away for a while. */
   readonly patience?: Omit<Retrier, 'signal'>;
@@ -60,40 +66,97 @@ export type TransactionOutcome = {
  * @throws ApiError with the code of a refusal; ClientError; the signal's reason
  */
 export async function transact(request: TransactionRequest): Promise<TransactionOutcome> {
-  const { node, signal = new AbortController().signal, sending, patience = {} } = request;
-  const signed = await sign(request, signal);
+  const { node, signal } = request;
+  const [status, genesis] = await Promise.all([node.status({ signal }), node.genesis({ signal })]);
+  return transactOn({ status, genesis }, request);
+}
+
+/** What a transaction is signed on. */
+export type TransactionBasis = {
+  readonly genesis: Genesis;
+  readonly status: Status;
+  /** Milliseconds before the first question of what became of it. */
+  readonly firstPauseMs?: number;
+};
+
+/**
+ * {@link transact} for a caller who knows the network. A refusal with status 422 is thrown only if no
+ * node can have taken the transaction, so that its actions may safely be signed again.
+ */
+export async function transactOn(
+  { genesis, status: first, firstPauseMs = pauseMs.first }: TransactionBasis,
+  request: TransactionRequest,
+): Promise<TransactionOutcome> {
+  const { node, signal } = request;
+  for (let [status, renewals] = [first, 0]; ; renewals++) {
+    const signed = sign(request, genesis, status);
+    const { isHeldUp, ...outcome } = await follow(signed, request, status, firstPauseMs);
+    if (!isHeldUp || outcome.reason !== lateCode || renewals === renewalCountMax) return outcome;
+    status = await node.status({ signal });
+  }
+}
+
+/** `isHeldUp`: it has spent much of its time before the node took it, or all. */
+async function follow(
+  signed: SignedTransaction,
+  { node, signal = new AbortController().signal, sending, patience }: TransactionRequest,
+  status: Status,
+  firstPauseMs: number,
+): Promise<TransactionOutcome & { readonly isHeldUp: boolean }> {
   const { price } = signed.transaction;
   const id = hex(transactionId(signed.transaction));
   sending?.({ id, price });
-  const outcome = { id, height: null, price, reason: null };
-  const until = performance.now() + waitMsMax;
-  let isKnown = false;
-  let pause: number = pauseMs.first;
-  while (performance.now() < until)
-    try {
-      const ask = () =>
-        isKnown ? node.transaction(id, { signal }) : node.submitTransaction(signed, { signal });
-      const { state, height, reason } = await outlast(ask, { ...patience, signal });
-      if (state !== 'pending') return { ...outcome, state, height, reason: reason?.code ?? null };
-      isKnown = true;
+  const outcome = { id, height: null, price, reason: null, isHeldUp: false };
+  const signedAt = performance.now();
+  let [isKnown, submissions, pause] = [false, 0, firstPauseMs];
+  const asking = { signal, repeating: () => submissions++ };
+  const ask = () => {
+    if (isKnown) return node.transaction(id, { signal });
+    submissions++;
+    return node.submitTransaction(signed, asking);
+  };
+  let [timer, seenHeight] = [awakeTimer(waitMsMax), status.final.height];
+  try {
+    for (;;) {
+      try {
+        const { state, height, reason } = await outlast(ask, { ...patience, signal });
+        if (!isKnown && submissions === 1)
+          outcome.isHeldUp = performance.now() - signedAt > lifeMs / 2;
+        if (state !== 'pending') return { ...outcome, state, height, reason: reason?.code ?? null };
+        isKnown = true;
+      } catch (error) {
+        if (!(error instanceof ApiError)) throw error;
+        const { code } = error;
+        // A node that was restarted has forgotten it, but not that its nonce was used.
+        if (code === 'TRANSACTION_REPLAYED') return { ...outcome, state: 'ordered' };
+        if (code === lateCode)
+          return submissions === 1
+            ? { ...outcome, state: 'gone', reason: code, isHeldUp: true }
+            : { ...outcome, state: 'unknown' };
+        // Whatever refuses it now: an earlier submission may still be ordered.
+        const isInDoubt = error.detail.status === 422 && submissions > 1;
+        if (!isInDoubt && code !== 'API_TRANSACTION_UNKNOWN') throw error;
+        isKnown = isInDoubt;
+        if (!isKnown) continue;
+      }
       await wait(pause, signal);
       pause = Math.min(1.5 * pause, pauseMs.most);
-    } catch (error) {
-      const code = error instanceof ApiError ? error.code : null;
-      // A node that was restarted has forgotten it, but not that its nonce was used.
-      if (code === 'API_TRANSACTION_UNKNOWN') isKnown = false;
-      else if (code === 'TRANSACTION_REPLAYED') return { ...outcome, state: 'ordered' };
-      else if (code === 'TRANSACTION_NOT_INCLUDED_IN_TIME') break;
-      else throw error;
+      if (!timer.isOver()) continue;
+      const { final } = await outlast(() => node.status({ signal }), { ...patience, signal });
+      const isMoving = final.height > seenHeight && final.timeMs <= signed.transaction.latestMs;
+      if (!isMoving) return { ...outcome, state: 'unknown' };
+      [timer, seenHeight] = [awakeTimer(waitMsMax), final.height];
     }
-  return { ...outcome, state: 'unknown' };
+  } finally {
+    timer.clear();
+  }
 }
 
-async function sign(
-  { node, actions, keys }: TransactionRequest,
-  signal: AbortSignal,
-): Promise<SignedTransaction> {
-  const [status, genesis] = await Promise.all([node.status({ signal }), node.genesis({ signal })]);
+function sign(
+  { actions, keys }: TransactionRequest,
+  genesis: Genesis,
+  status: Status,
+): SignedTransaction {
   if (keys === undefined && !isDevGenesis(genesis))
     throw new ClientError({ code: 'ACCOUNT_KEY_NEEDED' });
   const account = keys ?? devAccount(0);

@@ -11,6 +11,9 @@ export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 /** Lets a caller give up; the promise then rejects with the signal's reason. */
 export type Asking = { readonly signal?: AbortSignal | undefined };
 
+/** `repeating` hears that a request is sent again, which may have arrived the first time. */
+export type Repeating = Asking & { readonly repeating?: () => void };
+
 export type TransportOptions = {
   /** Base of all paths, such as `http://127.0.0.1:26922`. */
   readonly url: string;
@@ -61,7 +64,7 @@ export type Transport = {
   /** The whole answer. @throws ClientError CLIENT_ANSWER_TOO_LARGE and those of `open` */
   readonly bytes: (request: Request, bytesMax: number) => Promise<Uint8Array>;
   /** Again, if the connection broke and the retries allow it. */
-  readonly again: <T>(attempt: () => Promise<T>, asking: Asking | undefined) => Promise<T>;
+  readonly again: <T>(attempt: () => Promise<T>, asking: Repeating | undefined) => Promise<T>;
   /** Waits before the next try, longer after each. @throws the signal's reason */
   readonly pause: (tries: number, signal: AbortSignal | undefined) => Promise<void>;
 };
@@ -94,6 +97,7 @@ export function createTransport(options: TransportOptions): Transport {
         } catch (error) {
           if (tries >= retries || asking?.signal?.aborted === true || !isPassing(error))
             throw error;
+          asking?.repeating?.();
           await pause(pauseMs * Math.min(pauseFactorMax, 2 ** tries), asking?.signal);
         }
     },

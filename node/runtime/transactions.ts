@@ -75,8 +75,11 @@ export function transactionAnswers(
   };
   return {
     submitTransaction: (signed) => {
-      const known = find(hex(transactionId(signed.transaction)));
-      if (known !== undefined && known.height !== null) return accept;
+      const id = hex(transactionId(signed.transaction));
+      const known = find(id);
+      // One that waits may still be ordered, whatever would refuse it just now.
+      const isWaiting = driver.state().pool.transactions.own.has(id);
+      if (known !== undefined && (known.height !== null || isWaiting)) return accept;
       const verdict = judge(signed);
       if (verdict.verdict === 'accept') {
         add(signed);

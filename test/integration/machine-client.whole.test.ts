@@ -73,6 +73,20 @@ test(
 );
 
 test(
+  'of messages that share a transaction, each fails by itself and counts once',
+  slow,
+  async () => {
+    const before = (await owner.send('counter', 'tell')) as number;
+    const add = (options = {}) => owner.send('counter', 'add', 1, options);
+    const sent = [add(), add({ tokens: 2n ** 63n }), add(), owner.send('counter', 'other'), add()];
+    const answers = await Promise.all(sent.map((one) => one.catch(({ code }) => code)));
+    expect([answers[1], answers[3]]).toEqual(['UPDATE_TOKENS', 'STEP_REFUSED']);
+    const many = await Promise.all(Array.from({ length: 300 }, () => add()));
+    expect(new Set(many)).toEqual(new Set(many.map((_, at) => before + 4 + at)));
+  },
+);
+
+test(
   'a proof shows the answer of one state, of the right program, by a live capability',
   slow,
   async () => {
@@ -280,7 +294,7 @@ test('a creation whose answer was missed leads to its machine, not to another', 
   const keys = nativeKeys(devAccountSeed(8));
   const lost = new Error('the connection is lost');
   const inbox: Client['inbox'] = (key, options) =>
-    options?.context === undefined ? node.inbox(key, options) : Promise.reject(lost);
+    options?.waitMs === undefined ? node.inbox(key, options) : Promise.reject(lost);
   const count = async () => (await node.machines({ limit: 100 })).data.length;
   const before = await count();
   const deaf = await openAccount({ node: { ...node, inbox }, keys });

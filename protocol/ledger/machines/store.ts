@@ -133,7 +133,7 @@ const randomCodec = codec(
   8_192,
   list(struct({ answer: serial, height: uint(heightMax) }), waitingCountMax),
 );
-const countersCodec = codec('counters', 64, countersShape);
+export const countersCodec = codec('counters', 64, countersShape);
 
 /** The part of a state that machines use. Each name gives a place to `get` and to `set`. */
 export function machineStore(cursor: StateCursor) {
