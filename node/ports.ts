@@ -1,6 +1,7 @@
 /** The interfaces between the parts of a node: network, store, blobs, executor, clock. */
 import type { Verdict } from '../protocol/errors.ts';
 import type { FoldFuel } from '../protocol/execution/evaluate.ts';
+import type { TurnInput } from '../protocol/machine/turn.ts';
 import type { Topic } from '../protocol/replica/input.ts';
 
 export type { FoldFuel, Topic };
@@ -243,6 +244,13 @@ export type CheckQuestion = {
   readonly seed: Uint8Array;
 };
 
+/** The turn of a machine. Its entries may be read without need, and more than once. */
+export type TurnRun = Pick<SubtaskRun, 'programPath' | 'turn'> & {
+  readonly input: TurnInput;
+  /** Keys of entries that go with the request, because it will likely read them. */
+  readonly ahead: readonly string[];
+};
+
 /** Runs programs in sandboxed children. Never rejects for what a program does. */
 export type Executor = {
   /** How many subtasks it can run at once; one if this is absent. */
@@ -300,6 +308,11 @@ export type Executor = {
     signal: AbortSignal,
     fuel?: bigint,
   ) => Promise<CallOutcome>;
+  /**
+   * All steps of a machine's turn: `value` is its encoded result, `fuel` that of its batches. It never
+   * comes to `failed`, and to `unavailable` if the sandbox can only run single steps.
+   */
+  readonly runTurn?: (run: TurnRun, signal: AbortSignal) => Promise<CallOutcome>;
   readonly close: () => Promise<void>;
 };
 

@@ -157,8 +157,17 @@ const host: TaskHost = {
   },
 };
 
-function attempt(task: Task, parts: readonly ItemPart[]): TaskResult {
+/** Loaded when it is needed: most children never run a machine. */
+let turns: Promise<typeof import('./turn.ts')> | undefined;
+
+async function attempt(task: Task, parts: readonly ItemPart[]): Promise<TaskResult> {
   try {
+    if (task.kind === 'machine') {
+      turns ??= import('./turn.ts').catch((error: Error) => {
+        throw new HostFailure('unavailable', `cannot load what a turn needs: ${error.message}`);
+      });
+      return (await turns).runMachineTask(task, host);
+    }
     if (task.kind === 'examine') return { kind: 'examined', report: examineEngine(task.vectors) };
     const count = parts.reduce((sum, { indices }) => sum + indices.length, 0);
     return runTask(task, { count, at: (place) => itemAt(parts, place) }, host);
@@ -177,14 +186,14 @@ function residentBytes(): number {
 }
 
 let parts: ItemPart[] = [];
-process.on('message', (message: ParentMessage) => {
+process.on('message', async (message: ParentMessage) => {
   if (message.kind === 'items') {
     parts.push(message.part);
     step();
     return;
   }
   [lastStepMs, stepIntervalMs] = [performance.now(), message.stepMs];
-  const result = attempt(message.task, parts);
+  const result = await attempt(message.task, parts);
   parts = [];
   closeShared();
   send({ kind: 'end', result, residentBytes: residentBytes(), worn: isBaseline });

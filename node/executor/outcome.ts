@@ -1,6 +1,6 @@
 /** Converts calls of the executor into tasks of a sandbox process, and its replies into outcomes. */
 import { assert } from '../../protocol/assert.ts';
-import { digestBytes, fuelCallMax } from '../../protocol/params.ts';
+import { digestBytes, fuelCallMax, ledgerValueBytesMax } from '../../protocol/params.ts';
 import type {
   CallOutcome,
   Executor,
@@ -76,6 +76,13 @@ function isAnswer(task: Task, result: TaskResult): boolean {
   switch (task.kind) {
     case 'examine':
       return result.kind === 'examined';
+    case 'machine':
+      return (
+        result.kind === 'value' &&
+        result.value instanceof Uint8Array &&
+        result.value.length <= ledgerValueBytesMax &&
+        isUsed(result.fuel, task.fuel)
+      );
     case 'subtasks':
       break;
     default: {

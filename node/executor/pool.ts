@@ -1,8 +1,8 @@
 /**
  * The executor: runs programs of strangers in sandboxed child processes.
  *
- * It implements the interface `Executor` of `node/ports.ts`. A *task* (`task.ts`) is one subtask or
- * one call of a program. A *turn* names the job that a task belongs to.
+ * It implements the interface `Executor` of `node/ports.ts`. A *task* (`task.ts`) is some subtasks,
+ * one call of a program, or all steps of a machine for a job. A *turn* names the job that a task belongs to.
  *
  * 1. `createExecutor` finds out what the machine can take away from a child (`sandbox.ts`), and
  *    runs the test vectors of the WebAssembly engine in one (`self-test.ts`).
@@ -20,6 +20,7 @@
 import { availableParallelism, totalmem } from 'node:os';
 import { resolve as absolute } from 'node:path';
 import { wallGuardMs } from '../../protocol/execution/fuel.ts';
+import { batchFuelMax } from '../../protocol/machine/turn.ts';
 import { rotation } from '../fair-queue.ts';
 import type { Executor } from '../ports.ts';
 import { callOutcome, executorCalls, subtaskOutcomes, subtaskTask } from './outcome.ts';
@@ -131,8 +132,20 @@ export async function createExecutor(options: ExecutorOptions): Promise<ChildPoo
     const turn = runs[0]!.turn ?? task.programPath;
     return subtaskOutcomes(await submit(task, { wallMs, each: 'step' }, signal, turn));
   };
+  const runTurn: ChildPool['runTurn'] = async ({ programPath, input, ahead, turn }, signal) => {
+    const { entry, ...owner } = input.owner;
+    const task: Task = {
+      ...{ kind: 'machine', programPath: absolute(programPath), input: { ...input, owner }, entry },
+      ahead: ahead.map((key) => [key, entry(key)]),
+      // The last batch begins while less than the fuel of one is used.
+      fuel: 2n * batchFuelMax,
+    };
+    const timeout: TaskTimeout = { wallMs: guard(batchFuelMax), each: 'step' };
+    return callOutcome(await submit(task, timeout, signal, turn ?? task.programPath));
+  };
   return {
     width: () => places,
+    runTurn,
     runSubtasks,
     runSubtask: async (run, signal) => (await runSubtasks([run], signal))[0]!,
     ...executorCalls(call, absolute),

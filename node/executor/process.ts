@@ -5,6 +5,7 @@ import type { Socket } from 'node:net';
 import { resolve } from 'node:path';
 import { ProtocolError } from '../../protocol/errors.ts';
 import { immediate } from '../async.ts';
+import { serveEntries } from './entry-channel.ts';
 import { answers } from './outcome.ts';
 import type { ChildCommand } from './sandbox.ts';
 import {
@@ -85,6 +86,7 @@ process.on('exit', () => {
 });
 
 type Pending = {
+  readonly task: Task;
   readonly settle: (result: TaskResult) => void;
   readonly watch: WallWatch;
 };
@@ -103,7 +105,7 @@ export function startProcess({ command, args }: ChildCommand): SandboxProcess {
   const child = spawn(command, args, {
     cwd: '/',
     env: {},
-    stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
+    stdio: ['pipe', 'pipe', 'pipe', 'ipc'],
     serialization: 'advanced',
   });
   alive.add(child);
@@ -151,6 +153,19 @@ export function startProcess({ command, args }: ChildCommand): SandboxProcess {
     }
   });
 
+  serveEntries(
+    child.stdout!,
+    child.stdin!,
+    (key) => {
+      if (pending?.task.kind !== 'machine') throw new Error('no turn is under way');
+      return pending.task.entry!(key);
+    },
+    () => {
+      child.kill('SIGKILL');
+      pending?.settle(local('killed', 'invalid request from the sandbox process'));
+    },
+  );
+
   const run = (task: Task, guard: TaskTimeout): Promise<TaskResult> =>
     new Promise((resolve) => {
       const watch = watchWall(guard, workedMs, () => {
@@ -159,6 +174,7 @@ export function startProcess({ command, args }: ChildCommand): SandboxProcess {
       });
       keepAlive(child, true);
       pending = {
+        task,
         watch,
         settle: (result) => {
           const ranMs = watch.stop();
@@ -215,7 +231,7 @@ export function startProcess({ command, args }: ChildCommand): SandboxProcess {
 
 /** An idle child must not keep its parent from ending: it ends with the channel. */
 function keepAlive(child: ChildProcess, needed: boolean): void {
-  const parts = [child, child.channel, child.stderr as Socket | null];
+  const parts = [child, child.channel, ...(child.stdio.slice(0, 3) as (Socket | null)[])];
   for (const part of parts) needed ? part?.ref() : part?.unref();
 }
 
@@ -234,6 +250,7 @@ async function send(
     });
   };
   const { task } = whole;
+  if (task.kind === 'machine') return post({ ...whole, task: { ...task, entry: null } });
   if (task.kind !== 'subtasks') return post(whole);
   const { items } = task;
   for (let first = 0; first < items.length; first += partItemCount) {

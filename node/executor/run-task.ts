@@ -43,7 +43,7 @@ export type TaskItems = {
   readonly at: (place: number) => TaskItem;
 };
 
-type ProgramTask = Exclude<Task, { readonly kind: 'examine' }>;
+type ProgramTask = Exclude<Task, { readonly kind: 'examine' | 'machine' }>;
 
 /** Runs a task. @throws errors that {@link localFailure} converts */
 export function runTask(task: ProgramTask, items: TaskItems, host: TaskHost): TaskResult {

@@ -1,7 +1,8 @@
 /** The command that starts a sandbox process, with the restrictions that this machine supports. */
 import { execFile } from 'node:child_process';
 import { existsSync, realpathSync } from 'node:fs';
-import { extname, resolve } from 'node:path';
+import { findPackageJSON } from 'node:module';
+import { dirname, extname, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { openFilesFolder } from './inherited-files.ts';
@@ -105,9 +106,20 @@ const pathOf = (file: URL): string => fileURLToPath(file).replace(/\.ts$/, exten
 /** The file that a child runs. */
 export const childPath = pathOf(new URL('./child.ts', import.meta.url));
 /** The folders of its imports, which contain nothing but source files. */
-export const childFolders: readonly string[] = ['.', '../../protocol'].map((path) =>
-  resolve(fileURLToPath(new URL(path, import.meta.url))),
+export const childFolders: readonly string[] = ['.', '../../protocol', '../../contracts-sim'].map(
+  (path) => resolve(fileURLToPath(new URL(path, import.meta.url))),
 );
+
+/** The folders of the packages that the turn of a machine needs, for its codec and its hashes. */
+function packageFolders(): readonly string[] {
+  try {
+    return ['cborg', '@noble/hashes'].map((name) =>
+      dirname(findPackageJSON(name, import.meta.url)!),
+    );
+  } catch {
+    return []; // Turns then run step by step.
+  }
+}
 
 /**
  * The command of a child that can read its own folders and the directories `readable`, and nothing
@@ -118,7 +130,10 @@ export function childCommand(
   readable: readonly string[],
   entry: string = childPath,
 ): ChildCommand {
-  const places = readable.flatMap((place) => [resolve(place), realpathSync(place)]);
+  const places = [...readable, ...packageFolders()].flatMap((place) => [
+    resolve(place),
+    realpathSync(place),
+  ]);
   // Lets the child list the files that it has inherited; it gives access to no others.
   const openFiles = openFilesFolder === null ? [] : [openFilesFolder];
   const allowed = new Set([...childFolders, entry, ...openFiles, ...places]);

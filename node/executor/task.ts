@@ -1,6 +1,9 @@
 /** The tasks and messages between the executor and its sandbox processes. */
 import { assert } from '../../protocol/assert.ts';
 import { combineLimit, type FoldFuel } from '../../protocol/execution/evaluate.ts';
+import type { TurnInput } from '../../protocol/machine/turn.ts';
+import type { Owner } from '../../protocol/machine/update.ts';
+import type { OwnedEntry } from '../../protocol/machine/value.ts';
 import type { FailureClass, ItemSource, LocalFailureClass } from '../ports.ts';
 import type { EngineReport, EngineVectors } from './engine-vectors.ts';
 
@@ -20,8 +23,21 @@ export type SubtaskTask = {
 export type Task =
   | SubtaskTask
   | CallTask
+  | MachineTask
   /** Shows whether the engine does what all engines do. */
   | { readonly kind: 'examine'; readonly vectors: EngineVectors };
+
+/** The turn of a machine. */
+export type MachineTask = {
+  readonly kind: 'machine';
+  readonly programPath: string;
+  readonly input: Omit<TurnInput, 'owner'> & { readonly owner: Omit<Owner, 'entry'> };
+  readonly ahead: readonly (readonly [key: string, entry: OwnedEntry | null])[];
+  /** Most fuel that all its batches can have used. */
+  readonly fuel: bigint;
+  /** Null for a child, which asks its parent (`entry-channel.ts`). */
+  readonly entry: Owner['entry'] | null;
+};
 
 /** A task that comes to one value. */
 export type CallTask = FoldTask | SingleTask;

@@ -223,7 +223,8 @@ function laneFold(
   const { fuelCombine: combine, fuelFold } = duty.signed.job;
   let left = fuelFold;
   const fold = async (): Promise<void> => {
-    if (failed) return;
+    // One value is its own fold, and needs no sandbox.
+    if (failed || held.length === 1) return;
     const fuel = { combine, fold: left };
     const folded = await executor.fold(programPath, held, fuel, signal, hex(duty.job));
     if (folded.kind === 'local') throw new Abstention(folded.class);
@@ -258,10 +259,15 @@ async function finish(
   const value = lie ? falseValue(honest) : honest;
   const entries = await calmly(leafBytes(leaves), signal);
   const { cid, bytes } = await calmly(listBlobStretches(entries), signal);
-  await blobs.putAs(cid, bytes);
-  keep(cid);
-  const valueCid = value === null ? null : await blobs.put(value);
-  if (valueCid !== null) keep(valueCid);
+  const kept = (stored: Uint8Array): Uint8Array => {
+    keep(stored);
+    return stored;
+  };
+  // Together, because each waits for the disk several times.
+  const [, valueCid] = await Promise.all([
+    blobs.putAs(cid, bytes).then(() => kept(cid)),
+    value === null ? null : blobs.put(value).then(kept),
+  ]);
   const transcript = await calmly(laneTranscriptStretches(works), signal);
   return {
     kind: 'done',

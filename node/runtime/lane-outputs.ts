@@ -1,9 +1,13 @@
 /** What a lane keeps of the values of its subtasks, for a program whose outputs seats keep. */
 import { readFile } from 'node:fs/promises';
+import { recent } from '../../protocol/lru.ts';
 import { valueBytesMax } from '../../protocol/params.ts';
 import { isWholeValue } from '../program/kept-outputs.ts';
 import { programOutput } from '../program/output.ts';
 import type { KeptOutputs } from '../storage/kept-outputs.ts';
+
+/** Whether outputs are kept, by the path of a program. A path always has the same program. */
+const keeping = recent<boolean>(1_024);
 
 /** Takes the values of a lane's subtasks in order; false once there is no room for them. */
 export type TakeOutput = (valueHash: Uint8Array, value: Uint8Array) => Promise<boolean>;
@@ -17,7 +21,9 @@ export async function laneOutputs(
   job: Uint8Array,
   kept: Pick<KeptOutputs, 'put'>,
 ): Promise<TakeOutput | null> {
-  if (programOutput(await readFile(programPath)) !== 'kept') return null;
+  const keeps = keeping.get(programPath) ?? programOutput(await readFile(programPath)) === 'kept';
+  keeping.set(programPath, keeps);
+  if (!keeps) return null;
   const held: (readonly [valueHash: Uint8Array, value: Uint8Array])[] = [];
   let bytes = 0;
   return async (valueHash, value) => {

@@ -1,9 +1,11 @@
 /** Executes a job whose value the ledger reads: the turn of a machine, or the end of a computation. */
+import { hex } from '../../protocol/brand.ts';
 import { zeroDigest } from '../../protocol/crypto/hash.ts';
 import { type LedgerTask, machineStore } from '../../protocol/ledger/machines/store.ts';
 import { turnInput } from '../../protocol/ledger/machines/turns.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
-import { turnResultCodec } from '../../protocol/machine/turn.ts';
+import { recent } from '../../protocol/lru.ts';
+import { type TurnInput, turnResultCodec } from '../../protocol/machine/turn.ts';
 import { textBytesMax, total } from '../../protocol/machine/value.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { valueBytesMax } from '../../protocol/params.ts';
@@ -27,7 +29,33 @@ export async function runLedgerTask(
   const store = machineStore(new StateCursor(state!.map));
   const task = store.task(job).get()!;
   if (task.kind !== 'turn') return finish(task as FinishTask, parts);
-  const outcomes = await driveTurn(parts, turnInput(store, task, state!.price));
+  return turnOutcome(turnInput(store, task, state!.price), hex(job), parts);
+}
+
+/** By machine, the last keys that its turns have asked for: their entries are sent ahead. */
+const askedKeys = recent<readonly string[]>(4_096);
+const aheadCountMax = 8;
+
+/** In one request to the sandbox, if that can run whole turns. */
+export async function turnOutcome(
+  input: TurnInput,
+  turn: string,
+  sandbox: MachineSandbox,
+): Promise<LaneOutcome> {
+  const { executor, programPath, signal } = sandbox;
+  const machine = hex(input.owner.address);
+  const ahead = askedKeys.get(machine) ?? [];
+  const asked = new Set(ahead);
+  const entry = (key: string) => {
+    asked.add(key);
+    return input.owner.entry(key);
+  };
+  const run = { programPath, input: { ...input, owner: { ...input.owner, entry } }, ahead, turn };
+  const whole = await executor.runTurn?.(run, signal);
+  askedKeys.set(machine, [...asked].slice(-aheadCountMax));
+  if (whole?.kind === 'ok') return taskOutcome(whole.value, whole.fuel);
+  if (whole?.kind === 'local' && whole.class !== 'unavailable') return whole;
+  const outcomes = await driveTurn(sandbox, input);
   if ('kind' in outcomes) return outcomes;
   return taskOutcome(turnResultCodec.encode(outcomes), total(outcomes.map(({ fuel }) => fuel)));
 }

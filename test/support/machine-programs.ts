@@ -1,10 +1,11 @@
 /** Builds the programs of machines, for tests and benchmarks. */
+import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { buildProgram } from '../../node/authoring/build.ts';
 
-/** @param folder - From the root of the project; it has a `program.ts`. */
+/** @param folder - Absolute, or from the root of the project; it has a `program.ts`. */
 export function buildMachine(folder: string): Promise<Uint8Array> {
-  const sources = [fileURLToPath(new URL(`../../${folder}`, import.meta.url))] as const;
+  const sources = [resolve(fileURLToPath(new URL('../..', import.meta.url)), folder)] as const;
   return buildProgram({
     name: 'machine',
     version: '1',
