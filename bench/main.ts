@@ -37,6 +37,8 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   fleetTask: async () => (await import('./fleet.ts')).fleetTask,
   fleetBusy: async () => (await import('./fleet.ts')).fleetBusy,
   fleetSeat: async () => (await import('./fleet.ts')).fleetSeat,
+  load: async () => (await import('./load.ts')).load,
+  overload: async () => (await import('./load.ts')).overload,
   restart: async () => (await import('./restart.ts')).restart,
 };
 
