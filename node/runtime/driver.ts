@@ -1,4 +1,4 @@
-/** The main loop of a node: takes one input, steps the replica, performs the effects. */
+/** The main loop of a node: steps the replica by the inputs that wait, and performs their effects. */
 import { mark } from '../../protocol/assert.ts';
 import type { Digest } from '../../protocol/crypto/hash.ts';
 import { type ChainState, childHistory } from '../../protocol/ledger/chain.ts';
@@ -20,6 +20,8 @@ import { mustLast, storeChanges } from '../storage/records.ts';
  */
 const heardCountMax = 65_536;
 const heardOfPeerCountMax = 8_192;
+/** Milliseconds of steps after which their effects no longer wait for those of further inputs. */
+const groupMsMax = 20;
 
 /** An input without its time, which the driver adds when it processes it. */
 export type DriverInput = Input extends infer I
@@ -58,6 +60,7 @@ export function drive(booted: Stepped, { store, keeper, clock, perform }: Driver
   let state = booted.state;
   const queue: DriverInput[] = [];
   const heard = heardCount();
+  const load = blockLoad();
   let running: Promise<void> | null = null;
   let stopped = false;
   // The batch of the current step. A failed one stays here, because this state will never be on
@@ -85,14 +88,32 @@ export function drive(booted: Stepped, { store, keeper, clock, perform }: Driver
     }
   };
 
+  /** Steps through the inputs that wait, so that they share one write and one flush. */
+  const stepGroup = (): readonly Effect[] => {
+    const effects: Effect[] = [];
+    let wake: Effect | null = null;
+    const [beganMs, usedMs] = [performance.now(), processorMs()];
+    // Others wait for a vote, and a final chain is performed beside the state that it led to.
+    for (let isUrgent = false; !isUrgent && queue.length > 0; ) {
+      const next = queue.shift()!;
+      if (next.kind === 'heard') heard.taken(next.from);
+      const stepped = step(state, { ...next, now: clock.now() } as Input);
+      state = stepped.state;
+      for (const effect of stepped.effects) {
+        if (effect.kind === 'wake') wake = effect;
+        else effects.push(effect);
+        isUrgent ||= effect.kind === 'log-vote' || effect.kind === 'finalize';
+      }
+      isUrgent ||= performance.now() - beganMs > groupMsMax;
+    }
+    const blockMs = load(processorMs() - usedMs, effects);
+    if (blockMs !== null) queue.push({ kind: 'loaded', blockMs });
+    return wake === null ? effects : [...effects, wake];
+  };
+
   const run = async (): Promise<void> => {
     try {
-      for (let next = queue.shift(); next !== undefined && !stopped; next = queue.shift()) {
-        if (next.kind === 'heard') heard.taken(next.from);
-        const stepped = step(state, { ...next, now: clock.now() } as Input);
-        state = stepped.state;
-        await performAll(stepped.effects);
-      }
+      while (queue.length > 0 && !stopped) await performAll(stepGroup());
     } catch (error) {
       stopped = true;
       fail(error);
@@ -127,6 +148,29 @@ export function drive(booted: Stepped, { store, keeper, clock, perform }: Driver
       clock.stop();
       await running;
     },
+  };
+}
+
+function processorMs(): number {
+  const { user, system } = process.threadCpuUsage();
+  return (user + system) / 1_000;
+}
+
+/** Blocks of which the quickest counts: a single slow one, as after a start, is no load. */
+const loadBlockCount = 3;
+
+/** Adds up the time of steps. When they make blocks final, it gives the time that one has lately taken. */
+function blockLoad(): (ms: number, effects: readonly Effect[]) => number | null {
+  const lately = new Array<number>(loadBlockCount).fill(0);
+  let spentMs = 0;
+  return (ms, effects) => {
+    spentMs += ms;
+    const final = effects.find((effect) => effect.kind === 'finalize');
+    if (final === undefined) return null;
+    lately.shift();
+    lately.push(spentMs / final.blocks.length);
+    spentMs = 0;
+    return Math.floor(Math.min(...lately));
   };
 }
 

@@ -6,7 +6,7 @@ import { blockBytesMax } from '../../protocol/params.ts';
 import { paymentFault } from '../../protocol/replica/block-content.ts';
 import type { Topic } from '../../protocol/replica/input.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
-import { transactionFault } from '../../protocol/replica/transactions.ts';
+import { isWaiting, transactionFault } from '../../protocol/replica/transactions.ts';
 import { readGossip } from '../../protocol/replica/validate-gossip.ts';
 
 export type GossipValidator = (topic: Topic, bytes: Uint8Array, from: string) => Verdict;
@@ -20,6 +20,12 @@ const strangersAtOnceMax = 512;
 /** Signature checks that a peer may cause with jobs and transactions that the chain would not take. */
 const unpaidPerSecondMax = 128;
 const unpaidAtOnceMax = 1_024;
+/** Milliseconds that the jobs and transactions of one peer may take to judge, and those of all peers. */
+const peerMsPerSecondMax = 150;
+const peerMsAtOnceMax = 1_000;
+const commonMsPerSecondMax = 300;
+/** Beyond that, time counts so many times: many peers together get little more, and each still some. */
+const scarceTimeFactor = 16;
 /** The proof of a seat's VRF key takes as long as about so many signatures. */
 const possessionChecks = 64;
 /** Peers that are remembered; the one that was heard longest ago is forgotten first. */
@@ -30,7 +36,7 @@ const peerCountMax = 1_024;
  * refused: the peer may know a later block, or pass on what others flood.
  * @param judge - What can be said of a message by itself.
  * @param now - A clock in milliseconds that only goes forward.
- * @see spec/protocol/network.md W52 to W55
+ * @see spec/protocol/network.md W52 to W55, W62
  */
 export function judgeByChain(
   judge: GossipValidator,
@@ -40,6 +46,8 @@ export function judgeByChain(
   const jobs = budgetOfPeers(jobBytesPerSecondMax, jobBytesAtOnceMax, now);
   const strangers = budgetOfPeers(strangersPerSecondMax, strangersAtOnceMax, now);
   const wasted = budgetOfPeers(unpaidPerSecondMax, unpaidAtOnceMax, now);
+  const time = budgetOfPeers(peerMsPerSecondMax, peerMsAtOnceMax, now);
+  const commonTime = budgetOfPeers(commonMsPerSecondMax, 2 * peerMsAtOnceMax, now);
   return (topic, bytes, from) => {
     if (topic === 'statements') {
       if (!strangers(from, 0)) {
@@ -59,11 +67,25 @@ export function judgeByChain(
       mark('W55');
       return ignore('PEER_TOO_MANY_JOBS');
     }
+    if (!time(from, 0)) {
+      mark('W62');
+      return ignore('PEER_TOO_MANY_JOBS');
+    }
+    const beganMs = now();
+    const verdict = judgeItem(bytes, from);
+    const ms = now() - beganMs;
+    time(from, commonTime('', ms) ? ms : scarceTimeFactor * ms);
+    return verdict;
+  };
+
+  function judgeItem(bytes: Uint8Array, from: string): Verdict {
+    const topic = 'jobs';
     const verdict = judge(topic, bytes, from);
     const message = verdict.verdict === 'accept' ? readGossip(topic, bytes) : null;
     if (message?.topic !== 'jobs') return verdict;
     const { item } = message;
-    const { final, rules } = state();
+    const { final, rules, pool } = state();
+    if (item.kind === 'transaction' && isWaiting(pool.transactions, item.signed)) return verdict;
     const fault =
       item.kind === 'job'
         ? paymentFault(state(), item.signed.job)
@@ -72,7 +94,7 @@ export function judgeByChain(
     mark('W52');
     wasted(from, item.kind === 'job' ? 1 : checksOf(item.signed.transaction));
     return ignore(fault);
-  };
+  }
 }
 
 /** What it costs at most to judge a transaction, in signature checks. */

@@ -138,6 +138,8 @@ export class StateCursor {
   readonly touched = new Map<string, LaneRef>();
   /** Transactions that the block at hand has ordered. */
   transactions = 0;
+  /** Entries that were read or written, also in vain: a measure of time that needs no clock. */
+  work = 0;
   /** During an attempt: what each entry that it changed was before. */
   #before: Map<Hex, NewValue | null | undefined> | null = null;
 
@@ -146,6 +148,7 @@ export class StateCursor {
   }
 
   #get<T>(format: Codec<T>, key: Uint8Array): T | null {
+    this.work++;
     const changed = this.#changes.size === 0 ? undefined : this.#changes.get(hex(key));
     if (changed !== undefined) return changed === null ? null : (changed.value as T);
     const bytes = mapGet(this.#base, key);
@@ -153,6 +156,7 @@ export class StateCursor {
   }
 
   #put<T>({ encode }: Codec<T>, key: Uint8Array, value: T | null): void {
+    this.work++;
     const name = hex(key);
     if (this.#before?.has(name) === false) this.#before.set(name, this.#changes.get(name));
     this.#changes.set(name, value === null ? null : { value, encode: () => encode(value) });

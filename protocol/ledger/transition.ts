@@ -174,6 +174,8 @@ function bodyFits(items: readonly Uint8Array[]): boolean {
 type BlockWork = {
   /** Orders one item. Returns null, or the code of a refusal, which leaves the state as it was. */
   readonly order: (item: BlockItem) => string | null;
+  /** The work of its cursor so far. */
+  readonly spent: () => number;
   readonly end: () => { readonly map: StateMap; readonly ended: readonly EndedJob[] };
 };
 
@@ -201,6 +203,7 @@ function beginBlock(
   const modules = ledgerModules(rules);
   for (const { begin } of modules) begin(cursor, block, rules);
   return {
+    spent: () => cursor.work,
     order: (item) =>
       refusalOf(() =>
         cursor.attempt(() => {
@@ -219,7 +222,7 @@ function beginBlock(
 
 /** The work of a block that orders nothing and changes nothing. */
 function idle({ map }: ChainState): BlockWork {
-  return { order: () => 'BLOCK_AFTER_EPOCH', end: () => ({ map, ended: [] }) };
+  return { order: () => 'BLOCK_AFTER_EPOCH', spent: () => 0, end: () => ({ map, ended: [] }) };
 }
 
 function place({ height, view, timeMs }: Header): { height: number; view: number; timeMs: number } {
@@ -238,6 +241,7 @@ export type Draft = {
 
 /**
  * Makes a block from the items that a pool offers, without those that are refused.
+ * @param workMax - Once transactions have taken so much, also those that failed, the rest is left.
  * @see spec/protocol/ledger.md L41, L42
  */
 export function draftBlock(
@@ -245,8 +249,9 @@ export function draftBlock(
   seal: BlockSeal,
   offered: readonly BlockItem[],
   rules: LedgerRules,
+  workMax: number = Number.MAX_SAFE_INTEGER,
 ): Draft {
-  return blamingItems((isCareful) => draftItems(parent, seal, offered, rules, isCareful));
+  return blamingItems((isCareful) => draftItems(parent, seal, offered, rules, workMax, isCareful));
 }
 
 function draftItems(
@@ -254,6 +259,7 @@ function draftItems(
   seal: BlockSeal,
   offered: readonly BlockItem[],
   rules: LedgerRules,
+  workMax: number,
   isCareful: boolean,
 ): Draft {
   const height = parent.header.height + 1;
@@ -262,14 +268,18 @@ function draftItems(
   const items: Uint8Array[] = [];
   const left: { item: BlockItem; code: string }[] = [];
   let bytes = bodyBytes([]);
+  let workLeft = workMax;
   for (const item of isAfter ? [] : offered) {
-    const encoded = blockItemCodec.encode(item);
-    const size = encoded.length + itemFrameBytes;
-    if (items.length >= blockItemCountMax || bytes + size > blockBytesMax) {
+    const isTransaction = item.kind === 'transaction';
+    const encoded = isTransaction && workLeft <= 0 ? null : blockItemCodec.encode(item);
+    const size = (encoded?.length ?? 0) + itemFrameBytes;
+    if (encoded === null || items.length >= blockItemCountMax || bytes + size > blockBytesMax) {
       left.push({ item, code: code('L41', 'BLOCK_FULL') });
       continue;
     }
+    const before = work.spent();
     const fault = work.order(item);
+    if (isTransaction) workLeft -= work.spent() - before;
     if (fault === null) {
       items.push(encoded);
       bytes += size;

@@ -7,7 +7,7 @@ import type { Job, SignedJob } from '../job/job.ts';
 import type { SignedStatement, Statement, StatementKind } from '../job/statement.ts';
 import { sameClaim } from '../lane/revealed/lane.ts';
 import type { BlockItem } from '../ledger/block.ts';
-import type { ChainState, LedgerRules } from '../ledger/chain.ts';
+import type { ChainState } from '../ledger/chain.ts';
 import { refusalOf, unlessFault } from '../ledger/item-fault.ts';
 import { jobEscrow } from '../ledger/jobs/order.ts';
 import { hidesClaims } from '../ledger/jobs/record.ts';
@@ -186,11 +186,7 @@ export function isOrderable(
  * are left out before any signature is checked.
  * @see spec/protocol/replica.md R39, account.md Q18
  */
-export function offeredItems(
-  pool: Pool,
-  parent: ChainState,
-  rules: LedgerRules,
-): readonly BlockItem[] {
+export function offeredItems(pool: Pool, parent: ChainState): readonly BlockItem[] {
   mark('R39');
   const cursor = new StateCursor(parent.map);
   const statements: SignedStatement[] = [];
@@ -201,7 +197,7 @@ export function offeredItems(
   const items: BlockItem[] = statements
     .sort((a, b) => rankOf(a) - rankOf(b))
     .map((signed) => ({ kind: 'statement', signed }));
-  items.push(...offeredTransactions(pool.transactions, parent, rules));
+  items.push(...offeredTransactions(pool.transactions, parent));
   const end = items.length + offeredJobCountMax;
   for (const { signed } of byFee(pool)) {
     if (items.length >= end) break;

@@ -119,6 +119,8 @@ export function boot(setup: ReplicaSetup, kept: Kept, now: number): Stepped {
     duties: new Map(),
     said: new Map(),
     repeatAt: now,
+    repeats: new WeakMap(),
+    paceMs: 0,
     viewSaidAt: now,
     busy: false,
     voted: { since: null, seats: new Map() },

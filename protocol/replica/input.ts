@@ -24,6 +24,8 @@ export type LaneOutcome =
 /** `now` is the host's clock, milliseconds since 1970; it never decides what replicas agree on. */
 export type Input =
   | { readonly kind: 'tick'; readonly now: number }
+  /** The processor time that the host has lately spent in the steps of one block. */
+  | { readonly kind: 'loaded'; readonly now: number; readonly blockMs: number }
   /** A gossip message that {@link judgeGossip} did not reject. */
   | {
       readonly kind: 'heard';

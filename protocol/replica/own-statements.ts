@@ -8,6 +8,7 @@ import {
   statementMessage,
 } from '../job/statement.ts';
 import { StateCursor } from '../ledger/state.ts';
+import { isDueAgain, noteSaid } from './back-off.ts';
 import { isOrdered } from './block-content.ts';
 import { insertStatement, sayInTurn } from './mempool.ts';
 import type { DutyState, ReplicaState } from './state.ts';
@@ -46,19 +47,20 @@ export function say(state: ReplicaState, key: string, statement: Statement): voi
 function publishStatement(state: ReplicaState, signed: SignedStatement): number {
   insertStatement(state.pool, signed);
   const bytes = signedStatementCodec.encode(signed);
+  noteSaid(state, signed);
   state.effects.push({ kind: 'publish', topic: 'statements', bytes });
   return bytes.length;
 }
 
-/** Says again what of ours the final chain has not ordered. @see spec/protocol/replica.md R71 */
-export function repeatStatements(state: ReplicaState): void {
+/** Says again what of ours a chain has not ordered. @see spec/protocol/replica.md R71 */
+export function repeatStatements(state: ReplicaState, cursor: StateCursor): void {
   const { said } = state;
-  const cursor = new StateCursor(state.final.map);
   sayInTurn(
     said.keys(),
     (about) => {
       const signed = said.get(about)!;
-      return isOrdered(cursor, signed) ? null : publishStatement(state, signed);
+      const isDue = isDueAgain(state, signed) && !isOrdered(cursor, signed);
+      return isDue ? publishStatement(state, signed) : null;
     },
     (about) => {
       const signed = said.get(about)!;

@@ -12,7 +12,7 @@ import { StateCursor } from '../ledger/state.ts';
 import { isOrderable, rankOf } from './block-content.ts';
 import type { Pool } from './mempool.ts';
 import type { ReplicaState } from './state.ts';
-import { offeredTransactions } from './transactions.ts';
+import { hasOffer } from './transactions.ts';
 
 /** The lane after one more statement; null if it is refused. */
 export function withOne(
@@ -64,7 +64,7 @@ const looked = new WeakMap<
  */
 export function bringsOn({ pool, rules }: ReplicaState, chain: ChainState): boolean {
   for (const { signed } of pool.jobs.values()) if (isOrderable(chain, signed.job)) return true;
-  if (offeredTransactions(pool.transactions, chain, rules.ledger, 1).length > 0) return true;
+  if (hasOffer(pool.transactions, chain)) return true;
   if (pool.ofLane.size > lookedCountMax) return true;
   let known = looked.get(chain);
   if (known === undefined) looked.set(chain, (known = new Map()));

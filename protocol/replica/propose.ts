@@ -1,4 +1,6 @@
 /** Proposes a block in the views that our seat leads. */
+
+import { transactionId } from '../account/transaction.ts';
 import { assert, mark } from '../assert.ts';
 import { hex } from '../brand.ts';
 import { type BlockRef, certificateId } from '../consensus/message.ts';
@@ -11,12 +13,13 @@ import { isClosed } from '../ledger/epochs/epoch-change.ts';
 import { proposalCodec, proposalMessage } from '../ledger/header.ts';
 import { nextLookMs } from '../ledger/jobs/agenda.ts';
 import { StateCursor } from '../ledger/state.ts';
-import { draftBlock } from '../ledger/transition.ts';
+import { type Draft, draftBlock } from '../ledger/transition.ts';
 import { beaconInput, nextBeacon } from '../sampling/beacon.ts';
 import { awaitsDraw, offeredItems, openJobs } from './block-content.ts';
 import { removeStatement } from './mempool.ts';
 import { bringsOn } from './pending-lanes.ts';
 import type { Leadership, ReplicaState, TreeEntry } from './state.ts';
+import { draftedWorkMax, noteTrial } from './transactions.ts';
 import { addOwnBlock, chainAt } from './tree.ts';
 import { pushedBlockCodec } from './wire.ts';
 
@@ -63,9 +66,28 @@ export function proposalDueAt(state: ReplicaState): number | null {
   const due = isClosed(chain)
     ? parent.time + overrunStepCount * stepMinMs
     : state.busy
-      ? busyDueAt(state, parent)
+      ? Math.max(busyDueAt(state, parent), pacedAt(state, parent))
       : parent.time + heartbeatMs;
   return isLate(state, parent) ? Math.max(due, state.engine.enteredAt + stepMinMs) : due;
+}
+
+/** A block costs each node much the same however little it has, so a busy leader lets more gather. */
+const paceFactor = 4;
+/** The pace stays well within what others wait for a leader, and seats are given to speak. */
+const paceParts = 5;
+
+/** @see spec/protocol/replica.md R81 */
+export function paceOf({ rules }: ReplicaState, blockMs: number): number {
+  mark('R81');
+  const { viewTimeoutMs, commitWindowMs } = rules.ledger.genesis.parameters;
+  const mostMs = Math.floor(Math.min(viewTimeoutMs, commitWindowMs) / paceParts);
+  return Math.min(paceFactor * blockMs, mostMs);
+}
+
+function pacedAt(state: ReplicaState, parent: BlockRef): number {
+  // A parent that seems to have come later than now has seen the clock set back.
+  const sinceMs = arrivedMs(state, parent);
+  return state.paceMs === 0 || sinceMs > state.now ? 0 : sinceMs + state.paceMs;
 }
 
 /** Chain time that lags gains one of so many parts of each wait. */
@@ -174,7 +196,8 @@ export function proposeDue(state: ReplicaState): TreeEntry | null {
   const latest = latestMs(state, leadership);
   const timeMs = Math.min(Math.max(state.now, earliest), latest);
   const seal = { view, proposer: seat, timeMs, beacon, vrfProof: proof };
-  const draft = draftBlock(parent, seal, offeredItems(state.pool, parent, ledger), ledger);
+  const draft = draftBlock(parent, seal, offeredItems(state.pool, parent), ledger, draftedWorkMax);
+  noteRefused(state, draft.left);
   dropHopeless(state, draft.left);
   const signature = keys.sign(proposalMessage(draft.header));
   const block = { header: draft.header, signature, items: draft.items };
@@ -213,7 +236,16 @@ const hopeless = new Set([
   'ITEM_FAULT',
 ]);
 
-function dropHopeless(state: ReplicaState, left: ReturnType<typeof draftBlock>['left']): void {
+/** A transaction that a draft has refused is not offered again before it has passed a trial. */
+function noteRefused({ pool, final }: ReplicaState, left: Draft['left']): void {
+  for (const { item, code } of left) {
+    if (item.kind !== 'transaction' || code.startsWith('BLOCK_')) continue;
+    const id = hex(transactionId(item.signed.transaction));
+    noteTrial(pool.transactions, id, { code, work: 0, height: final.header.height });
+  }
+}
+
+function dropHopeless(state: ReplicaState, left: Draft['left']): void {
   const items = left.flatMap(({ item, code }) => (hopeless.has(code) ? [item] : []));
   for (const { item } of itemsOfKind(items, 'statement')) {
     mark('R44');

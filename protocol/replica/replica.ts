@@ -17,7 +17,7 @@
 import { type SignedTransaction, signedTransactionCodec } from '../account/transaction.ts';
 import { assert, mark, unreachable } from '../assert.ts';
 import { type Hex, hex, sameBytes } from '../brand.ts';
-import { follows } from '../consensus/chain.ts';
+import { follows, parentOf } from '../consensus/chain.ts';
 import { step as stepEngine } from '../consensus/engine.ts';
 import type { EngineInput } from '../consensus/state.ts';
 import { type SignedJob, signedJobCodec } from '../job/job.ts';
@@ -26,7 +26,8 @@ import type { ItemOf } from '../ledger/block.ts';
 import type { Seat } from '../ledger/genesis.ts';
 import type { Proposal } from '../ledger/header.ts';
 import { StateCursor } from '../ledger/state.ts';
-import { isOrdered, jobFault } from './block-content.ts';
+import { isDueAgain, noteSaid } from './back-off.ts';
+import { isOrderable, isOrdered, jobFault } from './block-content.ts';
 import { answered, askDue, hastenAll, nextAskAt, wantCertificates } from './block-requests.ts';
 import { follow, isOwnVote, publishBallot } from './consensus-effects.ts';
 import { followDuties } from './duty.ts';
@@ -37,13 +38,14 @@ import type { Input } from './input.ts';
 import { isLeaderAbsent, isOutage, noteVoter, workDueAt } from './leader-timeout.ts';
 import { insertJob, insertStatement, removeJob, sayInTurn } from './mempool.ts';
 import { repeatStatements } from './own-statements.ts';
-import { announce, isBusy, proposalDueAt, proposeDue } from './propose.ts';
+import { announce, isBusy, paceOf, proposalDueAt, proposeDue } from './propose.ts';
 import type { ReplicaState, Wanted } from './state.ts';
 import { readAnswer } from './sync.ts';
-import { insertTransaction, transactionFault } from './transactions.ts';
+import { insertTransaction, isWaiting, tryTransaction } from './transactions.ts';
 import {
   applyReady,
   blockId,
+  chainAt,
   dropBlock,
   isNear,
   nextHeldAt,
@@ -82,12 +84,16 @@ function rebase(state: ReplicaState, now: number): void {
   const { repeatMs } = state.rules;
   state.repeatAt = Math.min(state.repeatAt, now + repeatMs);
   state.viewSaidAt = Math.min(state.viewSaidAt, now);
+  state.repeats = new WeakMap();
   hastenAll(state, now);
 }
 
 function take(state: ReplicaState, input: Input): void {
   switch (input.kind) {
     case 'tick':
+      return;
+    case 'loaded':
+      state.paceMs = paceOf(state, input.blockMs);
       return;
     case 'heard':
       state.source = input.from;
@@ -113,7 +119,7 @@ function take(state: ReplicaState, input: Input): void {
       if (held === undefined || held.outcome !== null) return;
       mark('R54');
       held.outcome = input.outcome;
-      followDuties(state);
+      followDuties(state, held.duty);
       return;
     }
     default:
@@ -136,15 +142,17 @@ function takeJob(state: ReplicaState, signed: SignedJob): void {
 /** Publishes a job. Returns its length in bytes. */
 function publishJob(state: ReplicaState, signed: SignedJob): number {
   const bytes = signedJobCodec.encode(signed);
+  noteSaid(state, signed);
   state.effects.push({ kind: 'publish', topic: 'jobs', bytes });
   return bytes.length;
 }
 
 function takeTransaction(state: ReplicaState, signed: SignedTransaction): void {
   const { final, pool, rules } = state;
+  const trial = tryTransaction(final, signed, rules.ledger);
   const code =
-    transactionFault(final, signed, rules.ledger) ??
-    (insertTransaction(pool.transactions, signed, true) === 'full' ? 'POOL_FULL' : null);
+    trial.code ??
+    (insertTransaction(pool.transactions, signed, true, trial) === 'full' ? 'POOL_FULL' : null);
   mark('Q15');
   if (code === null) publishTransaction(state, signed);
   else state.effects.push({ kind: 'notice', notice: { kind: 'transaction-refused', code } });
@@ -153,6 +161,7 @@ function takeTransaction(state: ReplicaState, signed: SignedTransaction): void {
 /** Publishes a transaction, among the jobs. Returns its length in bytes. */
 function publishTransaction(state: ReplicaState, signed: SignedTransaction): number {
   const bytes = signedTransactionCodec.encode(signed);
+  noteSaid(state, signed);
   state.effects.push({ kind: 'publish', topic: 'jobs', bytes });
   return bytes.length;
 }
@@ -181,8 +190,11 @@ function hearItem(state: ReplicaState, item: ItemOf<'job'> | ItemOf<'transaction
   if (item.kind === 'job') {
     if (jobFault(state, item.signed, false) === null) insertJob(pool, item.signed, false);
     else mark('R36');
-  } else if (transactionFault(final, item.signed, rules.ledger) === null)
-    insertTransaction(pool.transactions, item.signed, false);
+    return;
+  }
+  if (isWaiting(pool.transactions, item.signed)) return;
+  const trial = tryTransaction(final, item.signed, rules.ledger);
+  if (trial.code === null) insertTransaction(pool.transactions, item.signed, false, trial);
   else mark('Q16');
 }
 
@@ -267,7 +279,8 @@ function runEngine(state: ReplicaState, input: EngineInput): void {
   const { enteredAt } = state.engine;
   const { state: next, effects } = stepEngine(state.engine, input, state.rules.engine);
   state.engine = next;
-  if (isOutage(state, state.engine.enteredAt - enteredAt)) state.repeatAt = state.now;
+  if (isOutage(state, state.engine.enteredAt - enteredAt))
+    [state.repeatAt, state.repeats] = [state.now, new WeakMap()];
   for (const effect of effects) follow(state, effect);
 }
 
@@ -355,12 +368,24 @@ function repeatAll(state: ReplicaState): void {
     mark('G43');
     publishBallot(state, { kind: 'certificate', certificate: state.closing });
   }
-  repeatStatements(state);
+  // What the chain of the next block has is on its way; should that chain lose, it is said later.
+  const tip = chainAt(state, parentOf(state.engine)?.id ?? state.finalRef.id) ?? state.final;
+  const cursor = new StateCursor(tip.map);
+  repeatStatements(state, cursor);
   const { jobs, own, transactions } = state.pool;
-  sayInTurn(own, (id) => publishJob(state, jobs.get(id)!.signed), toEndOf(own));
-  const { waiting } = transactions;
-  const say = (id: Hex): number => publishTransaction(state, waiting.get(id)!);
-  sayInTurn(transactions.own, say, toEndOf(transactions.own));
+  const sayJob = (id: Hex): number | null => {
+    const { signed } = jobs.get(id)!;
+    const isDue = isDueAgain(state, signed) && isOrderable(tip, signed.job);
+    return isDue ? publishJob(state, signed) : null;
+  };
+  sayInTurn(own, sayJob, toEndOf(own));
+  const sayTransaction = (id: Hex): number | null => {
+    const signed = transactions.waiting.get(id)!;
+    const { account, nonce } = signed.transaction;
+    const isDue = isDueAgain(state, signed) && !cursor.usedNonce(account, nonce);
+    return isDue ? publishTransaction(state, signed) : null;
+  };
+  sayInTurn(transactions.own, sayTransaction, toEndOf(transactions.own));
 }
 
 function toEndOf<K>(keys: Set<K>): (key: K) => void {

@@ -164,6 +164,10 @@ export type ReplicaState = {
   /** When everything of ours that is not ordered, and what we said in this view, is said again. */
   repeatAt: number;
   viewSaidAt: number;
+  /** Of each such job, transaction and statement: not before when, and after which pause. */
+  repeats: WeakMap<object, { readonly dueAt: number; readonly pauseMs: number }>;
+  /** The least time from the arrival of a block to our own on it; it grows with the load. */
+  paceMs: number;
   busy: boolean;
   /** Our view and clock at the first vote that we heard in this epoch, and at each seat's last one. */
   voted: { since: Moment | null; readonly seats: Map<number, Moment> };

@@ -2,6 +2,7 @@
 import { type SignedTransaction, transactionId } from '../account/transaction.ts';
 import { mark } from '../assert.ts';
 import { type Hex, hex } from '../brand.ts';
+import type { Digest } from '../crypto/hash.ts';
 import { applyTransaction } from '../ledger/accounts/transactions.ts';
 import type { ItemOf } from '../ledger/block.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
@@ -14,47 +15,71 @@ export const pooledTransactionCountMax = 16 * blockTransactionCountMax;
 export const pooledTransactionsOfAccountMax = blockTransactionCountMax;
 const offeredTransactionCountMax = 2 * blockTransactionCountMax;
 
+/**
+ * Work (`StateCursor.work`) after which a leader adds no transaction to its block, and a node tries no
+ * more of its pool again: some 500 messages, and a quarter of that. The rules bound neither, and a
+ * full block of the dearest would outlast several views.
+ */
+export const draftedWorkMax = 8_192;
+export const retriedWorkMax = 2_048;
+/** Work of one account that comes in the order of arrival, before more of any other. */
+const sharedWork = 512;
+
+/** What a transaction came to on the chain of a height. */
+export type Trial = {
+  readonly code: string | null;
+  readonly work: number;
+  readonly height: number;
+};
+
 /** The oldest come first. */
 export type TransactionPool = {
   readonly waiting: Map<Hex, SignedTransaction>;
   /** Of these, the ones that were submitted here; who was announced longest ago comes first. */
   readonly own: Set<Hex>;
   readonly ofAccount: Map<Hex, number>;
+  /** The last trial of each; the oldest comes first. */
+  readonly trials: Map<Hex, Trial>;
 };
 
 export function emptyTransactions(): TransactionPool {
-  return { waiting: new Map(), own: new Set(), ofAccount: new Map() };
+  return { waiting: new Map(), own: new Set(), ofAccount: new Map(), trials: new Map() };
 }
 
-/**
- * Why the next block on a chain would refuse a transaction, or null. Its signature has been judged.
- * @see spec/protocol/account.md Q19
- */
+/** Why the next block on a chain would refuse a transaction, or null. Its signature has been judged. */
 export function transactionFault(
-  { map, header }: ChainState,
+  chain: ChainState,
   signed: SignedTransaction,
   rules: LedgerRules,
 ): string | null {
-  if (!rules.features.transactions) {
-    mark('Q19');
-    return 'TRANSACTION_UNSUPPORTED';
-  }
-  return faultAt(new StateCursor(map), signed, header, rules);
+  return tryTransaction(chain, signed, rules).code;
 }
 
-const noFault = '';
+// A transaction is asked about when it is judged, when it is heard, and by each who waits for it.
+const tried = new WeakMap<SignedTransaction, { on: Digest; rules: LedgerRules; trial: Trial }>();
 
-function faultAt(
-  cursor: StateCursor,
-  { transaction }: SignedTransaction,
-  header: ChainState['header'],
+/** @see spec/protocol/account.md Q19 */
+export function tryTransaction(
+  { map, header, hash }: ChainState,
+  signed: SignedTransaction,
   rules: LedgerRules,
-): string | null {
-  // Refused in any case, so that the next one finds the state as it is.
-  const code = refusalOf(() =>
-    cursor.attempt(() => applyTransaction(cursor, transaction, header, rules) ?? noFault),
-  );
-  return code === noFault ? null : code;
+): Trial {
+  const { height } = header;
+  if (!rules.features.transactions) {
+    mark('Q19');
+    return { code: 'TRANSACTION_UNSUPPORTED', work: 0, height };
+  }
+  const known = tried.get(signed);
+  if (known?.on === hash && known.rules === rules) return known.trial;
+  const cursor = new StateCursor(map);
+  const code = refusalOf(() => applyTransaction(cursor, signed.transaction, header, rules));
+  const trial = { code, work: cursor.work, height };
+  tried.set(signed, { on: hash, rules, trial });
+  return trial;
+}
+
+export function isWaiting({ waiting }: TransactionPool, signed: SignedTransaction): boolean {
+  return waiting.has(hex(transactionId(signed.transaction)));
 }
 
 /** Whether a pool has a place for one more transaction of an account. */
@@ -71,6 +96,7 @@ export function insertTransaction(
   pool: TransactionPool,
   signed: SignedTransaction,
   own: boolean,
+  trial: Trial = { code: null, work: 0, height: 0 },
 ): 'kept' | 'full' {
   const { waiting, ofAccount } = pool;
   const id = hex(transactionId(signed.transaction));
@@ -80,17 +106,29 @@ export function insertTransaction(
     const account = hex(signed.transaction.account);
     ofAccount.set(account, (ofAccount.get(account) ?? 0) + 1);
   }
+  noteTrial(pool, id, trial);
   if (own) pool.own.add(id);
   return 'kept';
 }
 
-function removeTransaction({ waiting, own, ofAccount }: TransactionPool, id: Hex): void {
+function removeTransaction({ waiting, own, ofAccount, trials }: TransactionPool, id: Hex): void {
   const account = hex(waiting.get(id)!.transaction.account);
   const count = ofAccount.get(account)! - 1;
   waiting.delete(id);
   own.delete(id);
+  trials.delete(id);
   if (count === 0) ofAccount.delete(account);
   else ofAccount.set(account, count);
+}
+
+/** Notes a trial of a transaction that waits. */
+export function noteTrial({ waiting, trials }: TransactionPool, id: Hex, trial: Trial): void {
+  trials.delete(id);
+  if (waiting.has(id)) trials.set(id, trial);
+}
+
+function isOver(cursor: StateCursor, timeMs: number, { transaction }: SignedTransaction): boolean {
+  return transaction.latestMs <= timeMs || cursor.usedNonce(transaction.account, transaction.nonce);
 }
 
 /**
@@ -100,38 +138,61 @@ function removeTransaction({ waiting, own, ofAccount }: TransactionPool, id: Hex
  */
 export function pruneTransactions(
   pool: TransactionPool,
-  { map, header }: ChainState,
+  chain: ChainState,
   rules: LedgerRules,
 ): void {
-  const cursor = new StateCursor(map);
-  for (const [id, signed] of pool.waiting) {
-    const { account, nonce, latestMs } = signed.transaction;
-    const isOver = latestMs <= header.timeMs || cursor.usedNonce(account, nonce);
-    const fault = isOver ? null : faultAt(cursor, signed, header, rules);
-    const isKept = pool.own.has(id) && fault !== 'EVIDENCE_KNOWN';
-    if (!isOver && (isKept || fault === null)) continue;
+  const { height, timeMs } = chain.header;
+  const cursor = new StateCursor(chain.map);
+  const drop = (id: Hex): void => {
     mark('Q17');
     removeTransaction(pool, id);
+  };
+  for (const [id, signed] of pool.waiting) if (isOver(cursor, timeMs, signed)) drop(id);
+  let work = 0;
+  for (const [id, last] of [...pool.trials]) {
+    if (work >= retriedWorkMax) return;
+    // The block after this one is the first that its leader made with it at hand.
+    if (last.code === null && last.height + 1 >= height) continue;
+    const trial = tryTransaction(chain, pool.waiting.get(id)!, rules);
+    work += trial.work;
+    const isKept = pool.own.has(id) && trial.code !== 'EVIDENCE_KNOWN';
+    if (isKept || trial.code === null) noteTrial(pool, id, trial);
+    else drop(id);
   }
 }
 
+/** Those that passed their last trial, and that a chain has not overtaken; none is tried for that. */
+function* hopeful({ waiting, trials }: TransactionPool, { map, header }: ChainState) {
+  const cursor = new StateCursor(map);
+  for (const [id, signed] of waiting) {
+    const { code, work } = trials.get(id)!;
+    if (code === null && !isOver(cursor, header.timeMs, signed)) yield { signed, work };
+  }
+}
+
+export function hasOffer(pool: TransactionPool, chain: ChainState): boolean {
+  return !hopeful(pool, chain).next().done;
+}
+
 /**
- * What a leader offers to the next block on a chain.
+ * What a leader offers to the next block on a chain. Accounts share its work evenly, so that the dear
+ * transactions of one do not hold up the others.
  * @see spec/protocol/account.md Q18
  */
 export function offeredTransactions(
-  { waiting }: TransactionPool,
-  { map, header }: ChainState,
-  rules: LedgerRules,
-  most = offeredTransactionCountMax,
+  pool: TransactionPool,
+  chain: ChainState,
 ): readonly ItemOf<'transaction'>[] {
-  const cursor = new StateCursor(map);
-  const items: ItemOf<'transaction'>[] = [];
-  for (const signed of waiting.values()) {
-    if (items.length >= most) break;
-    if (faultAt(cursor, signed, header, rules) !== null) continue;
+  const ofAccount = new Map<Hex, number>();
+  const ranked = Array.from(hopeful(pool, chain), ({ signed, work }) => {
     mark('Q18');
-    items.push({ kind: 'transaction', signed });
-  }
-  return items;
+    const account = hex(signed.transaction.account);
+    const sum = (ofAccount.get(account) ?? 0) + work;
+    ofAccount.set(account, sum);
+    return { signed, rank: Math.floor(sum / sharedWork) };
+  });
+  return ranked
+    .sort((a, b) => a.rank - b.rank)
+    .slice(0, offeredTransactionCountMax)
+    .map(({ signed }) => ({ kind: 'transaction', signed }));
 }

@@ -300,9 +300,14 @@ describe('a replica', () => {
     const signed = transfer(3n, spend(10n ** 12n - 2n));
     const first = lab.block(genesis, 1, { items: [{ kind: 'transaction', signed }] });
     one.settle(first);
+    // What passed a block ago is not tried again so soon.
+    expect(waiting(one)).toEqual([1n, 2n]);
+    one.tick(1_000);
+    const second = lab.block(first.chain, 2);
+    one.settle(second);
     expect(waiting(one)).toEqual([1n]);
-    one.tick(4_000);
-    one.settle(lab.block(first.chain, 2, { timeMs: latestMs }));
+    one.tick(3_000);
+    one.settle(lab.block(second.chain, 3, { timeMs: latestMs }));
     expect(waiting(one)).toEqual([]);
   });
 });

@@ -25,16 +25,14 @@ const job = (fee: bigint, submitter: number) =>
   simulatedJob(network, chain.header, { fee, nonce: nonce++ }, submitter);
 
 const offered = (pool: Pool): readonly bigint[] =>
-  offeredItems(pool, chain, network.rules).flatMap((item) =>
-    item.kind === 'job' ? [item.signed.job.fee] : [],
-  );
+  offeredItems(pool, chain).flatMap((item) => (item.kind === 'job' ? [item.signed.job.fee] : []));
 
 test('the highest fee is offered first, among equals the oldest', () => {
   const pool = emptyPool();
   const jobs = [2n, 1n, 3n, 2n].map((fee, at) => job(fee, at));
   for (const signed of jobs) insertJob(pool, signed, false);
   expect(offered(pool)).toEqual([3n, 2n, 2n, 1n]);
-  const [, first, second] = offeredItems(pool, chain, network.rules);
+  const [, first, second] = offeredItems(pool, chain);
   expect([first, second]).toMatchObject([{ signed: jobs[0] }, { signed: jobs[3] }]);
 });
 

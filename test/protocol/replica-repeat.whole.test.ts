@@ -39,7 +39,7 @@ const statementsOf = (effects: readonly Effect[]): Round =>
 function checkTurns(waiting: ReadonlyMap<string, number>, rounds: readonly Round[]): boolean {
   const total = [...waiting.values()].reduce((sum, bytes) => sum + bytes, 0);
   const largest = Math.max(...waiting.values(), 0);
-  const within = Math.ceil(total / repeatedBytesMax) + 1;
+  const within = Math.ceil(total / repeatedBytesMax) + 4;
   expect(rounds.length).toBeGreaterThanOrEqual(2 * within);
   for (const round of rounds) {
     const bytes = round.reduce((sum, one) => sum + one.bytes, 0);
@@ -55,7 +55,7 @@ function checkTurns(waiting: ReadonlyMap<string, number>, rounds: readonly Round
     );
     for (const name of waiting.keys()) expect(said, `from round ${first}`).toContain(name);
   }
-  return within > 2;
+  return within > 5;
 }
 
 const sizes = fc.array(fc.integer({ min: 0, max: 32_000 }), {
@@ -89,7 +89,7 @@ describe('jobs that were submitted here', () => {
         one.feed({ kind: 'withdrawn', job: Buffer.from(left![0], 'hex') });
         for (const [place, bytes] of more.entries())
           jobs.push(submit(one, first.length + place, bytes));
-        const rounds = Array.from({ length: 32 }, () => jobsOf(one.tick(1_000)));
+        const rounds = Array.from({ length: 40 }, () => jobsOf(one.tick(1_000)));
         if (checkTurns(new Map(jobs), rounds)) long += 1;
         expect(rounds.flat().map(({ name }) => name)).not.toContain(left![0]);
       }),
@@ -101,7 +101,7 @@ describe('jobs that were submitted here', () => {
   test('are 512 of 30 KB, and a round has 256 KiB of them and not 15 MB', () => {
     const one = lone(lab, { seat: null });
     const jobs = Array.from({ length: 512 }, (_, nonce) => submit(one, nonce, 30_000));
-    const rounds = Array.from({ length: 124 }, () => jobsOf(one.tick(1_000)));
+    const rounds = Array.from({ length: 130 }, () => jobsOf(one.tick(1_000)));
     expect(checkTurns(new Map(jobs), rounds)).toBe(true);
     expect(rounds.map((round) => round.length)).toEqual(rounds.map(() => 9));
   });
@@ -139,7 +139,7 @@ test('own statements are said again within their turn', () => {
   const waiting = new Map(
     statements.map((each) => [hex(each.signature), signedStatementCodec.encode(each).length]),
   );
-  const rounds = Array.from({ length: 8 }, () => statementsOf(one.tick(1_000)));
+  const rounds = Array.from({ length: 14 }, () => statementsOf(one.tick(1_000)));
   expect(checkTurns(waiting, rounds)).toBe(true);
 });
 
@@ -165,7 +165,7 @@ test('the laws tell a round without end, and one that always begins with the sam
   expect(() =>
     checkTurns(
       waiting,
-      turns.map((round) => round.slice(1)),
+      turns.map((round) => round.filter(({ name }) => name !== 'job 7')),
     ),
   ).toThrow();
 });

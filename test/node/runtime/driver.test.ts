@@ -100,8 +100,9 @@ test('what is read for peers waits for the disk, and is never of the step after'
   const first = look();
   await immediate();
   expect([seen, driver.state().now]).toEqual([[], 1_000_000]);
-  for (let step = 0; step < 5; step++) driver.take({ kind: 'tick' });
   for (let step = 1; step <= 6; step++) {
+    // Inputs that wait share one batch.
+    for (let count = 0; step < 6 && count < 3; count++) driver.take({ kind: 'tick' });
     const waiting = look();
     const gate = gates.shift()!;
     now = 1_000_000 + step;

@@ -15,7 +15,13 @@ import { linesElsewhere } from '../../support/line-shares.ts';
 import { reachEveryLine } from '../../support/lines.ts';
 
 installSha256(nativeSha256);
-reachEveryLine('network', linesElsewhere('network', [[52, 55]]));
+reachEveryLine(
+  'network',
+  linesElsewhere('network', [
+    [52, 55],
+    [62, 62],
+  ]),
+);
 
 const network = simulatedNetwork(4, 1);
 const { header } = genesisChain(network.rules);
@@ -93,4 +99,30 @@ test('jobs without tokens get few checks, also while the clock moves between any
   expect(told(simulatedJob, {}, 'b')).toBe('accept');
   now += 1_000;
   expect(told(simulatedJob, {}, 'poor')).toBe('accept');
+});
+
+test.each([
+  [1, 150],
+  [50, 800],
+])('%i peers whose jobs are slow to judge get at most %i ms a second', (peers, mostMs) => {
+  const [slow, quick] = [Uint8Array.of(1), Uint8Array.of(2)];
+  let judgedMs = 0;
+  const slowly = judgeByChain(
+    (_topic, bytes) => {
+      if (bytes === slow) [now, judgedMs] = [now + 20, judgedMs + 20];
+      return accept;
+    },
+    () => state,
+    () => now,
+  );
+  const flood = (seconds: number): number => {
+    const [beganMs, before] = [now, judgedMs];
+    for (let turn = 0; now < beganMs + 1_000 * seconds; turn++, now++)
+      slowly('jobs', slow, `peer ${turn % peers}`);
+    return (judgedMs - before) / seconds;
+  };
+  expect(flood(1)).toBeGreaterThan(mostMs);
+  flood(20);
+  expect(flood(20)).toBeLessThanOrEqual(mostMs + 1);
+  expect(slowly('jobs', quick, 'honest')).toBe(accept);
 });
