@@ -9,7 +9,7 @@ export function noteSaid({ repeats, rules, now }: ReplicaState, signed: object):
   const last = repeats.get(signed)?.pauseMs;
   const pauseMs =
     last === undefined
-      ? Math.ceil(rules.repeatMs / 2)
+      ? Math.floor(rules.repeatMs / 2)
       : Math.min(2 * last, pauseCountMax * rules.repeatMs);
   repeats.set(signed, { pauseMs, dueAt: now + pauseMs });
 }
