@@ -20,7 +20,7 @@ import { exactly } from './measure.ts';
 import type { MeasuredNetwork } from './network.ts';
 
 /** The example programs that are measured. */
-export type ExampleName = 'primes' | 'wordcount';
+export type ExampleName = 'nqueens' | 'primes' | 'wordcount';
 
 export type JobOptions = {
   /** Name of an example program, or path of another one. */

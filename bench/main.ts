@@ -11,6 +11,7 @@ import { formatTable } from './table.ts';
 const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   finality: async () => (await import('./finality.ts')).finality,
   share: async () => (await import('./share.ts')).share,
+  heavy: async () => (await import('./heavy.ts')).heavy,
   traffic: async () => (await import('./traffic.ts')).traffic,
   receipt: async () => (await import('./receipts.ts')).receipts,
   wordcount: async () => (await import('./wordcount.ts')).wordcount,

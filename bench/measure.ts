@@ -125,15 +125,22 @@ export function ownCpuMs(): number {
   return selfCpuMs() + childrenCpuMs();
 }
 
-function selfCpuMs(): number {
+export function selfCpuMs(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1_000;
 }
 
-/** 0 where there is no /proc: then only this process is counted. */
 function childrenCpuMs(): number {
+  return childrenCpu().allMs;
+}
+
+/**
+ * Processor time of all processes below this one, and of those that it has started itself and that
+ * live. 0 where there is no /proc: then only this process is counted.
+ */
+export function childrenCpu(): { readonly allMs: number; readonly directMs: number } {
   const own = statOf(String(process.pid));
-  if (own === null) return 0;
+  if (own === null) return { allMs: 0, directMs: 0 };
   const below = new Set([process.pid]);
   let ticks = own.waitedTicks;
   const stats = readdirSync('/proc')
@@ -149,7 +156,9 @@ function childrenCpuMs(): number {
       found = true;
     }
   }
-  return ticks * tickMs;
+  const direct = stats.filter(({ parent }) => parent === process.pid);
+  const directTicks = direct.reduce((sum, one) => sum + one.ticks, 0);
+  return { allMs: ticks * tickMs, directMs: directTicks * tickMs };
 }
 
 function statOf(pid: string): {

@@ -12,7 +12,10 @@ export type PlainProgram = {
   readonly cut: (input: Uint8Array) => readonly Uint8Array[];
 };
 
-export function plainProgram(name: ExampleName, parameters = new Uint8Array(0)): PlainProgram {
+export function plainProgram(
+  name: ExampleName,
+  parameters: Uint8Array = new Uint8Array(0),
+): PlainProgram {
   const bytes = new Uint8Array(readFileSync(programFile(name)));
   const module: Module = new engine.Module(bytes);
   const call = (exported: string, ...given: readonly Uint8Array[]): Uint8Array =>
