@@ -21,8 +21,13 @@ export function unhex(text: string): Uint8Array | null {
   if (text.length % 2 !== 0 || !/^[0-9a-f]*$/.test(text)) return null;
   const bytes = new Uint8Array(text.length / 2);
   for (let i = 0; i < bytes.length; i++)
-    bytes[i] = Number.parseInt(text.slice(2 * i, 2 * i + 2), 16);
+    bytes[i] = (digitAt(text, 2 * i) << 4) | digitAt(text, 2 * i + 1);
   return bytes;
+}
+
+function digitAt(text: string, at: number): number {
+  const unit = text.charCodeAt(at);
+  return unit - (unit > 0x39 ? 0x57 : 0x30);
 }
 
 /** Whether two byte strings are equal. Not constant time: never used on secrets. */

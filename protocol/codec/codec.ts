@@ -15,6 +15,7 @@ import { decode as decodeCbor, encode as encodeCbor, Tokenizer } from 'cborg';
 import { mark } from '../assert.ts';
 import { sameBytes } from '../brand.ts';
 import { CodecError } from './error.ts';
+import { readPlain, sameWire, writePlain } from './plain.ts';
 import type { Shape, Wire } from './schema.ts';
 
 /** The one encoding of a type. `encode(decode(bytes))` gives back the same bytes. */
@@ -98,6 +99,14 @@ function codecBy<T>(
       mark('E1');
       throw new CodecError({ code: 'CODEC_TOO_LONG', bytes: bytes.length, bytesMax });
     }
+    const plain = readPlain(bytes, headsMax);
+    if (plain !== undefined) {
+      const value = shaped(shape, plain, name);
+      if (sameWire(shape.write(value), plain)) {
+        mark('E5');
+        return value;
+      }
+    }
     if (!headsWithin(bytes, headsMax)) {
       mark('E6');
       throw new CodecError({ code: 'CODEC_TOO_MANY', headsMax });
@@ -144,6 +153,8 @@ function shaped<T>(shape: Shape<T>, wire: Wire, name: string): T {
 
 /** The library may hand out a Buffer, whose `slice` shares memory: ours are plain bytes. */
 function written(wire: Wire): Uint8Array {
+  const plain = writePlain(wire);
+  if (plain !== undefined) return plain;
   const { buffer, byteOffset, byteLength } = encodeCbor(wire);
   return new Uint8Array(buffer, byteOffset, byteLength);
 }

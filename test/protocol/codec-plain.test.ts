@@ -1,0 +1,69 @@
+// Goal: the quick way of the codec writes the library's bytes, and reads only what the library reads
+// alike and would write again.
+// Method: random items with numbers at each width, and their encodings with bytes changed or cut off.
+import { decode, encode } from 'cborg';
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { hex, unhex } from '../../protocol/brand.ts';
+import { readPlain, sameWire, writePlain } from '../../protocol/codec/plain.ts';
+import type { Wire } from '../../protocol/codec/schema.ts';
+
+const edges = [24n, 2n ** 8n, 2n ** 16n, 2n ** 32n, 2n ** 53n, 2n ** 64n - 1n];
+const whole = fc.oneof(
+  fc.constantFrom(...edges.flatMap((edge) => [edge - 1n, edge])),
+  fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }),
+);
+const { wire } = fc.letrec<{ wire: Wire }>((tie) => ({
+  wire: fc.oneof(
+    { maxDepth: 3 },
+    fc.constantFrom(null, true, false),
+    fc.maxSafeNat(),
+    whole,
+    fc.string(),
+    fc.uint8Array({ maxLength: 300, size: 'max' }),
+    fc.array(tie('wire'), { maxLength: 30 }),
+  ),
+}));
+
+test('it writes what the library writes, and reads it back', () => {
+  fc.assert(
+    fc.property(wire, fc.string({ unit: 'grapheme' }), (one, text) => {
+      expect(hex(writePlain([one, text])!)).toBe(hex(encode([one, text])));
+      expect(sameWire(one, readPlain(encode(one), 65_536)!)).toBe(true);
+    }),
+    { numRuns: 500 },
+  );
+});
+
+test('what it reads of damaged bytes is canonical, and what the library reads', () => {
+  const seen = { read: 0, left: 0 };
+  fc.assert(
+    fc.property(wire, fc.nat(), fc.nat(255), fc.nat(2), (one, at, byte, cut) => {
+      const bytes = Uint8Array.from(encode(one));
+      bytes[at % Math.min(bytes.length, 12)] = byte;
+      const damaged = bytes.subarray(0, bytes.length - (cut >> 1));
+      const read = readPlain(damaged, 65_536);
+      seen[read === undefined ? 'left' : 'read']++;
+      if (read === undefined) return;
+      expect(read).toEqual(decode(damaged, { strict: true }));
+      expect(hex(encode(read))).toBe(hex(damaged));
+    }),
+    { numRuns: 3_000 },
+  );
+  expect(Math.min(seen.read, seen.left)).toBeGreaterThan(300);
+});
+
+test('it leaves long heads, other items, too many and too long ones to the library', () => {
+  const others =
+    '1817 1900ff 1a0000ffff 1b00000000ffffffff 580100 980100 20 a0 f7 f90000 9fff 0000';
+  for (const text of [...others.split(' '), '63efbbbf', '5b0020000000000000'])
+    expect(readPlain(unhex(text)!, 9), text).toBeUndefined();
+  expect([3, 2].map((heads) => readPlain(unhex('820001')!, heads))).toEqual([[0, 1], undefined]);
+  for (const one of [-1, 0.5, -1n, 2n ** 64n, '\ud800', new Uint8Array(65_536)])
+    expect(writePlain([one])).toBeUndefined();
+  expect([sameWire([1n], [1]), sameWire([1n], [2]), sameWire([1], [1, 1])]).toEqual([
+    true,
+    false,
+    false,
+  ]);
+});
