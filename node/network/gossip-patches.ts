@@ -41,7 +41,8 @@ type Scores = {
 };
 
 /** Members of the library that are missing in its public types. */
-export type GossipInternals = Omit<GossipSub, 'score'> & {
+export type GossipInternals = Omit<GossipSub, 'score' | 'publish'> & {
+  publish: (topic: string, data: Uint8Array, options: object) => Promise<unknown>;
   readonly getScore: (peer: string) => number;
   readonly getMeshPeers: (topic: string) => string[];
   readonly opts: object;
@@ -52,6 +53,10 @@ export type GossipInternals = Omit<GossipSub, 'score'> & {
     string,
     { readonly rawStream: { readonly writeBufferLength: number } }
   >;
+  /** The peers that subscribe to each topic. */
+  readonly topics: ReadonlyMap<string, ReadonlySet<string>>;
+  selectPeersToForward: (topic: string, source?: string, excluded?: Set<string>) => Set<string>;
+  emitGossip: (candidates: Map<string, Set<string>>) => void;
   sendRpc: (peer: string, frame: Frame) => boolean;
   handleReceivedMessage: (from: PeerId, message: RawMessage) => Promise<void>;
   createOutboundStream: (peer: PeerId, connection: Connection) => Promise<void>;

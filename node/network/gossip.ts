@@ -22,6 +22,7 @@ import {
 } from '../../protocol/replica/validate-gossip.ts';
 import type { NetworkHandlers, Topic } from '../ports.ts';
 import { NetworkError } from './error.ts';
+import { gossipDirectly } from './gossip-direct.ts';
 import { type GossipInternals, repairGossip } from './gossip-patches.ts';
 import {
   gossipFrameBytesMax,
@@ -98,10 +99,13 @@ export function meshShape(peerCount: number): MeshShape {
   return meshShapes.find(([peersMax]) => peerCount <= peersMax)![1];
 }
 
+/** The topic on which nodes tell whom they serve. Nothing on it is passed on. */
+const listTopic = (names: NetworkNames): string => names.topic('served' as Topic);
+
 /** Options of the gossip library for one network. @see spec/protocol/network.md W3, W5 */
 export function gossipOptions(names: NetworkNames): Partial<GossipsubOpts> {
-  const allowedTopics = topics.map(names.topic);
-  const scored = Object.fromEntries(allowedTopics.map((name) => [name, { ...topicScore }]));
+  const scored = Object.fromEntries(topics.map((word) => [names.topic(word), { ...topicScore }]));
+  const allowedTopics = [...Object.keys(scored), listTopic(names)];
   mark('W3');
   return {
     globalSignaturePolicy: StrictNoSign,
@@ -111,7 +115,7 @@ export function gossipOptions(names: NetworkNames): Partial<GossipsubOpts> {
     seenTTL: seenMs,
     fallbackToFloodsub: false,
     ...meshShape(0),
-    // One copy to each peer of the mesh, not to all peers, and encoded once.
+    // One copy to each peer of the mesh, encoded once; `gossip-direct.ts` may choose all peers.
     floodPublish: false,
     batchPublish: true,
     mcacheGossip: lazyHeartbeatCount,
@@ -187,6 +191,8 @@ export function startGossip(
     });
     pubsub.subscribe(names.topic(topic));
   }
+  const mayHear = (peer: string) => inside.getScore(peer) >= scoreThresholds.publishThreshold;
+  const reviewPeers = gossipDirectly(inside, listTopic(names), mayHear);
   const publish = (topic: Topic, payload: Uint8Array): void => {
     if (payload.length > gossipBytesMax || payload.length === 0) {
       mark('W6');
@@ -215,6 +221,7 @@ export function startGossip(
       mark('W35');
       // The library reads its options at each heartbeat.
       Object.assign(inside.opts, meshShape(peerCount));
+      reviewPeers();
     },
     stop,
   };
