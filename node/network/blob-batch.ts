@@ -8,6 +8,7 @@ import { digestBytes, smallBlobBytesMax } from '../../protocol/params.ts';
 import { nativeSha256 } from '../crypto.ts';
 import type { Network } from '../ports.ts';
 import type { Blobs } from '../storage/blobs.ts';
+import { isRoute } from './relay.ts';
 
 /** The first byte of such a request; that of any other one is the head of a dag-cbor value. */
 const batchMark = 0;
@@ -15,7 +16,7 @@ const batchMark = 0;
 const answerKind = 3;
 /** Blobs of one request. */
 export const batchCountMax = 1_024;
-/** Milliseconds for all requests of a fetch to one peer, and peers that are asked. */
+/** Milliseconds for all requests of a fetch to one peer, and peers that are asked; as many routes. */
 const batchMsMax = 10_000;
 const batchPeerCountMax = 4;
 /** Bytes that are held until they are stored together. */
@@ -113,7 +114,9 @@ export async function fetchBatch(fetch: BatchFetch): Promise<void> {
     [held, heldBytes] = [[], 0];
   };
   let wanted = cids.filter((cid) => cidCodec(cid) === rawCodec).map(cidDigest);
-  for (const peer of peers.filter((one) => !unfit.has(one)).slice(0, batchPeerCountMax)) {
+  const fit = peers.filter((one) => !unfit.has(one));
+  const kinds = [fit.filter((one) => !isRoute(one)), fit.filter(isRoute)];
+  for (const peer of kinds.flatMap((kind) => kind.slice(0, batchPeerCountMax))) {
     const either = AbortSignal.any([signal, AbortSignal.timeout(batchMsMax)]);
     const missing: Uint8Array[] = [];
     let given = 0;

@@ -7,6 +7,7 @@ import { noise } from '@libp2p/noise';
 import { ping } from '@libp2p/ping';
 import { tcp } from '@libp2p/tcp';
 import { yamux } from '@libp2p/yamux';
+import type { Multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import { protocolName } from '../../protocol/params.ts';
 import type { BanList } from './bans.ts';
@@ -40,6 +41,8 @@ export type HostParts = {
   readonly bans: BanList;
   /** Whether it finds peers through connected ones. */
   readonly discover: boolean;
+  /** Multiaddrs that peers are told instead of those that it listens on; none for those. */
+  readonly announce?: readonly string[];
 };
 
 /**
@@ -49,7 +52,7 @@ export type HostParts = {
 export async function createHost(
   privateKey: PrivateKey,
   listen: readonly string[],
-  { names, bans, discover }: HostParts,
+  { names, bans, discover, announce = [] }: HostParts,
 ) {
   const isLocal = listen.every((address) => /^\/(ip4\/127\.|ip6\/::1\/)/.test(address));
   const isBanned = (peer: PeerId): boolean => bans.has(peer.toString());
@@ -67,7 +70,7 @@ export async function createHost(
     start: false,
     privateKey,
     nodeInfo: { name: protocolName, version: '1', userAgent: protocolName },
-    addresses: { listen: [...listen] },
+    addresses: { listen: [...listen], announce: [...announce] },
     transports: [tcp({ maxConnections: connectionCountMax + handshakeCountMax })],
     connectionEncrypters: [batching(noise())],
     streamMuxers: [
@@ -101,6 +104,14 @@ export async function createHost(
     services: (discover ? { ...services, ...finding } : services) as typeof services,
   });
   return { host, discovery: found as Discovery | null };
+}
+
+/** The addresses on which a host listens, with its peer id, whatever it announces. */
+export function listeningOf(host: Host): readonly string[] {
+  const { components } = host as unknown as {
+    components: { transportManager: { getAddrs: () => readonly Multiaddr[] } };
+  };
+  return components.transportManager.getAddrs().map((address) => `${address}/p2p/${host.peerId}`);
 }
 
 /** Stops a host, and a timer that it would leave running. */

@@ -10,6 +10,7 @@
  * - *Peers*: `peers.ts` dials known ones again with backoff, `discovery.ts` finds others,
  *   `watchdog.ts` bans those with a low score.
  * - *Blobs* (`blob-fetch.ts`) come from several peers at once; `peer-choice.ts` picks them.
+ * - `relay.ts` adds requests to nodes that cannot be dialled, through a peer that both have.
  *
  * Names of topics and protocols begin with the network's id, so that networks never mix; a peer of
  * another network is a *stranger*, and is disconnected with a reason.
@@ -27,7 +28,7 @@ import { type BanList, banList } from './bans.ts';
 import { type ReportedPeer, type Searches, startSearches } from './discovery.ts';
 import { NetworkError } from './error.ts';
 import { type Gossip, startGossip } from './gossip.ts';
-import { createHost, type Host, stopHost } from './host.ts';
+import { createHost, type Host, listeningOf, stopHost } from './host.ts';
 import {
   type NetworkEvent,
   type NetworkLog,
@@ -60,6 +61,8 @@ export type Libp2pNetworkOptions = {
   readonly privateKeySeed: Uint8Array;
   /** Multiaddrs to listen on. By default a free port on loopback. */
   readonly listen?: readonly string[];
+  /** Multiaddrs that peers are told instead, such as a port that a router forwards. */
+  readonly announce?: readonly string[];
   /** Multiaddrs of known peers, preferably ending in `/p2p/…`. */
   readonly peers?: readonly string[];
   /** Whether to discover other peers through known ones. Off by default. */
@@ -80,7 +83,7 @@ export type KnownPeer = {
 };
 
 export type Libp2pNetwork = Network & {
-  /** Our multiaddrs, with our peer id; empty while stopped. */
+  /** Our multiaddrs, announced ones first, with our peer id; empty while stopped. */
   readonly addresses: () => readonly string[];
   /**
    * Adds an address, which is redialled forever. Resolves after the first dial, whether or not it
@@ -100,7 +103,7 @@ export type Libp2pNetwork = Network & {
 
 /** Creates a network, which is not started yet. @throws {@link NetworkError} `NETWORK_ADDRESS` */
 export async function createLibp2pNetwork(options: Libp2pNetworkOptions): Promise<Libp2pNetwork> {
-  const { privateKeySeed, listen = ['/ip4/127.0.0.1/tcp/0'], peers = [] } = options;
+  const { privateKeySeed, listen = ['/ip4/127.0.0.1/tcp/0'], peers = [], announce = [] } = options;
   assert(privateKeySeed.length === seedBytes, 'a peer id comes from 32 bytes');
   const log: NetworkLog = options.log ?? (() => undefined);
   const privateKey = await generateKeyPairFromSeed('Ed25519', privateKeySeed);
@@ -120,20 +123,24 @@ export async function createLibp2pNetwork(options: Libp2pNetworkOptions): Promis
     redial,
     strangers: strangers(),
     discover: options.discover ?? false,
+    announce,
     here,
     log,
   };
-  for (const address of [...listen, ...peers]) readAddress(address);
+  for (const address of [...listen, ...announce, ...peers]) readAddress(address);
   for (const address of peers) await redial.add(address);
   const inTurn = turns();
   let bound: readonly string[] = listen;
 
-  const addresses = (): readonly string[] =>
-    running?.host.getMultiaddrs().map((address) => address.toString()) ?? [];
+  const addresses = (): readonly string[] => {
+    if (running === null) return [];
+    const told = running.host.getMultiaddrs().map((address) => address.toString());
+    return announce.length === 0 ? told : [...new Set([...told, ...listeningOf(running.host)])];
+  };
   const start = async (handlers: NetworkHandlers): Promise<void> => {
     assert(running === null, 'a network is started once until it is stopped');
     running = await startAny(setup, [bound, listen], handlers);
-    bound = boundAgain(listen, addresses());
+    bound = boundAgain(listen, listeningOf(running.host));
     redial.start();
     log({ kind: 'listening', addresses: addresses() });
   };
@@ -219,6 +226,7 @@ export type Setup = {
   readonly strangers: RefusedPeers;
   /** Whether to discover peers through connected ones. */
   readonly discover: boolean;
+  readonly announce: readonly string[];
   /** Peers of our network that are connected now. */
   readonly here: Set<string>;
   readonly log: NetworkLog;

@@ -1,4 +1,5 @@
 /** The settings of a node: flags over environment over file over defaults. */
+import { isIP } from 'node:net';
 import { dirname, resolve } from 'node:path';
 import { parse, TomlError } from 'smol-toml';
 import { z } from 'zod';
@@ -29,6 +30,19 @@ export const configSchema = z.strictObject({
       .default([`/ip4/0.0.0.0/tcp/${networkPort}`])
       .describe(
         'Addresses for connections of peers: multiaddrs, or ADDRESS:PORT. Port 0 selects a free one.',
+      ),
+    announce: z
+      .array(
+        place.refine(
+          isAnnounceable,
+          'expected the IP:PORT that peers can dial, such as 203.0.113.7:26920; they do not dial ' +
+            'a host name that they are told, only one that they are given with --peer',
+        ),
+      )
+      .max(8)
+      .default([])
+      .describe(
+        'Addresses that peers are told instead, as IP:PORT: those of a router that forwards the port.',
       ),
     peers: z
       .array(place)
@@ -247,16 +261,23 @@ export function multiaddrOf(text: string): string {
   return name === undefined ? text : `/dns/${name}/tcp/${at}`;
 }
 
+function isAnnounceable(text: string): boolean {
+  const [, version, host = '', port] =
+    /^\/ip([46])\/([^/]+)\/tcp\/([1-9]\d{0,4})$/.exec(multiaddrOf(text)) ?? [];
+  return isIP(host) === Number(version) && /[^0.:]/.test(host) && Number(port) <= 65_535;
+}
+
 /** `--api-port` for `api.port`; settings of the network omit the prefix. */
 function flagOf(key: string): string {
   return `--${key.replace('network.', '').replace('peers', 'peer').replace(/[._]/g, '-')}`;
 }
 
 function spelledOut(config: Config): Config {
-  const { listen, peers } = config.network;
+  const { listen, announce, peers } = config.network;
   const network = {
     ...config.network,
     listen: listen.map(multiaddrOf),
+    announce: announce.map(multiaddrOf),
     peers: peers.map(multiaddrOf),
   };
   return { ...config, network };

@@ -31,7 +31,8 @@ import { epochOf } from '../api/epoch-view.ts';
 import { withTimeout } from '../async.ts';
 import { nativeKeys } from '../crypto.ts';
 import { createExecutor } from '../executor/pool.ts';
-import { createLibp2pNetwork, type Libp2pNetwork } from '../network/network.ts';
+import { createLibp2pNetwork, type KnownPeer, type Libp2pNetwork } from '../network/network.ts';
+import { targetOf, withRelays } from '../network/relay.ts';
 import type { Executor } from '../ports.ts';
 import { blobDirectoryOf, startNode } from '../runtime/node.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
@@ -130,14 +131,15 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
       ? null
       : await (await import('./fleet-seat.ts')).startFleet({ config, paths, executor, log });
   opened.add('the fleet', () => fleet?.close());
-  const { listen, peers, discover } = config.network;
-  const wish = { network: genesis.network, privateKeySeed, listen, peers, discover };
-  const network = await createLibp2pNetwork({ ...wish, log: networkLines(log) });
+  const wish = { ...config.network, network: genesis.network, privateKeySeed };
+  const direct = await createLibp2pNetwork({ ...wish, log: networkLines(log) });
+  const relayed = withRelays(direct);
+  const network = { ...direct, known: () => withRoutes(direct.known(), relayed.peers()) };
   const node = await startNode({
     genesis: genesis.genesis,
     seat: holder.seat,
     keys: holder.keys,
-    network,
+    network: relayed,
     executor,
     stores,
     directory: paths.data,
@@ -175,6 +177,16 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
     if (failures.length > 0) throw failures[0];
   };
   return { node, network, genesis, servers, failed, stop };
+}
+
+/** Says of each peer that is not connected whether requests reach it all the same. */
+function withRoutes(known: readonly KnownPeer[], asked: readonly string[]): readonly KnownPeer[] {
+  const reached = new Set<string | null>(asked.map(targetOf));
+  return known.map((peer) =>
+    peer.connected || !reached.has(peer.id)
+      ? peer
+      : { ...peer, reason: `reached through another peer; directly: ${peer.reason}` },
+  );
 }
 
 type SeatHolder = { readonly seat: number | null; readonly keys: SeatKeys | null };

@@ -13,6 +13,7 @@ import {
   syncRequestCodec,
   syncResponseCodec,
 } from '../../protocol/replica/wire.ts';
+import { isRoute, shuffled } from '../network/relay.ts';
 import type { Network, Store } from '../ports.ts';
 import { readBlock, readCertificate, readHeight, readOverrun } from '../storage/records.ts';
 import type { DriverInput } from './driver.ts';
@@ -30,7 +31,7 @@ export async function askPeers(
   { id, prefer, request }: RequestEffect,
 ): Promise<Extract<DriverInput, { kind: 'answered' }>> {
   const body = syncRequestCodec.encode(request);
-  const others = shuffled(network.peers().filter((peer) => peer !== prefer));
+  const others = shuffled(network.peers().filter((peer) => peer !== prefer && !isRoute(peer)));
   const peers = prefer === null || prefer === '' ? others : [prefer, ...others];
   for (const peer of peers.slice(0, askedPeerCountMax)) {
     try {
@@ -58,12 +59,6 @@ function isEmpty(response: SyncResponse): boolean {
     default:
       return unreachable(response);
   }
-}
-
-/** Random order distributes the requests of many nodes over many peers. */
-function shuffled<T>(values: readonly T[]): readonly T[] {
-  const order = values.map((value) => ({ value, rank: Math.random() }));
-  return order.sort((a, b) => a.rank - b.rank).map(({ value }) => value);
 }
 
 // Answers requests for blocks and certificates, from memory or disk.

@@ -34,6 +34,11 @@ export const nodeStart = defineCommand({
       describe:
         'Address for connections of peers: a multiaddr or IP:PORT. Default: all IPv4, port 26920.',
     },
+    announce: {
+      kind: 'texts',
+      placeholder: 'ADDR',
+      describe: 'Address that peers are told instead, as IP:PORT: that of a router which forwards.',
+    },
     peer: {
       kind: 'texts',
       placeholder: 'ADDR',
@@ -80,6 +85,7 @@ export const nodeStart = defineCommand({
     const settled = await settleConfig({
       flags: {
         'network.listen': given(values.listen),
+        'network.announce': given(values.announce),
         'network.peers': given(values.peer),
         'api.host': values.apiHost,
         'api.port': values.apiPort,

@@ -1,6 +1,7 @@
 /** Diagnoses a node from outside: its answers, its ports, its disk, the lock of its key. */
 import { access, constants, statfs } from 'node:fs/promises';
-import { connect } from 'node:net';
+import { BlockList, connect, isIP, isIPv6 } from 'node:net';
+import { networkInterfaces } from 'node:os';
 import { concatBytes, unhex } from '../../../protocol/brand.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { guardPicosecondsPerFuel } from '../../../protocol/params.ts';
@@ -60,6 +61,7 @@ export async function diagnose(
     ...(alive
       ? [clock(status.value, now(), local), quorum(status.value), peers(status.value)]
       : []),
+    ...(alive ? reach(status.value) : []),
     ...(local ? [...(await ports(options, alive ? status.value : null)), await engine()] : []),
     ...(directory === null ? [] : [await disk(directory)]),
     ...(lock === null ? [] : [lock.finding]),
@@ -210,6 +212,35 @@ function peers({ peers: connected, seats }: Status): Finding {
   };
 }
 
+/** Who can dial the node, as far as its addresses tell; nothing if they are all on loopback. */
+function reach({ addresses }: Status): readonly Finding[] {
+  const outer = addresses.flatMap(doorOf).filter(({ host }) => !isLoopback(host));
+  if (outer.length === 0) return [];
+  const open = outer.find(({ host }) => !privateRanges.check(host, isIPv6(host) ? 'ipv6' : 'ipv4'));
+  const { host, port } = open ?? outer[0]!;
+  const cause =
+    open === undefined
+      ? `${host} is private: the node takes part through the peers that it dials; for peers of ` +
+        'other networks to dial in, forward a port and --announce it'
+      : `peers dial port ${port} of ${host}; test that from outside: \`nc -z ${host} ${port}\``;
+  return [ok('address', cause)];
+}
+
+/** Addresses that the internet does not route, with those of providers' own routers. */
+const privateRanges = new BlockList();
+for (const range of [
+  '10.0.0.0/8',
+  '172.16.0.0/12',
+  '192.168.0.0/16',
+  '100.64.0.0/10',
+  '169.254.0.0/16',
+  'fc00::/7',
+  'fe80::/10',
+]) {
+  const [front, bits] = range.split('/') as [string, string];
+  privateRanges.addSubnet(front, Number(bits), isIPv6(front) ? 'ipv6' : 'ipv4');
+}
+
 /** Whether a sandbox starts on this machine, and its engine passes the test. */
 async function engine(): Promise<Finding> {
   try {
@@ -243,7 +274,8 @@ async function ports(
 ): Promise<readonly Finding[]> {
   if (port !== null) return [await listening({ host: '127.0.0.1', port }, status !== null)];
   if (status === null) return settledPorts(directory, environment);
-  const doors = doorsOf(status.addresses);
+  // Many routers do not forward what comes from inside, so an announced address is not tried.
+  const doors = doorsOf(status.addresses.filter(isOfThisMachine));
   if (doors.length > 0) return Promise.all(doors.map((door) => listening(door, true)));
   return [
     {
@@ -284,15 +316,24 @@ const doorCountMax = 16;
 /** One address for each port, preferably on loopback; port 0 is skipped. */
 function doorsOf(addresses: readonly string[]): readonly Door[] {
   const doors = new Map<number, Door>();
-  for (const address of addresses) {
-    const [, text, digits] = /^\/ip[46]\/([^/]+)\/tcp\/(\d{1,5})(?:\/|$)/.exec(address) ?? [];
-    const port = Number(digits);
-    if (text === undefined || !(port > 0)) continue;
-    const host = ownHosts[text] ?? text;
-    const isLoopback = host === '::1' || host.startsWith('127.');
-    if (isLoopback || !doors.has(port)) doors.set(port, { host, port });
-  }
+  for (const door of addresses.flatMap(doorOf))
+    if (isLoopback(door.host) || !doors.has(door.port)) doors.set(door.port, door);
   return [...doors.values()].slice(0, doorCountMax);
+}
+
+function doorOf(address: string): readonly Door[] {
+  const [, text = '', digits] = /^\/ip[46]\/([^/]+)\/tcp\/(\d{1,5})(?:\/|$)/.exec(address) ?? [];
+  const port = Number(digits);
+  return isIP(text) !== 0 && port > 0 ? [{ host: ownHosts[text] ?? text, port }] : [];
+}
+
+const isLoopback = (host: string): boolean => host === '::1' || host.startsWith('127.');
+
+function isOfThisMachine(address: string): boolean {
+  const own = Object.values(networkInterfaces()).flatMap((all) => all ?? []);
+  return doorOf(address).some(
+    ({ host }) => isLoopback(host) || own.some((one) => one.address === host),
+  );
 }
 
 /** Whether an address accepts connections, and whether it should. */

@@ -129,6 +129,19 @@ test('law: what one variable can say, a file can say, and nothing else of the se
   expect(empty.config).toEqual(defaults);
 });
 
+test('an address to announce is one that peers dial', async () => {
+  const announcing = (...all: string[]) => settle(`[network]\nannounce = ${JSON.stringify(all)}`);
+  const { config } = await announcing('203.0.113.7:4000', '/ip6/2001:db8::7/tcp/1');
+  expect(config.network.announce).toEqual(['/ip4/203.0.113.7/tcp/4000', '/ip6/2001:db8::7/tcp/1']);
+  const wrong =
+    '203.0.113.7 0.0.0.0:1 [::]:1 203.0.113.7:0 203.0.113.7:65536 1.2.3.400:1 a.example:1';
+  for (const text of wrong.split(' '))
+    expect(await refused(announcing(text)), text).toMatchObject({
+      code: 'CONFIG_VALUE',
+      key: 'network.announce',
+    });
+});
+
 test.each([
   ['[api]\nprot = 1', 'api.prot', 'api.port'],
   ['[apl]\nport = 1', 'apl', 'api'],

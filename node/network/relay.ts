@@ -1,0 +1,199 @@
+/**
+ * Requests to nodes that are not connected, through a peer that both have.
+ *
+ * Two nodes behind routers cannot dial each other. Gossip reaches them anyway, but blobs and places
+ * are asked for. So peers tell each other whom they are connected to, and pass requests on.
+ *
+ * A *route* is named `PEER/TARGET`, and is listed and asked like a peer. What comes over it is
+ * checked like any answer, and counts for the route, so a peer cannot spoil the target's name. The
+ * target sees an ordinary request of that peer, and may be of any version.
+ * @see spec/protocol/network.md W70 to W72
+ */
+import { mark } from '../../protocol/assert.ts';
+import { concatBytes, utf8 } from '../../protocol/brand.ts';
+import { CodecError } from '../../protocol/codec/error.ts';
+import { type Semaphore, semaphore } from '../async.ts';
+import type { Network, NetworkHandlers, StreamProtocol } from '../ports.ts';
+import { NetworkError } from './error.ts';
+import { answerCountMax, answerCountPerPeerMax, connectionCountMax } from './limits.ts';
+
+/** First bytes of requests of the `blob` protocol, which older nodes refuse. */
+const listMark = 1;
+const forwardMark = 2;
+/** What is passed on, by its number. Any peer has the blocks. */
+const forwarded: readonly StreamProtocol[] = ['blob', 'places'];
+
+/** Milliseconds between two looks at the connected peers, and looks until routes are drawn anew. */
+const lookMs = 500;
+const redrawLookCount = 20;
+/** Milliseconds for the exchange of lists, and for the answer of a target. */
+const listMsMax = 5_000;
+const forwardMsMax = 20_000;
+/** Routes in all, to one target, and through one peer, which may have made its list up. */
+const routeCountMax = 64;
+const targetRouteCountMax = 2;
+const peerRouteCountMax = routeCountMax / 2;
+/**
+ * Requests that are being passed on, for one peer and for all: silent targets must leave room for
+ * other answers. A node sends fewer, because one that it has given up may still count there.
+ */
+const forwardCountPerPeerMax = answerCountPerPeerMax - 2;
+const forwardCountMax = answerCountMax / 2;
+const sentCountMax = forwardCountPerPeerMax - 2;
+
+export const isRoute = (peer: string): boolean => peer.includes('/');
+
+/** The node that answers for a peer or a route. */
+export const targetOf = (peer: string): string => peer.slice(peer.indexOf('/') + 1);
+
+/** What is kept of a connected peer. */
+type RelayPeer = {
+  /** The peers that it has named. */
+  list: readonly string[];
+  /** Our list as it was last sent there. */
+  told: string | null;
+  readonly sent: Semaphore;
+};
+
+/** The same network, whose `peers` end with the routes to other nodes. */
+export function withRelays(inner: Network): Network {
+  const neighbours = new Map<string, RelayPeer>();
+  let routes: readonly string[] = [];
+  let [isStale, looks] = [false, 0];
+  let timer: NodeJS.Timeout | undefined;
+  const forward = forwarder(inner);
+
+  const neighbourOf = (peer: string): RelayPeer => {
+    if (!neighbours.has(peer))
+      neighbours.set(peer, { list: [], told: null, sent: semaphore(sentCountMax) });
+    return neighbours.get(peer)!;
+  };
+  const ownList = (): string => inner.peers().slice(0, connectionCountMax).join(' ');
+  const learn = (peer: string, bytes: Uint8Array): void => {
+    mark('W70');
+    neighbourOf(peer).list = readList(bytes);
+    isStale = true;
+  };
+  const tell = async (peer: string, neighbour: RelayPeer, list: string): Promise<void> => {
+    neighbour.told = list;
+    try {
+      const body = concatBytes(Uint8Array.of(listMark), utf8(list));
+      learn(peer, await inner.request(peer, 'blob', body, AbortSignal.timeout(listMsMax)));
+    } catch (error) {
+      if (error instanceof NetworkError && error.code !== 'NETWORK_REFUSED') neighbour.told = null;
+    }
+  };
+  const look = (): void => {
+    const [here, list] = [new Set(inner.peers()), ownList()];
+    for (const peer of neighbours.keys()) if (!here.has(peer)) isStale = neighbours.delete(peer);
+    for (const peer of here) {
+      const neighbour = neighbourOf(peer);
+      if (neighbour.told !== list) void tell(peer, neighbour, list);
+    }
+    if (isStale || ++looks % redrawLookCount === 0) routes = drawRoutes(inner.self, neighbours);
+    isStale = false;
+  };
+  const answering =
+    ({ answer }: NetworkHandlers): NetworkHandlers['answer'] =>
+    async (protocol, body, from) => {
+      if (!isForRelays(protocol, body)) return answer(protocol, body, from);
+      if (body[0] === forwardMark) return forward(body, from);
+      learn(from, body.subarray(1));
+      return utf8(ownList());
+    };
+  return {
+    ...inner,
+    start: async (handlers) => {
+      await inner.start({ ...handlers, answer: answering(handlers) });
+      timer = setInterval(look, lookMs);
+    },
+    stop: () => {
+      clearInterval(timer);
+      neighbours.clear();
+      routes = [];
+      return inner.stop();
+    },
+    peers: () => [...inner.peers(), ...routes],
+    request: async (name, protocol, body, signal) => {
+      if (!isRoute(name)) return inner.request(name, protocol, body, signal);
+      const [peer, target] = [name.slice(0, name.indexOf('/')), utf8(targetOf(name))];
+      const head = Uint8Array.of(forwardMark, forwarded.indexOf(protocol), target.length);
+      const leave = await neighbourOf(peer)
+        .sent.take(signal)
+        .catch((cause: unknown) => {
+          throw new NetworkError({ code: 'NETWORK_TIMEOUT', peer: name, doing: protocol }, cause);
+        });
+      return inner.request(peer, 'blob', concatBytes(head, target, body), signal).finally(leave);
+    },
+  };
+}
+
+function isForRelays(protocol: StreamProtocol, body: Uint8Array): boolean {
+  return protocol === 'blob' && (body[0] === listMark || body[0] === forwardMark);
+}
+
+const decoder = new TextDecoder();
+
+/** @throws {@link CodecError} */
+function readList(bytes: Uint8Array): readonly string[] {
+  const peers = bytes.length === 0 ? [] : decoder.decode(bytes).split(' ', connectionCountMax + 1);
+  if (peers.length > connectionCountMax || !peers.every((peer) => /^\w{1,128}$/.test(peer)))
+    throw malformed(`up to ${connectionCountMax} peer ids`);
+  return [...new Set(peers)];
+}
+
+function malformed(expected: string): CodecError {
+  return new CodecError({ code: 'CODEC_SHAPE', at: '', expected });
+}
+
+/** Passes requests on to connected peers; it never dials. */
+function forwarder(network: Network): (body: Uint8Array, from: string) => Promise<Uint8Array> {
+  const askers: string[] = [];
+  return async (body, from) => {
+    mark('W71');
+    const [protocol, end] = [forwarded[body[1] ?? -1], 3 + (body[2] ?? 0)];
+    const request = body.subarray(end);
+    if (protocol === undefined || request.length === 0 || isForRelays(protocol, request))
+      throw malformed('a request for a blob or for places');
+    const own = askers.filter((asker) => asker === from).length;
+    if (own >= forwardCountPerPeerMax || askers.length >= forwardCountMax)
+      throw new NetworkError({ code: 'NETWORK_BUSY', peer: from, waitingMax: own });
+    askers.push(from);
+    try {
+      const target = decoder.decode(body.subarray(3, end));
+      return await network.request(target, protocol, request, AbortSignal.timeout(forwardMsMax));
+    } finally {
+      askers.splice(askers.indexOf(from), 1);
+    }
+  };
+}
+
+/** One route to each target, then a second one. Targets that more peers name come first. */
+function drawRoutes(self: string, neighbours: ReadonlyMap<string, RelayPeer>): readonly string[] {
+  const named = new Map<string, string[]>();
+  for (const [peer, { list }] of neighbours)
+    for (const target of list)
+      if (target !== self && !neighbours.has(target))
+        (named.get(target) ?? named.set(target, []).get(target)!).push(peer);
+  const targets = shuffled([...named]).sort(([, a], [, b]) => b.length - a.length);
+  const routes = new Set<string>();
+  const counts = new Map<string, number>();
+  for (let round = 0; round < targetRouteCountMax; round++)
+    for (const [target, peers] of targets) {
+      if (routes.size === routeCountMax) break;
+      const peer = shuffled(peers).find(
+        (one) => (counts.get(one) ?? 0) < peerRouteCountMax && !routes.has(`${one}/${target}`),
+      );
+      if (peer === undefined) continue;
+      mark('W72');
+      counts.set(peer, (counts.get(peer) ?? 0) + 1);
+      routes.add(`${peer}/${target}`);
+    }
+  return [...routes];
+}
+
+/** Random order distributes the requests of many nodes over many peers. */
+export function shuffled<T>(values: readonly T[]): T[] {
+  const order = values.map((value) => ({ value, rank: Math.random() }));
+  return order.sort((a, b) => a.rank - b.rank).map(({ value }) => value);
+}
