@@ -97,6 +97,8 @@ export const statusSchema = z
     /** Warnings that do not stop the node; missing in older nodes. */
     warnings: z.array(reasonSchema).optional(),
     openJobs: z.number().int(),
+    /** About how long the work that waits will take; 0 on a quiet network, missing in older nodes. */
+    backlogMs: z.number().int().optional(),
     startedAt: timeText,
     /** True if this client may only read, because it gave no token. */
     readOnly: z.boolean().optional(),

@@ -11,6 +11,7 @@ import {
   transactionSchema,
 } from '../api-schema/schemas.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
+import { type Backlog, preferHeader } from './backlog.ts';
 import { type BodyLimits, bodyPaces, readBody } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { bondsOf, epochOf, seatsOwnedBy } from './epoch-view.ts';
@@ -21,7 +22,7 @@ import { reasonOf } from './status-view.ts';
 const transactionBody: BodyLimits = { ...bodyPaces, bytesMax: signedTransactionCodec.bytesMax };
 
 /** The routes of accounts and transactions. */
-export function accountRoutes({ node }: ApiParts): readonly Route[] {
+export function accountRoutes({ node }: ApiParts, backlog: Backlog): readonly Route[] {
   return [
     route({
       method: 'get',
@@ -41,6 +42,7 @@ export function accountRoutes({ node }: ApiParts): readonly Route[] {
       method: 'post',
       path: '/v1/transactions',
       summary: 'Submit a signed transaction; the same one again changes nothing',
+      headers: preferHeader,
       body: { types: [cborType], bytesMax: transactionBody.bytesMax },
       deadlineMs: null,
       answers: {
@@ -52,9 +54,16 @@ export function accountRoutes({ node }: ApiParts): readonly Route[] {
       problems: [422, 503],
       handle: async ({ request }) => {
         const signed = signedTransactionCodec.decode(await readBody(request, transactionBody));
-        const verdict = node.submitTransaction(signed);
-        if (verdict.verdict !== 'accept') throw refused(verdict);
         const id = transactionId(signed.transaction);
+        const { actions, latestMs } = signed.transaction;
+        // Seats change, and evidence comes in, under any load.
+        const isNewWork =
+          actions.every(({ kind }) => kind === 'transfer' || kind === 'update') &&
+          latestMs >= node.state().final.header.timeMs &&
+          node.transaction(id) === null;
+        const submit = () => node.submitTransaction(signed);
+        const verdict = isNewWork ? await backlog.admit(request, submit) : submit();
+        if (verdict.verdict !== 'accept') throw refused(verdict);
         const location = `/v1/transactions/${hex(id)}`;
         return json(transactionView(node, id), 202, { location });
       },

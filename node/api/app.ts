@@ -10,7 +10,8 @@
  *
  * The schemas of all answers are in `../api-schema/schemas.ts`. Clients import them too, and `/openapi.json` is
  * made from them. `job-view.ts` and `status-view.ts` build the two largest answers, `events.ts`
- * streams the changes of a job, `results.ts` issues receipts.
+ * streams the changes of a job, `results.ts` issues receipts, `backlog.ts` holds new work back
+ * under load.
  *
  * Metrics for Prometheus have a server of their own (`metrics.ts`).
  */
@@ -22,6 +23,7 @@ import type { Context } from 'hono';
 import { savedText } from '../saved-text.ts';
 import { systemReason } from '../system-error.ts';
 import { accountRoutes } from './accounts.ts';
+import { createBacklog } from './backlog.ts';
 import { blobRoutes } from './blobs.ts';
 import { chainRoutes } from './chain.ts';
 import type { ApiLog, ApiParts } from './dependencies.ts';
@@ -52,11 +54,12 @@ export type ApiOptions = { readonly streams?: Partial<StreamLimits> };
 
 /** The HTTP API of a node: an application that answers requests without a socket. */
 export function createApi(parts: ApiParts, options: ApiOptions = {}): App {
+  const backlog = createBacklog(() => parts.node.state());
   const routes = [
-    ...statusRoutes(parts),
-    ...jobRoutes(parts, { ...streamLimits, ...options.streams }),
+    ...statusRoutes(parts, backlog),
+    ...jobRoutes(parts, backlog, { ...streamLimits, ...options.streams }),
     ...outputRoutes(parts),
-    ...accountRoutes(parts),
+    ...accountRoutes(parts, backlog),
     ...machineRoutes(parts),
     ...blobRoutes(parts),
     ...chainRoutes(parts),

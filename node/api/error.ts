@@ -15,6 +15,7 @@ export type ApiServerErrorDetail = Readonly<
   | { code: 'API_BODY_TOO_SLOW'; bytes: number }
   | { code: 'API_BODY_CUT'; bytes: number }
   | { code: 'API_BUSY'; what: string; retrySeconds: number }
+  | { code: 'API_OVERLOADED'; retrySeconds: number }
   | { code: 'API_TOO_SLOW'; what: string }
   | { code: 'API_KEY_REUSED' }
   | { code: 'API_JOB_UNKNOWN'; job: string }
@@ -69,6 +70,7 @@ export const apiStatuses: Readonly<Record<ApiServerErrorDetail['code'], number>>
   API_BODY_TOO_SLOW: 408,
   API_BODY_CUT: 400,
   API_BUSY: 429,
+  API_OVERLOADED: 503,
   API_TOO_SLOW: 504,
   API_KEY_REUSED: 409,
   API_JOB_UNKNOWN: 404,
@@ -118,6 +120,8 @@ function describe(detail: ApiServerErrorDetail): string {
       return `the body broke off after ${detail.bytes} bytes`;
     case 'API_BUSY':
       return `${detail.what} at once is all that this node does`;
+    case 'API_OVERLOADED':
+      return 'more work waits than the network does in a few seconds';
     case 'API_TOO_SLOW':
       return `${detail.what} took longer than a request may`;
     case 'API_KEY_REUSED':

@@ -1,12 +1,13 @@
 /** Streams the changes of a job as server-sent events: the current state first, the end last. */
-import { type Hex, hex, utf8 } from '../../protocol/brand.ts';
+import { type Hex, hex, sameBytes, utf8 } from '../../protocol/brand.ts';
 import { recent } from '../../protocol/lru.ts';
 import type { JobView } from '../api-schema/schemas.ts';
 import { withTimeout } from '../async.ts';
+import type { JobLabel } from '../runtime/job-label.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import type { ApiLog } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
-import { jobView } from './job-view.ts';
+import { labelledView } from './job-view.ts';
 
 export const eventsType = 'text/event-stream';
 export const eventsPath = '/v1/jobs/{id}/events';
@@ -28,6 +29,11 @@ export const streamLimits: StreamLimits = {
 
 /** Job views that are cached for all streams of the same job. */
 const sharedViewCountMax = 512;
+
+/** Milliseconds that each further stream adds between two views of a job that runs. */
+const lookPauseMs = 25;
+/** The most that these add up to. */
+const lookPauseMsMax = 2_000;
 
 const endedStates: readonly string[] = ['settled', 'failed', 'expired', 'voided'];
 
@@ -73,12 +79,13 @@ export function openStreams(node: AnwansiNode, limits: StreamLimits, log: ApiLog
     log({ kind: 'streams', open });
   };
   /** One query per final block or heartbeat serves all streams of a job. */
-  const look = (id: Uint8Array): Promise<JobView | null> => {
+  const look = async (id: Uint8Array, label: JobLabel | null): Promise<JobView | null> => {
+    const labelled = label ?? (await node.label(id));
     const key: Hex = hex(id);
     const at = node.state().final.header.height;
     const known = shared.get(key);
     if (known !== undefined && known.at === at && Date.now() < known.freshUntil) return known.view;
-    const view = jobView(node, id);
+    const view = labelledView(node, id, labelled);
     shared.set(key, { at, freshUntil: Date.now() + limits.heartbeatMs / 2, view });
     return view;
   };
@@ -96,7 +103,8 @@ export function openStreams(node: AnwansiNode, limits: StreamLimits, log: ApiLog
       };
       try {
         // A cached view may be older than a cancellation, so the first view is always a new one.
-        const first = await jobView(node, id);
+        const label = await node.label(id);
+        const first = await labelledView(node, id, label);
         if (first === null) throw new ApiServerError({ code: 'API_JOB_UNKNOWN', job: hex(id) });
         if (heard.end && hasEnded(first)) {
           close();
@@ -108,7 +116,9 @@ export function openStreams(node: AnwansiNode, limits: StreamLimits, log: ApiLog
           first,
           after: heard.height,
           signal,
-          look: () => look(id),
+          id,
+          look: () => look(id, label),
+          pauseMs: () => Math.min((open - 1) * lookPauseMs, lookPauseMsMax),
           close,
           log,
         });
@@ -130,7 +140,10 @@ type StreamOptions = {
   readonly after: number;
   /** Aborted when the connection closes, which is otherwise only noticed when writing. */
   readonly signal: AbortSignal;
+  readonly id: Uint8Array;
   readonly look: () => Promise<JobView | null>;
+  /** Least time between two looks, so that many streams do not cost each block as many views. */
+  readonly pauseMs: () => number;
   readonly close: () => void;
   readonly log: ApiLog;
 };
@@ -140,7 +153,7 @@ type StreamOptions = {
  * slow client skips intermediate states and uses no memory.
  */
 function streamOf(options: StreamOptions) {
-  const { node, limits, first, after, signal, look, close, log } = options;
+  const { node, limits, first, after, signal, id, look, pauseMs, close, log } = options;
   const until = Date.now() + limits.lifeMs;
   const bell = alarm();
   const thread = threadOf(first, after);
@@ -148,9 +161,16 @@ function streamOf(options: StreamOptions) {
   let over = false;
   let cancelled = false;
   let pending: JobView | null = first;
+  let rungAt = performance.now();
   const unwatch = node.watch((event) => {
-    if (event.kind === 'final') bell.ring();
+    if (event.kind !== 'final') return;
+    const now = performance.now();
+    if (now - rungAt < pauseMs() && !event.ended.some((job) => sameBytes(job.id, id))) return;
+    rungAt = now;
+    bell.ring();
   });
+  // The job may have ended since its first view was begun.
+  if (node.state().final.header.height > first.at) bell.ring();
   const end = (): void => {
     over = true;
     unwatch();
@@ -208,8 +228,9 @@ function threadOf(first: JobView, after: number) {
     eventOf: (view: JobView): string | null => {
       const ended = hasEnded(view);
       // Some changes happen without a block, such as which seats are awaited.
-      if (!ended && (view.at < height || wordsOf(view) === said)) return null;
-      said = wordsOf(view);
+      const words = ended ? '' : wordsOf(view);
+      if (!ended && (view.at < height || words === said)) return null;
+      said = words;
       height = Math.max(height, view.at);
       const [kind, id] = ended ? ['ended', `0${view.at}`] : ['seen', view.at];
       return `event: ${kind}\nid: ${id}\ndata: ${JSON.stringify(view)}\n\n`;

@@ -26,7 +26,16 @@ export async function jobView(
   id: Uint8Array,
   now: number = Date.now(),
 ): Promise<JobView | null> {
-  const label = await node.label(id);
+  return labelledView(node, id, await node.label(id), now);
+}
+
+/** The same for who has the job's label, which takes several reads of the store. */
+export async function labelledView(
+  node: AnwansiNode,
+  id: Uint8Array,
+  label: JobLabel | null,
+  now: number = Date.now(),
+): Promise<JobView | null> {
   const view = await stateView(node, id, now);
   return view === null || label === null ? view : { ...view, ...labelView(label) };
 }

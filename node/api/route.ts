@@ -298,7 +298,8 @@ export function problemResponse(error: unknown): Response {
   if (detail?.code === 'API_METHOD_REFUSED') headers.set('allow', detail.allowed.join(', '));
   if (detail?.code === 'API_UNAUTHORIZED') headers.set('www-authenticate', 'Bearer');
   if (detail?.code === 'API_RANGE') headers.set('content-range', `bytes */${detail.bytes}`);
-  if (detail?.code === 'API_BUSY') headers.set('retry-after', String(detail.retrySeconds));
+  if (detail !== null && 'retrySeconds' in detail)
+    headers.set('retry-after', String(detail.retrySeconds));
   else if (problem.status === 503) headers.set('retry-after', '2');
   return new Response(`${JSON.stringify(problem)}\n`, { status: problem.status, headers });
 }

@@ -12,6 +12,7 @@ import {
   type Status,
   statusSchema,
 } from '../api-schema/schemas.ts';
+import type { Backlog } from './backlog.ts';
 import type { ApiParts } from './dependencies.ts';
 import { epochOf } from './epoch-view.ts';
 import { badCursor } from './jobs.ts';
@@ -21,11 +22,12 @@ import { healthOf, healthStatus, statusOf } from './status-view.ts';
 const healthContent = { 'application/json': healthSchema };
 
 /** The routes of the node itself. */
-export function statusRoutes(parts: ApiParts): readonly Route[] {
+export function statusRoutes(parts: ApiParts, backlog: Backlog): readonly Route[] {
   const { node, software } = parts;
   const status = (): Status => {
     const peers = parts.peers().filter((peer) => peer.connected).length;
-    return statusOf(node, { software, peers, addresses: parts.addresses() });
+    const host = { software, peers, addresses: parts.addresses() };
+    return { ...statusOf(node, host), backlogMs: backlog.ms() };
   };
   return [
     route({

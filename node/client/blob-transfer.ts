@@ -13,6 +13,7 @@ import {
 } from '../../protocol/merkle/blob.ts';
 import { listCodec } from '../../protocol/merkle/cid.ts';
 import { blobBlockBytes } from '../../protocol/params.ts';
+import { type AwakeTimer, awakeTimer } from '../async.ts';
 import { ClientError } from '../program/error.ts';
 
 /** Bytes as they come: at hand, or a stream that is read once. */
@@ -106,18 +107,18 @@ export function startUpload(source: BlobSource, url: string, idleMs: number): Up
   let draft = emptyBlob;
   let cid: Cid | null = null;
   let failure: unknown;
-  let timer: ReturnType<typeof setTimeout> | undefined;
+  let timer: AwakeTimer | undefined;
   let over = false;
   const wait = (what: string): void => {
-    clearTimeout(timer);
+    timer?.clear();
     const error = new ClientError({ code: 'CLIENT_TIMEOUT', url, ms: idleMs, what });
-    timer = setTimeout(() => control.abort(error), idleMs);
+    timer = awakeTimer(idleMs, () => control.abort(error));
   };
   wait('it takes nothing');
   const body = new ReadableStream<Uint8Array>(
     {
       pull: async (controller) => {
-        clearTimeout(timer);
+        timer?.clear();
         try {
           // Hosts read on for a while after they have given up sending.
           if (over) throw new Error('nobody waits for this upload');
@@ -137,7 +138,7 @@ export function startUpload(source: BlobSource, url: string, idleMs: number): Up
         }
       },
       cancel: async () => {
-        clearTimeout(timer);
+        timer?.clear();
         await blocks.return();
       },
     },
@@ -150,7 +151,7 @@ export function startUpload(source: BlobSource, url: string, idleMs: number): Up
     failure: () => failure,
     end: () => {
       over = true;
-      clearTimeout(timer);
+      timer?.clear();
       void blocks.return().catch(() => {});
     },
   };

@@ -2,6 +2,7 @@
 import { hex } from '../../protocol/brand.ts';
 import type { SeatKeys } from '../../protocol/crypto/suite.ts';
 import type { JobRecord } from '../../protocol/ledger/jobs/record.ts';
+import { jobLifeMsMax } from '../../protocol/params.ts';
 import { stallMs } from '../api-schema/schemas.ts';
 import { awakeClock, wait } from '../async.ts';
 import { ApiError, ClientError } from '../program/error.ts';
@@ -227,14 +228,20 @@ export async function submitRenewing(
   prepared: PreparedJob,
   options: RenewalOptions,
 ): Promise<PreparedJob> {
-  for (let job = prepared; ; job = await renewed(job, options))
+  for (let job = prepared; ; ) {
+    const startedAt = performance.now();
     try {
       await options.gateway.submit(job.signed, options.signal, job.places);
       return job;
     } catch (error) {
       // A final header is past its deadline, so it can no longer be included.
-      if (!isLate(error) || job.renewals >= renewalCountMax) throw error;
+      const hasWaited = performance.now() - startedAt > jobLifeMsMax / 2;
+      if (!isLate(error) || (job.renewals >= renewalCountMax && !hasWaited)) throw error;
+      const next = await renewed(job, options);
+      // Waiting for an overloaded node does not count: its chain moves, or the job would not be late.
+      job = hasWaited ? { ...next, renewals: job.renewals } : next;
     }
+  }
 }
 
 /** Creates the job that replaces a lost one. @throws the signal's reason */

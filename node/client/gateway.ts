@@ -64,6 +64,8 @@ export type Anchor = {
   readonly timeMs: number;
   /** The least fee that a job can offer now; 0 in networks of version 1. */
   readonly leastFee: bigint;
+  /** About how long the work that waits will take, on the node's word. */
+  readonly backlogMs?: number | undefined;
 };
 
 /**
@@ -151,9 +153,10 @@ export async function remoteGateway(
     network,
     seats: status.seats,
     anchor: async (signal) => {
-      const { final, openJobs } = await client.status({ signal });
+      const { final, openJobs, backlogMs } = await client.status({ signal });
       const { height, hash, timeMs } = final;
-      return { height, hash: unhex(hash)!, timeMs, leastFee: leastFee({ genesis }, openJobs) };
+      const fee = leastFee({ genesis }, openJobs);
+      return { height, hash: unhex(hash)!, timeMs, leastFee: fee, backlogMs };
     },
     putBlob: (bytes, signal) => client.putBlob(bytes, { signal, ifLacking: true }),
     putBlobs: (blobs, signal) => client.putBlobs(blobs, { signal, ifLacking: true }),

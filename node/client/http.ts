@@ -82,6 +82,7 @@ import {
   shaped,
   textOf,
 } from './json-request.ts';
+import { refusalPreferred, submissionQueue } from './overload.ts';
 import { type StoreQuestions, storeQuestions } from './store-questions.ts';
 import {
   type Asking,
@@ -152,7 +153,10 @@ export type Client = StoreQuestions & {
   /** The text of the node's own trust file. */
   readonly trust: (asking?: Asking) => Promise<string>;
   readonly peers: (options?: PageOptions) => Promise<Page<Peer>>;
-  /** The same job may be submitted again: it changes nothing. The node alone keeps its name. */
+  /**
+   * The same job may be submitted again: it changes nothing. The node alone keeps its name. Waits while
+   * the node is overloaded; if the job's time runs out meanwhile, the refusal is JOB_NOT_INCLUDED_IN_TIME.
+   */
   readonly submit: (
     signed: SignedJob,
     asking?: Asking & { readonly name?: string | undefined; readonly places?: Cid | undefined },
@@ -196,7 +200,7 @@ export type Client = StoreQuestions & {
       readonly waitMs?: number;
     },
   ) => Promise<Page<EntryView>>;
-  /** The same transaction may be submitted again: it changes nothing. */
+  /** The same transaction may be submitted again: it changes nothing. Waits as `submit` does. */
   readonly submitTransaction: (
     signed: SignedTransaction,
     asking?: Asking,
@@ -304,18 +308,18 @@ function jobQuestions(
     const request = { path, accept, answerMs: receiptAnswerMs, ...asking };
     return transport.again(() => transport.bytes(request, bytesMax), asking);
   };
+  const inTurn = submissionQueue();
   return {
     submit: async (signed, { name, places, ...asking } = {}) => {
       const headers = {
+        ...refusalPreferred,
         ...(name === undefined ? {} : { 'job-name': encodeURIComponent(name) }),
         ...(places === undefined ? {} : { 'job-places': formatCid(places) }),
       };
       const request = { path: 'v1/jobs', method: 'POST' as const, contentType: cborType, headers };
-      const value = await json(
-        transport,
-        { ...request, body: signedJobCodec.encode(signed) },
-        asking,
-      );
+      const body = signedJobCodec.encode(signed);
+      const post = () => json(transport, { ...request, body }, asking);
+      const value = await inTurn(post, asking.signal);
       return shaped(acceptedJobSchema, value, transport.url);
     },
     job: (id, asking) => get(transport, `v1/jobs/${jobPath(id)}`, jobSchema, asking),
@@ -364,6 +368,7 @@ function accountQuestions(
   | 'turns'
   | 'inbox'
 > {
+  const inTurn = submissionQueue();
   return {
     machines: (options) => page(transport, 'v1/machines', machineSchema, options),
     machine: (address, asking) =>
@@ -386,7 +391,8 @@ function accountQuestions(
     submitTransaction: async (signed, asking) => {
       const request = { path: 'v1/transactions', method: 'POST' as const, contentType: cborType };
       const body = signedTransactionCodec.encode(signed);
-      const value = await json(transport, { ...request, body }, asking);
+      const post = () => json(transport, { ...request, headers: refusalPreferred, body }, asking);
+      const value = await inTurn(post, asking?.signal);
       return shaped(transactionSchema, value, transport.url);
     },
     transaction: (id, asking) =>

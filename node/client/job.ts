@@ -11,6 +11,7 @@ import {
   jobId,
   type SignedJob,
 } from '../../protocol/job/job.ts';
+import { planOf } from '../../protocol/ledger/jobs/draw.ts';
 import { type Cid, cidDigest } from '../../protocol/merkle/cid.ts';
 import {
   costTableVersion,
@@ -189,7 +190,7 @@ export async function prepareJob(
     ...anchored(anchor, fees),
     waves: waveCountMin,
   };
-  const named = signJob(job, gateway, keys);
+  const named = signJob(underLoad(job, anchor, gateway), gateway, keys);
   const inputBytes = list?.bytes ?? 0;
   const notes = [...(list?.notes ?? []), ...feeNotes(job.fee, wish.fee)];
   const told = { notes, reading: list?.reading ?? null, cutFault };
@@ -210,7 +211,27 @@ export async function renewJob(
     nonce: freshNonce(),
     ...anchored(anchor, { fee: before.signed.job.fee, feeMax: before.feeMax }),
   };
-  return { ...before, ...signJob(job, gateway, keys), renewals: before.renewals + 1 };
+  const named = signJob(underLoad(job, anchor, gateway), gateway, keys);
+  return { ...before, ...named, renewals: before.renewals + 1 };
+}
+
+/** The most of a backlog that is believed, in milliseconds: a silent seat delays the job twice as long. */
+const backlogMsMax = 5_000;
+
+/**
+ * Declares that a lane takes at least as long as the work before it. Else further seats are drawn for
+ * those that are only busy, which adds to the load. The price does not depend on it.
+ */
+export function underLoad(
+  job: Job,
+  { backlogMs = 0 }: Pick<Anchor, 'backlogMs'>,
+  { genesis, seats }: Pick<Gateway, 'genesis' | 'seats'>,
+): Job {
+  // The wide windows of version 1 allow for it.
+  if (backlogMs <= 0 || !featuresOf(genesis.version).shortWindows) return job;
+  const itemsOfLane = Math.ceil(job.input.items / planOf(job, seats, 0).lanes);
+  const least = Math.floor(Math.min(backlogMs, backlogMsMax) / itemsOfLane);
+  return { ...job, slowItemMs: Math.max(job.slowItemMs, least) };
 }
 
 /**

@@ -1,5 +1,5 @@
 /** Retries requests while a node is unreachable, as during its restart. */
-import { wait } from '../async.ts';
+import { type AwakeTimer, awakeTimer, wait } from '../async.ts';
 import { ClientError } from '../program/error.ts';
 import { isPassing } from './transport.ts';
 
@@ -19,18 +19,21 @@ export type Retrier = {
 /** Asks until there is an answer or a refusal. @throws the last error; the signal's reason */
 export async function outlast<T>(ask: () => Promise<T>, patience: Retrier): Promise<T> {
   const { signal, awayMs = awayMsMax, away } = patience;
-  let until: number | null = null;
-  for (;;)
-    try {
-      return await ask();
-    } catch (error) {
-      signal.throwIfAborted();
-      const now = performance.now();
-      if (!isAway(error) || awayMs === 0 || now > (until ?? now + awayMs)) throw error;
-      if (until === null) away?.();
-      until ??= now + awayMs;
-      await wait(pauseMs, signal);
-    }
+  let timer: AwakeTimer | undefined;
+  try {
+    for (;;)
+      try {
+        return await ask();
+      } catch (error) {
+        signal.throwIfAborted();
+        if (!isAway(error) || awayMs === 0 || timer?.isOver()) throw error;
+        if (timer === undefined) away?.();
+        timer ??= awakeTimer(awayMs);
+        await wait(pauseMs, signal);
+      }
+  } finally {
+    timer?.clear();
+  }
 }
 
 /** The same for a stream, which is opened again where the node went away. */

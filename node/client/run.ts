@@ -35,7 +35,7 @@ import { limitsOf, usualFee } from '../program/fuel.ts';
 import { filesInput, type InputData, memoryFile } from '../program/input.ts';
 import type { Program } from '../program/program.ts';
 import { type SettledReceipt, settleReceipt } from '../program/result.ts';
-import { followJob, type JobProgress, type Renewal } from './follow.ts';
+import { followJob, type JobProgress, type Renewal, submitRenewing } from './follow.ts';
 import { remoteGateway } from './gateway.ts';
 import type { Client } from './http.ts';
 import { type JobOptions, type PreparedJob, prepareJob, type Submitter } from './job.ts';
@@ -71,8 +71,11 @@ export async function submitJob(
     await refuseUnkept(wish, { ...prepared, subtasks: prepared.signed.job.subtasks });
   }
   onStep({ kind: 'submitting', prepared });
-  await submitter.gateway.submit(prepared.signed, signal, prepared.places);
-  return prepared;
+  const renewing = (renewal: Renewal): void => {
+    onStep({ kind: 'renewed', renewal });
+    onStep({ kind: 'submitting', prepared: renewal.prepared });
+  };
+  return submitRenewing(prepared, { ...submitter, signal, renewing });
 }
 
 /** What a receipt is audited with. */

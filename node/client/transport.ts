@@ -1,7 +1,7 @@
 /** HTTP requests to a node, each with a timeout and a limit on the size of its answer. */
 
 import { problemSchema } from '../api-schema/schemas.ts';
-import { abortable, wait } from '../async.ts';
+import { type AwakeTimer, abortable, awakeTimer, wait } from '../async.ts';
 import { ApiError, ClientError } from '../program/error.ts';
 import { plainText } from '../text.ts';
 
@@ -76,6 +76,8 @@ const bytesPerSecondMin = 4_096;
 const problemBytesMax = 64 * 1024;
 const pauseMsDefault = 100;
 const pauseFactorMax = 80;
+/** Times that the wait for an answer begins again because the node answers other requests. */
+const extensionCountMax = 3;
 
 /** @throws ClientError CLIENT_URL */
 export function createTransport(options: TransportOptions): Transport {
@@ -83,7 +85,7 @@ export function createTransport(options: TransportOptions): Transport {
   const send: Fetch = options.fetch ?? ((url, init) => fetch(url, init));
   const answerMs = options.answerMs ?? answerMsDefault;
   const retries = options.retries ?? retriesDefault;
-  const shared: Shared = { base, send, answerMs, token: options.token };
+  const shared: Shared = { base, send, answerMs, token: options.token, answers: 0 };
   const pauseMs = options.pauseMs ?? pauseMsDefault;
   const open = (request: Request): Promise<Answer> => openAnswer(shared, request);
   return {
@@ -110,6 +112,8 @@ type Shared = {
   readonly send: Fetch;
   readonly answerMs: number;
   readonly token: string | undefined;
+  /** Answers that have begun so far. */
+  answers: number;
 };
 
 /** The base without a slash at its end. @throws ClientError CLIENT_URL */
@@ -132,10 +136,17 @@ async function pause(most: number, signal: AbortSignal | undefined): Promise<voi
   await wait(most / 2 + (Math.random() * most) / 2, signal);
 }
 
-/** Whether the same request may well succeed in a moment. */
+/** Whether a node has no room for a job or a transaction just now, and has not taken it. */
+export function isOverload(error: unknown): error is ApiError {
+  return error instanceof ApiError && ['API_OVERLOADED', 'POOL_FULL'].includes(error.code);
+}
+
+/** Whether the same request may well succeed in a moment. An overload has its own wait (`overload.ts`). */
 export function isPassing(error: unknown): boolean {
+  if (isOverload(error)) return false;
+  // 408: this process had no processor while it sent a body.
   if (error instanceof ApiError)
-    return error.detail.retryable && [429, 502, 503, 504].includes(error.detail.status);
+    return error.detail.retryable && [408, 429, 502, 503, 504].includes(error.detail.status);
   const code = error instanceof ClientError ? error.code : null;
   return code === 'CLIENT_UNREACHABLE' || code === 'CLIENT_BROKEN_OFF';
 }
@@ -147,22 +158,31 @@ async function openAnswer(shared: Shared, request: Request): Promise<Answer> {
   const control = new AbortController();
   const follow = (): void => control.abort(signal!.reason);
   signal?.addEventListener('abort', follow, { once: true });
-  const late = (ms: number, what: string): NodeJS.Timeout =>
-    setTimeout(
-      () => control.abort(new ClientError({ code: 'CLIENT_TIMEOUT', url: base, ms, what })),
-      ms,
-    );
+  const timeout = (ms: number, what: string): ClientError =>
+    new ClientError({ code: 'CLIENT_TIMEOUT', url: base, ms, what });
+  const late = (ms: number, what: string): AwakeTimer =>
+    awakeTimer(ms, () => control.abort(timeout(ms, what)));
   const close = (): void => {
     signal?.removeEventListener('abort', follow);
     control.abort(new ClientError({ code: 'CLIENT_BROKEN_OFF', url: base, reason: 'closed' }));
   };
   const ms = request.answerMs ?? shared.answerMs;
+  let timer: AwakeTimer | undefined;
+  // A node that answers others is only slow. But not for ever: this connection may be dead.
+  const awaitAnswer = (extensions: number): void => {
+    const { answers } = shared;
+    timer = awakeTimer(ms, () => {
+      if (shared.answers > answers && extensions < extensionCountMax) awaitAnswer(extensions + 1);
+      else control.abort(timeout((extensions + 1) * ms, 'no answer came'));
+    });
+  };
   // An upload takes as long as it takes: its own chunks have deadlines.
-  const timer = request.body instanceof ReadableStream ? null : late(ms, 'no answer came');
+  if (!(request.body instanceof ReadableStream)) awaitAnswer(0);
   try {
     const sent = send(`${base}/${request.path}`, requestInit(shared, request, control.signal));
     const response = await abortable(sent, control.signal);
-    if (timer !== null) clearTimeout(timer);
+    timer?.clear();
+    shared.answers += 1;
     const answer: Answer = {
       status: response.status,
       type: (response.headers.get('content-type') ?? '').split(';')[0]!.trim().toLowerCase(),
@@ -173,7 +193,7 @@ async function openAnswer(shared: Shared, request: Request): Promise<Answer> {
     if (!response.ok && response.status !== request.expected) throw await refusal(answer, base);
     return answer;
   } catch (error) {
-    if (timer !== null) clearTimeout(timer);
+    timer?.clear();
     const given = failureOf(error, control.signal, base);
     close();
     throw given;
@@ -205,7 +225,7 @@ type Reading = {
   readonly request: Request;
   readonly control: AbortController;
   readonly answerMs: number;
-  readonly late: (ms: number, what: string) => NodeJS.Timeout;
+  readonly late: (ms: number, what: string) => AwakeTimer;
   readonly close: () => void;
 };
 
@@ -215,23 +235,22 @@ async function* chunksOf(
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const reader = response.body?.getReader();
   const idleMs = request.idleMs ?? answerMs;
-  const startedAt = Date.now();
-  let received = 0;
+  let [received, elapsedMs] = [0, 0];
   try {
     for (;;) {
       const timer = late(idleMs, 'nothing more of the answer came');
       const next = reader === undefined ? null : abortable(reader.read(), control.signal);
-      const read = await next?.finally(() => clearTimeout(timer));
-      if (read === undefined) clearTimeout(timer);
+      const read = await next?.finally(timer.clear);
+      if (read === undefined) timer.clear();
       if (read?.done !== false) return;
       received += read.value.length;
-      const elapsedMs = Date.now() - startedAt;
+      elapsedMs += timer.elapsedMs();
       const least = ((elapsedMs - 2 * answerMs) / 1_000) * bytesPerSecondMin;
       if (request.endless !== true && received < least)
         throw new ClientError({
           code: 'CLIENT_TIMEOUT',
           url: base,
-          ms: elapsedMs,
+          ms: Math.round(elapsedMs),
           what: `the answer drips, ${received} bytes so far`,
         });
       yield read.value;
@@ -287,8 +306,17 @@ async function refusal(answer: Answer, url: string): Promise<Error> {
   if (!problem.success || !/^[A-Z][A-Z0-9_]{0,63}$/.test(problem.data.code))
     return unexplained('without a reason');
   const { code, title, detail, remedy, retryable } = problem.data;
+  const after = answer.header('retry-after') ?? '';
+  const later = /^\d{1,6}$/.test(after) ? { retryAfterMs: 1_000 * Number(after) } : {};
   return new ApiError(
-    { code, status, title: plainText(title, 200), remedy: plainText(remedy, 500), retryable },
+    {
+      code,
+      status,
+      title: plainText(title, 200),
+      remedy: plainText(remedy, 500),
+      retryable,
+      ...later,
+    },
     plainText(detail === '' ? title : detail, 500),
   );
 }

@@ -224,6 +224,8 @@ export type ApiErrorDetail = {
   readonly remedy: string;
   /** Whether the same request may succeed later. */
   readonly retryable: boolean;
+  /** Milliseconds that the node asks to wait before that, if it does. */
+  readonly retryAfterMs?: number;
 };
 
 /** An error response of a node. Its texts come from the node, without control characters. */

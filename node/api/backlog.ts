@@ -1,0 +1,136 @@
+/** Back-pressure: measures the work that waits in the network, and holds new work back. */
+import { z } from '@hono/zod-openapi';
+import { type Hex, unhex } from '../../protocol/brand.ts';
+import { itemCount } from '../../protocol/job/job.ts';
+import type { ChainState } from '../../protocol/ledger/chain.ts';
+import { StateCursor } from '../../protocol/ledger/state.ts';
+import { openJobs } from '../../protocol/replica/block-content.ts';
+import type { ReplicaState } from '../../protocol/replica/state.ts';
+import { wait } from '../async.ts';
+import { ApiServerError } from './error.ts';
+
+/** Milliseconds of chain time that the work which waits may need, at the pace of as many before. */
+const allowedMs = 2_000;
+/** Jobs and transactions that may wait at any pace: what one block orders. */
+const allowedCountMin = 64;
+/** So many delay nobody. */
+const quietCountMax = 8;
+/** Milliseconds of chain time after which a job is long or stuck, and no sign of load. */
+const countedMsMax = 10_000;
+/** Milliseconds for which a request is held: half the time after which clients give it up. */
+const heldMsMax = 15_000;
+/** Requests that are held; further ones pass, so that connections stay free. */
+const heldCountMax = 256;
+const retrySeconds = 1;
+
+/** The header by which a client says that it waits by itself. */
+export const preferHeader = z.object({
+  Prefer: z
+    .string()
+    .optional()
+    .openapi({
+      description:
+        '`wait=0`: answer 503 API_OVERLOADED with Retry-After while work piles up. Without it, ' +
+        `the request is held for up to ${heldMsMax / 1_000} s, and then judged as usual.`,
+    }),
+});
+
+export type Backlog = {
+  /** About how long the work that waits will take; 0 on a quiet network. */
+  readonly ms: () => number;
+  /** Runs a new submission once there is room for it. @throws ApiServerError API_OVERLOADED */
+  readonly admit: <T>(request: Request, submit: () => T | Promise<T>) => Promise<T>;
+};
+
+export function createBacklog(state: () => ReplicaState): Backlog {
+  const look = backlogGauge();
+  /** Submissions that have passed, and are not in the pool yet. */
+  let entering = 0;
+  let held = 0;
+  const hasRoom = (): boolean => {
+    const { waiting, drained } = look(state());
+    return waiting + entering < Math.max(allowedCountMin, drained);
+  };
+  const overloaded = () => new ApiServerError({ code: 'API_OVERLOADED', retrySeconds });
+  /** Asks as often as a refused client does, so that neither kind starves the other. */
+  const hold = async (signal: AbortSignal): Promise<void> => {
+    const until = performance.now() + heldMsMax;
+    held += 1;
+    try {
+      do await wait(1_000 * retrySeconds * (1 + Math.random() / 2), signal);
+      while (!hasRoom() && performance.now() < until);
+    } catch {
+      throw overloaded();
+    } finally {
+      held -= 1;
+    }
+  };
+  return {
+    ms: () => {
+      const { waiting, drained } = look(state());
+      if (waiting <= quietCountMax) return 0;
+      return Math.round((allowedMs * waiting) / Math.max(allowedCountMin, drained));
+    },
+    admit: async (request, submit) => {
+      if (!hasRoom()) {
+        if (/\bwait=0\b/.test(request.headers.get('prefer') ?? '')) throw overloaded();
+        // Clients that do not know the refusal would fail on it.
+        if (held < heldCountMax) await hold(request.signal);
+      }
+      entering += 1;
+      try {
+        return await submit();
+      } finally {
+        entering -= 1;
+      }
+    },
+  };
+}
+
+/** Jobs and transactions that wait, and those that were done within {@link allowedMs}. */
+type Load = { readonly waiting: number; readonly drained: number };
+
+/** Goes through the pool and the open jobs at most once for each final block, and only when asked. */
+function backlogGauge(): (state: ReplicaState) => Load {
+  let last: ChainState | null = null;
+  /** The chain time until which each job and transaction counts. */
+  let counted = new Map<Hex, number>();
+  let drains: readonly { readonly timeMs: number; readonly count: number }[] = [];
+  /** What has to be added to the size of the pool, which changes between blocks. */
+  let offset = 0;
+  const follow = (state: ReplicaState): void => {
+    const { final, pool, rules } = state;
+    const { timeMs } = final.header;
+    const until = (sinceMs: number, items: number, slowItemMs: number): number =>
+      (items * slowItemMs) / rules.ledger.seats.length >= countedMsMax ? 0 : sinceMs + countedMsMax;
+    const before = counted;
+    counted = new Map();
+    const note = (id: Hex, first: () => number) => counted.set(id, before.get(id) ?? first());
+    for (const id of pool.transactions.waiting.keys()) note(id, () => timeMs + countedMsMax);
+    for (const [id, { signed }] of pool.jobs)
+      note(id, () => until(timeMs, itemCount(signed.job), signed.job.slowItemMs));
+    const cursor = new StateCursor(final.map);
+    for (const id of openJobs(final))
+      note(id, () => {
+        const { plan, items, slowItemMs } = cursor.job(unhex(id)!)!;
+        return until(plan?.drawnMs ?? timeMs, items, slowItemMs);
+      });
+    const done = [...before.keys()].filter((id) => !counted.has(id)).length;
+    const passedMs = timeMs - (last ?? final).header.timeMs;
+    drains = [
+      ...drains.filter((one) => one.timeMs > timeMs - allowedMs),
+      { timeMs, count: (done * allowedMs) / Math.max(allowedMs, passedMs) },
+    ];
+    offset = [...counted.values()].filter((untilMs) => untilMs > timeMs).length - pooled(state);
+    last = final;
+  };
+  return (state) => {
+    if (state.final !== last) follow(state);
+    const drained = drains.reduce((sum, { count }) => sum + count, 0);
+    return { waiting: offset + pooled(state), drained };
+  };
+}
+
+function pooled({ pool }: ReplicaState): number {
+  return pool.jobs.size + pool.transactions.waiting.size;
+}

@@ -1,0 +1,49 @@
+/** Waits with jobs and transactions while a node is overloaded. */
+import { type AwakeTimer, awakeTimer, semaphore, wait } from '../async.ts';
+import { awayMsMax } from './retry.ts';
+import { isOverload } from './transport.ts';
+
+/** Submissions under way. A refused one keeps its place, so that a long queue causes few refusals. */
+const submittingCountMax = 16;
+/** Bounds for the milliseconds that a node asks to wait. */
+const pauseMs = { least: 10, usual: 1_000, most: 30_000 } as const;
+
+/** Asks the node to refuse at once, instead of holding the request. */
+export const refusalPreferred = { prefer: 'wait=0' } as const;
+
+/**
+ * Repeats a submission until the node has room for it.
+ * @throws its other errors; the refusal, if the node has taken nothing for five minutes
+ */
+export type SubmissionQueue = <T>(submit: () => Promise<T>, signal?: AbortSignal) => Promise<T>;
+
+/** Submissions have their turn in the order in which they came. */
+export function submissionQueue(): SubmissionQueue {
+  const places = semaphore(submittingCountMax);
+  let stalled: AwakeTimer | null = null;
+  const reset = (): void => {
+    stalled?.clear();
+    stalled = null;
+  };
+  return async (submit, signal) => {
+    const give = await places.take(signal);
+    try {
+      for (;;)
+        try {
+          const answer = await submit();
+          reset();
+          return answer;
+        } catch (error) {
+          if (!isOverload(error)) throw error;
+          stalled ??= awakeTimer(awayMsMax);
+          if (stalled.isOver()) throw error;
+          const asked = error.detail.retryAfterMs ?? pauseMs.usual;
+          const ms = Math.min(Math.max(asked, pauseMs.least), pauseMs.most);
+          await wait(ms * (1 + Math.random() / 2), signal);
+        }
+    } finally {
+      give();
+      if (places.count() === 0) reset();
+    }
+  };
+}

@@ -1,0 +1,56 @@
+// Goal: an overloaded node refuses only new work, and only to clients that wait by themselves; those
+// of earlier releases are held, and nothing that was acknowledged is lost.
+// Method: one node of four, which orders nothing until the others start; requests without a socket.
+import { afterAll, expect, test } from 'vitest';
+import { createClient } from '../../../node/client/http.ts';
+import { hex } from '../../../protocol/brand.ts';
+import { jobId, type SignedJob, signedJobCodec } from '../../../protocol/job/job.ts';
+import { StateCursor } from '../../../protocol/ledger/state.ts';
+import { ask, type Document, deviations, testApi } from '../../support/api.ts';
+import { createMachines, primesJob, signPrimes, until } from '../../support/nodes.ts';
+
+const machines = await createMachines(4);
+afterAll(() => machines.remove());
+
+test('new jobs wait until the work before them has drained', { timeout: 240_000 }, async () => {
+  const node = (await machines.start([0]))[0]!;
+  const { app, events } = testApi({ node, executor: machines.executor, scratch: machines.root });
+  const client = createClient({
+    url: 'http://localhost',
+    fetch: async (url, init) => app.request(url, init),
+  });
+  const { job: model } = await primesJob(machines, node, 100);
+  const { final } = node.state();
+  const signed = (timeMs = final.header.timeMs): SignedJob =>
+    signPrimes({ ...model, items: 1, to: 100, anchor: { height: 0, hash: final.hash, timeMs } });
+  const post = (one: SignedJob, headers: Record<string, string> = { prefer: 'wait=0' }) =>
+    ask(app, '/v1/jobs', {
+      method: 'POST',
+      body: signedJobCodec.encode(one) as never,
+      headers: { 'content-type': 'application/vnd.ipld.dag-cbor', ...headers },
+    });
+  const taken = Array.from({ length: 64 }, () => signed());
+  await Promise.all(taken.map((one) => client.submit(one)));
+  expect((await client.status()).backlogMs).toBe(2_000);
+
+  const [refused, old, waiting] = [signed(), signed(), signed()];
+  const answer = await post(refused, { prefer: 'wait=0', 'idempotency-key': 'a' });
+  const document = (await (await ask(app, '/openapi.json')).json()) as Document;
+  expect(await deviations(document, 'POST', '/v1/jobs', answer)).toEqual([]);
+  expect([answer.status, answer.headers.get('retry-after')]).toEqual([503, '1']);
+  expect(await answer.json()).toMatchObject({ code: 'API_OVERLOADED', retryable: true });
+  expect(await node.submission(jobId(refused.job))).toBeNull();
+  expect((await post(taken[0]!, { prefer: 'wait=0', 'idempotency-key': 'a' })).status).toBe(202);
+  expect((await post(signed(final.header.timeMs - 60_000))).status, 'too late').toBe(422);
+
+  const later = Promise.all([post(old, {}), client.submit(waiting)]);
+  const refusals = () => events.filter((one) => 'code' in one && one.code === 'API_OVERLOADED');
+  await until('the client asks again', () => refusals().length >= 3);
+  expect(node.state().pool.jobs.size).toBe(64);
+  await machines.start([1, 2, 3]);
+  const [held, accepted] = await later;
+  expect([held.status, accepted.id]).toEqual([202, hex(jobId(waiting.job))]);
+  const isOrdered = ({ job }: SignedJob) =>
+    new StateCursor(node.state().final.map).usedNonce(job.submitter, job.nonce);
+  await until('all are ordered', () => [...taken, old, waiting].every(isOrdered), 120_000);
+});
