@@ -4,9 +4,9 @@ import type { z } from 'zod';
 import { unhex } from '../../protocol/brand.ts';
 import { protocolName } from '../../protocol/params.ts';
 import { type JobEvent, jobSchema, pageOf } from '../api-schema/schemas.ts';
-import { ApiError, ClientError } from '../program/error.ts';
+import { ClientError } from '../program/error.ts';
 import { plainText } from '../text.ts';
-import { type Asking, isPassing, parseJson, type Transport } from './transport.ts';
+import { type Asking, isPassing, parseJson, type Transport, triesAfter } from './transport.ts';
 
 /** Bytes of the longest JSON answer. */
 export const jsonBytesMax = 16 * 1024 * 1024;
@@ -135,8 +135,6 @@ export function blockPath(name: BlockName): string {
 
 /** Times in a row that a stream may end, break or stay silent before it is given up. */
 export const eventTriesMax = 8;
-/** The same where the node has no place for a further stream: about five minutes. */
-const busyTriesMax = 56;
 /** Milliseconds without a byte, comments included, after which a stream is opened again. */
 const silenceMs = 30_000;
 /** Characters that one event may have. */
@@ -181,8 +179,7 @@ export async function* jobEvents(
         });
     } catch (error) {
       const silent = error instanceof ClientError && error.code === 'CLIENT_TIMEOUT';
-      const isBusy = error instanceof ApiError && error.code === 'API_BUSY';
-      if (tries + 1 >= (isBusy ? busyTriesMax : eventTriesMax) || !(silent || isPassing(error)))
+      if (tries + 1 >= triesAfter(error, eventTriesMax) || !(silent || isPassing(error)))
         throw error;
     }
     await transport.pause(tries, signal);

@@ -22,7 +22,7 @@ export type TransportOptions = {
   readonly fetch?: Fetch | undefined;
   /** Milliseconds until an answer begins, and between any two pieces of it. */
   readonly answerMs?: number | undefined;
-  /** Times that what may be asked twice is asked again after a broken connection. */
+  /** Times that what may be asked twice is asked again after a broken connection; 0: nor if the node is busy. */
   readonly retries?: number | undefined;
   /** Milliseconds before the first retry; the later ones wait longer, up to 80 times that. */
   readonly pauseMs?: number | undefined;
@@ -76,6 +76,7 @@ const bytesPerSecondMin = 4_096;
 const problemBytesMax = 64 * 1024;
 const pauseMsDefault = 100;
 const pauseFactorMax = 80;
+const busyTriesMax = 56;
 /** Times that the wait for an answer begins again because the node answers other requests. */
 const extensionCountMax = 3;
 
@@ -97,8 +98,8 @@ export function createTransport(options: TransportOptions): Transport {
         try {
           return await attempt();
         } catch (error) {
-          if (tries >= retries || asking?.signal?.aborted === true || !isPassing(error))
-            throw error;
+          const most = retries === 0 ? 0 : triesAfter(error, retries);
+          if (tries >= most || asking?.signal?.aborted === true || !isPassing(error)) throw error;
           asking?.repeating?.();
           await pause(pauseMs * Math.min(pauseFactorMax, 2 ** tries), asking?.signal);
         }
@@ -134,6 +135,12 @@ function baseOf(url: string): string {
 /** A wait of at most so long, and at least half of it: those who broke off together spread out. */
 async function pause(most: number, signal: AbortSignal | undefined): Promise<void> {
   await wait(most / 2 + (Math.random() * most) / 2, signal);
+}
+
+/** How often to try: as usual, but for about five minutes where a node has all its places taken. */
+export function triesAfter(error: unknown, usual: number): number {
+  const isBusy = error instanceof ApiError && error.code === 'API_BUSY';
+  return isBusy ? Math.max(usual, busyTriesMax) : usual;
 }
 
 /** Whether a node has no room for a job or a transaction just now, and has not taken it. */

@@ -1,6 +1,6 @@
 // Goal: an overloaded node refuses only new work, and only to clients that wait by themselves; those
 // of earlier releases are held, and nothing that was acknowledged is lost.
-// Method: one node of four, which orders nothing until the others start; requests without a socket.
+// Method: four nodes that order nothing while their gossip is lost; requests without a socket.
 import { afterAll, expect, test } from 'vitest';
 import { createClient } from '../../../node/client/http.ts';
 import { hex } from '../../../protocol/brand.ts';
@@ -9,11 +9,12 @@ import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { ask, type Document, deviations, testApi } from '../../support/api.ts';
 import { createMachines, primesJob, signPrimes, until } from '../../support/nodes.ts';
 
-const machines = await createMachines(4);
+let isCut = true;
+const machines = await createMachines(4, { faults: { loses: () => isCut } });
 afterAll(() => machines.remove());
 
 test('new jobs wait until the work before them has drained', { timeout: 240_000 }, async () => {
-  const node = (await machines.start([0]))[0]!;
+  const node = (await machines.start([0, 1, 2, 3]))[0]!;
   const { app, events } = testApi({ node, executor: machines.executor, scratch: machines.root });
   const client = createClient({
     url: 'http://localhost',
@@ -47,7 +48,7 @@ test('new jobs wait until the work before them has drained', { timeout: 240_000 
   const refusals = () => events.filter((one) => 'code' in one && one.code === 'API_OVERLOADED');
   await until('the client asks again', () => refusals().length >= 3);
   expect(node.state().pool.jobs.size).toBe(64);
-  await machines.start([1, 2, 3]);
+  isCut = false;
   const [held, accepted] = await later;
   expect([held.status, accepted.id]).toEqual([202, hex(jobId(waiting.job))]);
   const isOrdered = ({ job }: SignedJob) =>

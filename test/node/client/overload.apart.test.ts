@@ -54,6 +54,20 @@ test('a node that takes nothing is given up, and a signal ends the wait at once'
   expect([await given, vi.getTimerCount()]).toEqual(['API_OVERLOADED', 0]);
 });
 
+test.each([
+  [20, 'nothing'],
+  [100, 'API_BUSY'],
+])('a node that is busy %i times ends with %s', async (times, code) => {
+  let asked = 0;
+  const busy = { ...problem, code: 'API_BUSY', status: 429, retryable: true };
+  const client = clientOf(async () =>
+    asked++ < times ? Response.json(busy, { status: 429 }) : Response.json(status),
+  );
+  const ended = codeOf(client.status());
+  await vi.advanceTimersByTimeAsync(2 * awayMsMax);
+  expect(await ended).toBe(code);
+});
+
 test('time in which the process stood still does not count', () => {
   const fire = vi.fn();
   const timer = awakeTimer(30_000, fire);
