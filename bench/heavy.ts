@@ -20,6 +20,8 @@ const sizes = (process.env.BENCH_SEATS ?? '4,7,16').split(',').map(Number);
 const queens = Number(process.env.BENCH_QUEENS ?? 15);
 /** Milliseconds for which transfers are sent in one repetition. */
 const transfersMs = 3_000;
+/** Blocks times seats after which the code of a node is compiled: before, it takes half as long again. */
+const warmVoteCount = 800;
 /** All nodes share the cores of one machine: a seat that is late for that must not be replaced. */
 const patientMs = 600_000;
 const parameters = { viewTimeoutMs: 5_000, commitWindowMs: patientMs, revealWindowMs: patientMs };
@@ -27,7 +29,7 @@ const parameters = { viewTimeoutMs: 5_000, commitWindowMs: patientMs, revealWind
 async function run(effort: Effort): Promise<readonly Row[]> {
   const rows: Row[] = [];
   for (const seats of sizes) {
-    const fleet = await startFleet(seats, { rules: usualRules, parameters });
+    const fleet = await startFleet(seats, { rules: usualRules, parameters, readyMsMax: patientMs });
     try {
       await caughtUp(fleet);
       rows.push(await blockRow(fleet, effort.runs(2)), await jobRow(fleet, effort.runs(2)));
@@ -45,10 +47,13 @@ async function caughtUp(fleet: Fleet): Promise<void> {
     await wait(200, signal);
 }
 
-/** After one repetition that warms up and is not counted. */
-async function repeated<T>(runs: number, act: () => Promise<T>): Promise<readonly T[]> {
+/** `act` runs once more before, to warm up, which is not counted. */
+async function repeated<T>(
+  runs: number,
+  act: (isWarmUp: boolean) => Promise<T>,
+): Promise<readonly T[]> {
   const taken: T[] = [];
-  for (let run = 0; run <= runs; run++) taken.push(await act());
+  for (let run = 0; run <= runs; run++) taken.push(await act(run === 0));
   return taken.slice(1);
 }
 
@@ -72,14 +77,13 @@ async function blockRow(fleet: Fleet, runs: number): Promise<Row> {
   const actions = [{ kind: 'transfer', to: new Uint8Array(32), tokens: 1n } as const];
   const common = { network: networkId(fleet.layout.genesis), account: keys.publicKey, actions };
   // Far enough apart for a block each, and by the clock: asking for the height would cost the node.
-  const pauseMs = 40 + 10 * seats;
+  const pauseMs = 20 + 15 * seats;
   const count = Math.ceil(transfersMs / pauseMs);
   let nonce = 1n;
-  const taken = await repeated(runs, async () => {
-    const latestMs = Date.now() + 30_000;
+  const taken = await repeated(runs, async (isWarmUp) => {
     const meter = await startMeter(fleet);
-    for (let sent = 0; sent < count; sent++) {
-      const transaction = { ...common, nonce: nonce++, latestMs, price: 100n };
+    for (let sent = 0; sent < (isWarmUp ? warmVoteCount / seats : count); sent++) {
+      const transaction = { ...common, nonce: nonce++, latestMs: Date.now() + 30_000, price: 100n };
       const signature = keys.sign(transactionMessage(transaction));
       await client.submitTransaction({ transaction, signature });
       await wait(pauseMs);
@@ -97,13 +101,9 @@ async function blockRow(fleet: Fleet, runs: number): Promise<Row> {
 
 async function jobRow(fleet: Fleet, runs: number): Promise<Row> {
   const program = await readFile(programFile('nqueens'));
-  const params = JSON.stringify({ size: queens });
-  const [item, { map }] = [
-    plainItem('nqueens', utf8(params)),
-    plainProgram('nqueens', utf8(params)),
-  ];
   const node = fleet.client(0);
-  const taken = await repeated(runs, async () => {
+  const taken = await repeated(runs, async (isWarmUp) => {
+    const params = JSON.stringify({ size: isWarmUp ? queens - 1 : queens });
     let [items, perLane] = [0, 0];
     let meter = await startMeter(fleet);
     const signal = AbortSignal.timeout(patientMs);
@@ -115,6 +115,8 @@ async function jobRow(fleet: Fleet, runs: number): Promise<Row> {
       perLane = auditReceipt(event.receipt!, devTrust).assurance!.perLane;
     }
     const used = await meter();
+    const item = plainItem('nqueens', utf8(params));
+    const { map } = plainProgram('nqueens', utf8(params));
     const beforeMs = selfCpuMs();
     for (let at = 0; at < items; at++) map(item(at));
     const plainMs = selfCpuMs() - beforeMs;

@@ -23,8 +23,6 @@ import { blobCid } from '../../protocol/merkle/blob.ts';
 import { script } from './anwansi-process.ts';
 import { primesItems, primesProgram, signPrimes } from './nodes.ts';
 
-const readyMsMax = 60_000;
-
 /** Machines with a process each. Their disks stay when a process is killed. */
 export type Fleet = {
   readonly layout: DevLayout;
@@ -63,13 +61,15 @@ export type FleetWish = {
   readonly rules?: number;
   /** Length of its epochs, so that seats can change. */
   readonly epochMs?: number;
+  /** Milliseconds that a process may take to be ready; a minute unless given. */
+  readonly readyMsMax?: number;
   /** Seats to start; all unless given. */
   readonly started?: readonly number[];
 };
 
 /** Lays out a network of `seats` and starts them. */
 export async function startFleet(seats: number, wish: FleetWish = {}): Promise<Fleet> {
-  const { to = 100_000, parameters = {}, rules = 2, epochMs } = wish;
+  const { to = 100_000, parameters = {}, rules = 2, epochMs, readyMsMax = 60_000 } = wish;
   const root = await mkdtemp(join(tmpdir(), 'anwansi-fleet-'));
   const nonce = randomBytes(32);
   const layout = await layDevNetwork({

@@ -232,6 +232,14 @@ describe('a lane', () => {
     },
   );
 
+  test('of one subtask asks no sandbox to fold its one value', async () => {
+    const { executor } = adder();
+    const unable = { ...executor, fold: () => Promise.reject(new Error('nothing is to fold')) };
+    const duty = dutyOf({ kind: 'generated', items: 20 }, 1);
+    const outcome = await runLane(duty, partsOf(unable), never);
+    expect(outcome).toMatchObject({ kind: 'done', claim: { valueCid: expect.any(Uint8Array) } });
+  });
+
   test('fetches a few items at a time, and none after one that nobody has', async () => {
     const absent = new Map<string, Uint8Array>();
     const dutyOfAbsent = async (from: number): Promise<Duty> => {
