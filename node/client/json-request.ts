@@ -61,6 +61,9 @@ export async function get<T>(
   return shaped(schema, await json(transport, { path }, asking), transport.url);
 }
 
+// Making a schema costs more than checking a page with it.
+const pageSchemas = new WeakMap<z.ZodType, z.ZodType>();
+
 /** A page of a list. */
 export async function page<T extends z.ZodType>(
   transport: Transport,
@@ -75,7 +78,9 @@ export async function page<T extends z.ZodType>(
     if (value !== undefined) query.set(name, value);
   const whole = query.size === 0 ? path : `${path}?${query}`;
   const value = await json(transport, { path: whole }, { signal });
-  return shaped(pageOf(item), value, transport.url) as Page<z.infer<T>>;
+  const schema = pageSchemas.get(item) ?? pageOf(item);
+  pageSchemas.set(item, schema);
+  return shaped(schema, value, transport.url) as Page<z.infer<T>>;
 }
 
 /** A value of a shape. @throws ClientError CLIENT_ANSWER_MALFORMED */

@@ -15,7 +15,7 @@ const joinedCountMax = actionCountMax - 1;
 const joinedBytesMax = ledgerValueBytesMax - 4_096;
 /** More than an update needs around its messages, and around a key that it uses. */
 const partBytesMax = 96;
-/** Milliseconds after which most answers have come, and made a question about their transaction needless. */
+/** Milliseconds within which most answers come: then nobody need ask about their transaction. */
 const answerMsUsual = 1_000;
 
 /** Its functions return when the update is final, and reject as those of an account do. */
@@ -123,7 +123,7 @@ export function isRefusal(error: unknown): error is ApiError | MachineError {
   return error instanceof MachineError && !inDoubt.includes(error.code);
 }
 
-/** Equal questions of one turn of the event loop are asked once, after it: no answer is older than its question. */
+/** Asks equal questions of one turn of the event loop once, after it, so that no answer is stale. */
 export function sharing<T>(ask: (key: string) => Promise<T>): (key: string) => Promise<T> {
   const open = new Map<string, Promise<T>>();
   return (key) => {

@@ -6,7 +6,7 @@
  *
  * - *prepare* (`job.ts`): upload the program and its input, execute a few items in the executor, and
  *   derive the fuel limits from them. A job that would fail is refused here, before it costs anything.
- * - *submit*: sign the job and hand it to the node.
+ * - *submit*: sign the job and hand it to the node; wait while that is overloaded (`overload.ts`).
  * - *follow* (`follow.ts`): wait until the chain has ended the job; if it was lost, submit it again.
  * - *audit*: fetch the receipt and verify it on this machine, because the node is not trusted.
  *

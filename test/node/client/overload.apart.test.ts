@@ -2,8 +2,10 @@
 // Method: scripted answers in virtual time.
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { awakeTimer } from '../../../node/async.ts';
-import { type Client, createClient, type Fetch } from '../../../node/client/http.ts';
-import { underLoad } from '../../../node/client/job.ts';
+import { renewalCountMax, submitRenewing } from '../../../node/client/follow.ts';
+import type { Gateway } from '../../../node/client/gateway.ts';
+import { ApiError, type Client, createClient, type Fetch } from '../../../node/client/http.ts';
+import { type PreparedJob, underLoad } from '../../../node/client/job.ts';
 import { awayMsMax } from '../../../node/client/retry.ts';
 import { transact } from '../../../node/client/transaction.ts';
 import { devAccount, devGenesis } from '../../../protocol/receipt/dev.ts';
@@ -66,6 +68,26 @@ test.each([
   const ended = codeOf(client.status());
   await vi.advanceTimersByTimeAsync(2 * awayMsMax);
   expect(await ended).toBe(code);
+});
+
+test.each([
+  [60_000, 'nothing', 6],
+  [0, 'JOB_NOT_INCLUDED_IN_TIME', renewalCountMax + 1],
+])('a job that is too late after %i ms at its node ends with %s', async (ms, code, count) => {
+  const nonces = new Set<bigint>();
+  const late = new ApiError({ ...problem, code: 'JOB_NOT_INCLUDED_IN_TIME', status: 422 }, '');
+  const gateway = {
+    ...{ genesis: genesisOf(2), network: hash, seats: 4 },
+    anchor: async () => ({ height: 0, hash, timeMs: 0, leastFee: 0n }),
+    submit: async ({ job }: typeof signed) => {
+      vi.advanceTimersByTime(ms);
+      if (nonces.add(job.nonce).size < 6) throw late;
+    },
+  } as unknown as Gateway;
+  const prepared = { signed, feeMax: 1n, renewals: 0 } as PreparedJob;
+  const { signal } = new AbortController();
+  const options = { gateway, signal, keys: devAccount(0), renewing: () => undefined };
+  expect([await codeOf(submitRenewing(prepared, options)), nonces.size]).toEqual([code, count]);
 });
 
 test('time in which the process stood still does not count', () => {
