@@ -30,6 +30,13 @@ function digitAt(text: string, at: number): number {
   return unit - (unit > 0x39 ? 0x57 : 0x30);
 }
 
+/** A few bytes as a key of a Map, a character for each: several times as quick as {@link hex}. */
+export function byteText(bytes: Uint8Array): string {
+  return bytes.length > 4_096
+    ? byteText(bytes.subarray(0, 4_096)) + byteText(bytes.subarray(4_096))
+    : String.fromCharCode.apply(null, bytes as unknown as number[]);
+}
+
 /** Whether two byte strings are equal. Not constant time: never used on secrets. */
 export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
   if (a.length !== b.length) return false;

@@ -26,8 +26,10 @@ export function recent<V>(countMax: number): Recent<V> {
     set: (key, value) => {
       values.delete(key);
       values.set(key, value);
+      if (values.size <= countMax) return;
+      // To find the first key, the engine passes all that were deleted: so a large cache drops several.
       for (const stalest of values.keys()) {
-        if (values.size <= countMax) break;
+        if (values.size <= countMax - (countMax >> 8)) break;
         values.delete(stalest);
       }
     },

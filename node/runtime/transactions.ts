@@ -67,10 +67,13 @@ export function transactionAnswers(
 ): Pick<AnwansiNode, 'submitTransaction' | 'transaction'> {
   const judge = (signed: SignedTransaction): Verdict => {
     const { final, pool, rules } = driver.state();
+    // A signature costs less than most trials. A network without transactions says that first.
+    const verdict = rules.ledger.features.transactions
+      ? admitTransaction(signed, rules.ledger)
+      : accept;
+    if (verdict.verdict !== 'accept') return verdict;
     const fault = transactionFault(final, signed, rules.ledger);
     if (fault !== null) return reject(fault);
-    const verdict = admitTransaction(signed, rules.ledger);
-    if (verdict.verdict !== 'accept') return verdict;
     return hasRoomFor(pool.transactions, signed) ? verdict : ignore('POOL_FULL');
   };
   return {

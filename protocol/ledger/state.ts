@@ -1,7 +1,7 @@
 /** Typed access to the state: accounts, jobs, lanes and recent blocks under one root. */
 import { seatShape } from '../account/seat.ts';
 import { assert } from '../assert.ts';
-import { concatBytes, type Hex, hex, unhex, utf8 } from '../brand.ts';
+import { byteText, concatBytes, utf8 } from '../brand.ts';
 import { type Codec, codec } from '../codec/codec.ts';
 import { bigUint, fixedBytes, list, type ShapeOf, struct, uint } from '../codec/schema.ts';
 import { uint64 } from '../crypto/hash.ts';
@@ -121,11 +121,16 @@ function read<T>({ decode }: Codec<T>, bytes: Uint8Array): T {
   return value as T;
 }
 
-/** A new value. It is encoded once, after the last change of a block. */
-type NewValue = { readonly value: unknown; readonly encode: () => Uint8Array };
+/** A new value, or null. It is encoded once, after the last change of a block. */
+type Change = {
+  readonly key: Uint8Array;
+  readonly value: unknown;
+  readonly encode: Codec<never>['encode'];
+};
 
-function write({ value, encode }: NewValue): Uint8Array {
-  const bytes = encode();
+function write({ value, encode }: Change): Uint8Array | null {
+  if (value === null) return null;
+  const bytes = encode(value as never);
   decoded.set(bytes, value);
   return bytes;
 }
@@ -133,7 +138,7 @@ function write({ value, encode }: NewValue): Uint8Array {
 /** A view of the state: a map, and the changes that a block is making to it. */
 export class StateCursor {
   readonly #base: StateMap;
-  readonly #changes = new Map<Hex, NewValue | null>();
+  readonly #changes = new Map<string, Change>();
   /** Lanes of networks of version 2 that the block at hand has changed, in this order. */
   readonly touched = new Map<string, LaneRef>();
   /** Transactions that the block at hand has ordered. */
@@ -141,7 +146,7 @@ export class StateCursor {
   /** Entries that were read or written, also in vain: a measure of time that needs no clock. */
   work = 0;
   /** During an attempt: what each entry that it changed was before. */
-  #before: Map<Hex, NewValue | null | undefined> | null = null;
+  #before: Map<string, Change | undefined> | null = null;
 
   constructor(base: StateMap) {
     this.#base = base;
@@ -149,17 +154,17 @@ export class StateCursor {
 
   #get<T>(format: Codec<T>, key: Uint8Array): T | null {
     this.work++;
-    const changed = this.#changes.size === 0 ? undefined : this.#changes.get(hex(key));
-    if (changed !== undefined) return changed === null ? null : (changed.value as T);
+    const changed = this.#changes.size === 0 ? undefined : this.#changes.get(byteText(key));
+    if (changed !== undefined) return changed.value as T | null;
     const bytes = mapGet(this.#base, key);
     return bytes === null ? null : read(format, bytes);
   }
 
   #put<T>({ encode }: Codec<T>, key: Uint8Array, value: T | null): void {
     this.work++;
-    const name = hex(key);
+    const name = byteText(key);
     if (this.#before?.has(name) === false) this.#before.set(name, this.#changes.get(name));
-    this.#changes.set(name, value === null ? null : { value, encode: () => encode(value) });
+    this.#changes.set(name, { key, value, encode });
   }
 
   /**
@@ -168,7 +173,7 @@ export class StateCursor {
    */
   attempt(change: () => string | null): string | null {
     const outer = this.#before;
-    const before = new Map<Hex, NewValue | null | undefined>();
+    const before = new Map<string, Change | undefined>();
     const [touched, transactions] = [this.touched.size, this.transactions];
     let refusal: string | null | undefined;
     this.#before = before;
@@ -190,7 +195,7 @@ export class StateCursor {
 
   /** Encodes what the attempt at hand has written, so that it fails now if `finish` would. */
   encodeAttempt(): void {
-    for (const name of this.#before?.keys() ?? []) this.#changes.get(name)?.encode();
+    for (const name of this.#before?.keys() ?? []) write(this.#changes.get(name)!);
   }
 
   /** An entry whose key and codec belong to a module. */
@@ -214,8 +219,8 @@ export class StateCursor {
 
   hasLane(id: Uint8Array, lane: number): boolean {
     const key = stateKeys.lane(id, lane);
-    const changed = this.#changes.get(hex(key));
-    return changed === undefined ? mapGet(this.#base, key) !== null : changed !== null;
+    const changed = this.#changes.get(byteText(key));
+    return changed === undefined ? mapGet(this.#base, key) !== null : changed.value !== null;
   }
 
   /** A lane of a network of version 2. */
@@ -373,9 +378,9 @@ export class StateCursor {
 
   /** The map with all changes in it. */
   finish(): StateMap {
-    const changes = [...this.#changes].map(([key, change]) => ({
-      key: unhex(key)!,
-      value: change === null ? null : write(change),
+    const changes = Array.from(this.#changes.values(), (change) => ({
+      key: change.key,
+      value: write(change),
     }));
     return mapUpdate(this.#base, changes);
   }

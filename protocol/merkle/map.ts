@@ -1,5 +1,7 @@
 /** The state map: a compact sparse Merkle tree whose root depends on its content alone. */
+
 import { assert, mark } from '../assert.ts';
+import { byteText } from '../brand.ts';
 import { type Digest, hash } from '../crypto/hash.ts';
 import {
   innerNode,
@@ -49,9 +51,23 @@ export function mapPath(key: Uint8Array): Digest {
   return hash('state-key', key);
 }
 
+/** Blocks read and write the same few keys again and again. Forgetting all at once costs least. */
+const paths = new Map<string, Digest>();
+const pathCountMax = 16_384;
+
+function knownPath(key: Uint8Array): Digest {
+  const name = byteText(key);
+  let path = paths.get(name);
+  if (path === undefined) {
+    if (paths.size >= pathCountMax) paths.clear();
+    paths.set(name, (path = mapPath(key)));
+  }
+  return path;
+}
+
 /** The value under a key, or null. The bytes are shared with the map; do not change them. */
 export function mapGet(map: StateMap, key: Uint8Array): Uint8Array | null {
-  const path = mapPath(key);
+  const path = knownPath(key);
   let node = map.top;
   for (let depth = 0; node?.kind === 'inner'; depth++)
     node = turnsRight(path, depth) ? node.right : node.left;
@@ -151,8 +167,9 @@ function goesRight({ packed }: Turn, depth: number): boolean {
 }
 
 function arrange(changes: readonly MapChange[]): Turn[] {
+  const pathOf = changes.length > pathCountMax / 4 ? mapPath : knownPath;
   const turns = changes.map(({ key, value }): Turn => {
-    const path = mapPath(key);
+    const path = pathOf(key);
     return value === null ? { kind: 'delete', packed: pack(path) } : leafNode(path, key, value);
   });
   turns.sort(comparePaths); // stable: later changes stay later

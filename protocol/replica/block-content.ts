@@ -165,10 +165,17 @@ function byFee({ jobs }: Pool): readonly PooledJob[] {
 }
 
 /** Whether the next block on a chain draws lanes. */
-export function awaitsDraw({ map }: ChainState): boolean {
-  const cursor = new StateCursor(map);
-  return cursor.ordered().length > 0 || cursor.undrawn().length > 0;
+export function awaitsDraw(chain: ChainState): boolean {
+  let awaits = drawing.get(chain);
+  if (awaits === undefined) {
+    const cursor = new StateCursor(chain.map);
+    drawing.set(chain, (awaits = cursor.ordered().length > 0 || cursor.undrawn().length > 0));
+  }
+  return awaits;
 }
+
+// Every step asks for it.
+const drawing = new WeakMap<ChainState, boolean>();
 
 /** Whether the next block on a chain could order a job. */
 export function isOrderable(
