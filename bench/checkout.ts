@@ -14,6 +14,7 @@ import { type Digest, signedMessage } from '../protocol/index.ts';
 import { jobCodec, type SignedJob } from '../protocol/job/job.ts';
 import { devAccountSeed } from '../protocol/receipt/dev.ts';
 import { descendants } from '../test/support/anwansi-process.ts';
+import { childrenCpu } from './measure.ts';
 
 const seats = [0, 1, 2, 3];
 const accounts = Array.from({ length: 10 }, (_, at) => nativeKeys(devAccountSeed(at)));
@@ -22,6 +23,8 @@ export type Checkout = {
   /** Submits a job of one small item to one of the nodes. @throws unless it is settled */
   readonly job: (turn: number) => Promise<void>;
   readonly account: ClientEntry.MachineAccount;
+  /** The final height, and the processor time of the validators and their sandboxes so far. */
+  readonly meter: () => Promise<{ readonly height: number; readonly cpuMs: number }>;
   /** Megabytes of the largest validator, at its peak so far. */
   readonly peakMb: () => Promise<number>;
   readonly stop: () => Promise<void>;
@@ -62,6 +65,10 @@ export async function startCheckout(root: string): Promise<Checkout> {
     return {
       job: await jobCopier(entry, nodes, { program, params: { from: 0, to: 1_000 } }),
       account: await entry.openAccount({ node: nodes[0]!, keys: accounts[1]! }),
+      meter: async () => ({
+        height: (await nodes[0]!.status()).final.height,
+        cpuMs: childrenCpu(dev.pid!).allMs,
+      }),
       peakMb: async () => Math.max(...(await Promise.all(descendants(dev.pid!).map(peakOf)))),
       stop,
     };

@@ -31,14 +31,30 @@ async function rateOf(flight: number, ms: number, act: Act): Promise<number> {
 }
 
 /** Rounds of ours and of the peer in turns, after one for the compiler. */
-async function rateRow(what: string, flight: number, runs: number, acts: Act[]): Promise<Row> {
-  const rates = acts.map((): number[] => []);
+async function inTurns(
+  what: string,
+  unit: string,
+  runs: number,
+  rounds: (() => Promise<number>)[],
+): Promise<Row> {
+  const figures = rounds.map((): number[] => []);
   for (let run = 0; run <= runs; run++)
-    for (const [at, act] of acts.entries()) rates[at]!.push(await rateOf(flight, roundMs, act));
-  const [own, values] = rates.map((all) => all.slice(1));
-  const name = `${what}, ${flight} in flight`;
-  if (values === undefined) return { what: name, unit: '/s', figure: spread(own!) };
-  return paired(name, '/s', own!, { name: 'BENCH_RELEASED', values });
+    for (const [at, round] of rounds.entries()) figures[at]!.push(await round());
+  const [own, values] = figures.map((all) => all.slice(1));
+  if (values === undefined) return { what, unit, figure: spread(own!) };
+  return paired(what, unit, own!, { name: 'the release', values });
+}
+
+function rateRow(what: string, flight: number, runs: number, acts: Act[]): Promise<Row> {
+  const rounds = acts.map((act) => () => rateOf(flight, roundMs, act));
+  return inTurns(`${what}, ${flight} in flight`, '/s', runs, rounds);
+}
+
+async function blockMs({ meter }: Checkout, act: Act): Promise<number> {
+  const before = await meter();
+  await keepUp(1, roundMs, act);
+  const { height, cpuMs } = await meter();
+  return (cpuMs - before.cpuMs) / (height - before.height) / 4;
 }
 
 async function withCheckouts(
@@ -71,6 +87,8 @@ async function rates(effort: Effort): Promise<readonly Row[]> {
     });
     for (const { account } of all) await account.create('one', counter);
     rows.push(await rateRow('messages to one machine', 50, runs, toOne));
+    const blocks = all.map((one, at) => () => blockMs(one, toOne[at]!));
+    rows.push(await inTurns('a block for one node, one message in flight', 'ms', runs, blocks));
     for (const [at, { account }] of all.entries()) {
       if ((await account.send('one', 'tell')) !== sent[at]) throw new Error('a counter is wrong');
       for (let first = 0; first < machineCount; first += 25)
@@ -92,7 +110,7 @@ function overloaded(effort: Effort): Promise<readonly Row[]> {
     await rateOf(saturating, 2 * roundMs, job);
     const [peak, twice, eightfold]: [number[], number[], number[]] = [[], [], []];
     const memories = [await peakMb()];
-    for (let run = 0; run < effort.runs(2); run++) {
+    for (let run = 0; run < effort.runs(4); run++) {
       peak.push(await rateOf(saturating, roundMs, job));
       twice.push(await rateOf(2 * saturating, roundMs, job));
       eightfold.push(await rateOf(8 * saturating, 3 * roundMs, job));

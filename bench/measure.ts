@@ -135,13 +135,16 @@ function childrenCpuMs(): number {
 }
 
 /**
- * Processor time of all processes below this one, and of those that it has started itself and that
+ * Processor time of all processes below one, and of those that it has started itself and that
  * live. 0 where there is no /proc: then only this process is counted.
  */
-export function childrenCpu(): { readonly allMs: number; readonly directMs: number } {
-  const own = statOf(String(process.pid));
+export function childrenCpu(pid: number = process.pid): {
+  readonly allMs: number;
+  readonly directMs: number;
+} {
+  const own = statOf(String(pid));
   if (own === null) return { allMs: 0, directMs: 0 };
-  const below = new Set([process.pid]);
+  const below = new Set([pid]);
   let ticks = own.waitedTicks;
   const stats = readdirSync('/proc')
     .filter((name) => /^\d+$/.test(name))
@@ -156,7 +159,7 @@ export function childrenCpu(): { readonly allMs: number; readonly directMs: numb
       found = true;
     }
   }
-  const direct = stats.filter(({ parent }) => parent === process.pid);
+  const direct = stats.filter(({ parent }) => parent === pid);
   const directTicks = direct.reduce((sum, one) => sum + one.ticks, 0);
   return { allMs: ticks * tickMs, directMs: directTicks * tickMs };
 }

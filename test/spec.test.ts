@@ -28,6 +28,7 @@ const letters: Readonly<Record<string, string>> = {
   replica: 'R',
   network: 'W',
   storage: 'B',
+  outputs: 'O',
   sync: 'Y',
   laws: 'T',
   replication: 'P',

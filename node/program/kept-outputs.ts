@@ -1,4 +1,5 @@
 /** The values and results of a program whose outputs seats keep (programs/outputs/keeper.c). */
+import { mark } from '../../protocol/assert.ts';
 import { type Hex, hex, utf8 } from '../../protocol/brand.ts';
 import { subtaskItems } from '../../protocol/job/split.ts';
 import { subtaskCountMax } from '../../protocol/params.ts';
@@ -14,6 +15,7 @@ export type KeptFile = SummedFile & { readonly item: number; readonly bytes: Uin
 
 /** Whether a value has the contents of its files, and not only their hashes. */
 export function isWholeValue(value: Uint8Array): boolean {
+  mark('O2');
   return value[0] !== 0;
 }
 
@@ -22,6 +24,7 @@ const headBytes = 4 + 4 + 32 + 4;
 
 /** The files of a value, as far as it is well formed. Only a result proves them. */
 export function* keptFiles(value: Uint8Array): Generator<KeptFile, void, undefined> {
+  mark('O1');
   const view = new DataView(value.buffer, value.byteOffset, value.length);
   const isWhole = isWholeValue(value);
   for (let at = 1; at + headBytes <= value.length; ) {
@@ -38,6 +41,7 @@ export function* keptFiles(value: Uint8Array): Generator<KeptFile, void, undefin
 
 /** The files of a result that has lines as `sha256sum` prints them; null for other results. */
 export function summedFiles(result: Uint8Array): SummedFile[] | null {
+  mark('O3');
   if (result[0] === 0x3d || result.at(-1) !== 0x0a) return null;
   const files: SummedFile[] = [];
   for (const line of utf8Text(result)?.slice(0, -1).split('\n') ?? ['']) {
