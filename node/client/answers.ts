@@ -1,6 +1,6 @@
 /** Waits for the answers to all messages of an account, with one request at a time. */
 import { unhex } from '../../protocol/brand.ts';
-import { countersCodec, machineKeys } from '../../protocol/ledger/machines/store.ts';
+import { machineKeys, nextSerialOf } from '../../protocol/ledger/machines/store.ts';
 import { type OwnedEntry, ownedEntryCodec } from '../../protocol/machine/value.ts';
 import { serialOf } from '../program/machine.ts';
 import { type InboxParts, nextMessages } from './listen.ts';
@@ -32,7 +32,7 @@ export function openAnswers(parts: InboxParts): (context: string) => Promise<Awa
   let watching: AbortController | null = null;
   const begin = async (): Promise<void> => {
     const { value } = await node.state(machineKeys.counters(), { signal: patience.signal });
-    least = value === null ? 0 : countersCodec.decode(unhex(value)!).next;
+    least = value === null ? 0 : nextSerialOf(unhex(value)!);
   };
   const forget = (context: string): void => {
     waiters.delete(context);

@@ -122,13 +122,13 @@ function read<T>({ decode }: Codec<T>, bytes: Uint8Array): T {
 }
 
 /** A new value, or null. It is encoded once, after the last change of a block. */
-type Change = {
+type EntryChange = {
   readonly key: Uint8Array;
   readonly value: unknown;
   readonly encode: Codec<never>['encode'];
 };
 
-function write({ value, encode }: Change): Uint8Array | null {
+function write({ value, encode }: EntryChange): Uint8Array | null {
   if (value === null) return null;
   const bytes = encode(value as never);
   decoded.set(bytes, value);
@@ -138,7 +138,7 @@ function write({ value, encode }: Change): Uint8Array | null {
 /** A view of the state: a map, and the changes that a block is making to it. */
 export class StateCursor {
   readonly #base: StateMap;
-  readonly #changes = new Map<string, Change>();
+  readonly #changes = new Map<string, EntryChange>();
   /** Lanes of networks of version 2 that the block at hand has changed, in this order. */
   readonly touched = new Map<string, LaneRef>();
   /** Transactions that the block at hand has ordered. */
@@ -146,7 +146,7 @@ export class StateCursor {
   /** Entries that were read or written, also in vain: a measure of time that needs no clock. */
   work = 0;
   /** During an attempt: what each entry that it changed was before. */
-  #before: Map<string, Change | undefined> | null = null;
+  #before: Map<string, EntryChange | undefined> | null = null;
 
   constructor(base: StateMap) {
     this.#base = base;
@@ -173,7 +173,7 @@ export class StateCursor {
    */
   attempt(change: () => string | null): string | null {
     const outer = this.#before;
-    const before = new Map<string, Change | undefined>();
+    const before = new Map<string, EntryChange | undefined>();
     const [touched, transactions] = [this.touched.size, this.transactions];
     let refusal: string | null | undefined;
     this.#before = before;

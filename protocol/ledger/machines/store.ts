@@ -133,7 +133,12 @@ const randomCodec = codec(
   8_192,
   list(struct({ answer: serial, height: uint(heightMax) }), waitingCountMax),
 );
-export const countersCodec = codec('counters', 64, countersShape);
+const countersCodec = codec('counters', 64, countersShape);
+
+/** The serial that the next entry of an inbox gets, by the bytes of the counters. */
+export function nextSerialOf(counters: Uint8Array): number {
+  return countersCodec.decode(counters).next;
+}
 
 /** The part of a state that machines use. Each name gives a place to `get` and to `set`. */
 export function machineStore(cursor: StateCursor) {
