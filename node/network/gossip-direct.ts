@@ -7,7 +7,7 @@ import type { GossipInternals } from './gossip-patches.ts';
 /** Peers up to which a node serves all of them. */
 const directPeerCountMax = 16;
 /** Milliseconds after which a list is told again, and after which it is no longer believed. */
-const [retellMs, believedMs] = [5_000, 15_000];
+const [retellMs, believedMs] = [20_000, 60_000];
 const listBytesMax = 4_096;
 
 /**

@@ -72,7 +72,7 @@ export function proposalDueAt(state: ReplicaState): number | null {
 }
 
 /** A block costs each node much the same however little it has, so a busy leader lets more gather. */
-const paceFactor = 4;
+const paceFactor = 2;
 /** The pace stays well within what others wait for a leader, and seats are given to speak. */
 const paceParts = 5;
 

@@ -52,7 +52,7 @@ describe('a job that waits', () => {
   });
 });
 
-test('a leader waits four times the time of a block, but at most a fifth of a timeout', () => {
+test('a leader waits twice the time of a block, but at most a fifth of a timeout', () => {
   const { stepMinMs, viewTimeoutMs, commitWindowMs } = network.rules.genesis.parameters;
   const waitedMs = (blockMs: number): number => {
     const one = lone(lab, { seat: lab.leader(1) });
@@ -63,7 +63,7 @@ test('a leader waits four times the time of a block, but at most a fifth of a ti
     return ms;
   };
   const mostMs = Math.min(viewTimeoutMs, commitWindowMs) / 5;
-  expect([1, 70, 10_000].map(waitedMs)).toEqual([stepMinMs, 280, mostMs]);
+  expect([1, 140, 10_000].map(waitedMs)).toEqual([stepMinMs, 280, mostMs]);
 });
 
 describe('transactions that are dear to apply', () => {
