@@ -23,14 +23,14 @@ export function gossipDirectly(
   mayHear: (peer: string) => boolean,
 ): () => void {
   const lists = new Map<string, { readonly served: ReadonlySet<string>; readonly atMs: number }>();
-  let isDirect = false;
+  let [isSmall, isDirect] = [false, false];
   let told = { text: '', hearers: '', atMs: -Infinity };
 
   const review = (): void => {
     const [peers, nowMs] = [[...inside.streamsOutbound.keys()], performance.now()];
     for (const [peer, { atMs }] of lists)
       if (nowMs - atMs > believedMs || !inside.streamsInbound.has(peer)) lists.delete(peer);
-    const isSmall = peers.length <= directPeerCountMax;
+    isSmall = peers.length <= directPeerCountMax;
     isDirect = isSmall && peers.every((peer) => lists.has(peer));
     Object.assign(inside.opts, { floodPublish: isDirect });
     const text = isDirect ? peers.filter(mayHear).join(' ') : '';
@@ -54,7 +54,8 @@ export function gossipDirectly(
 
   const ofMesh = inside.selectPeersToForward.bind(inside);
   inside.selectPeersToForward = (name, source, excluded) => {
-    const served = lists.get(source ?? '')?.served;
+    // In a large network one false list could hold a message back from many.
+    const served = isSmall ? lists.get(source ?? '')?.served : undefined;
     const peers = isDirect ? (inside.topics.get(name) ?? []) : ofMesh(name, source, excluded);
     const chosen = new Set<string>();
     for (const peer of peers)

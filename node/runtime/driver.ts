@@ -152,7 +152,8 @@ export function drive(booted: Stepped, { store, keeper, clock, perform }: Driver
 }
 
 function processorMs(): number {
-  const { user, system } = process.threadCpuUsage();
+  // Node 22.18 counts only all threads together.
+  const { user, system } = process.threadCpuUsage?.() ?? process.cpuUsage();
   return (user + system) / 1_000;
 }
 

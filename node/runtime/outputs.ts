@@ -18,6 +18,7 @@ import { digestBytes, valueBytesMax } from '../../protocol/params.ts';
 import { nativeSha256 } from '../crypto.ts';
 import { blobRequestCodec, decodeBlobAnswer } from '../network/blob-codec.ts';
 import { fetchBlob } from '../network/blob-fetch.ts';
+import { isRoute } from '../network/relay.ts';
 import type { Network, Store } from '../ports.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import { readEnded } from '../storage/jobs.ts';
@@ -75,7 +76,7 @@ export type NodeOutputs = {
     valueHash: Uint8Array,
     signal: AbortSignal,
   ) => Promise<Uint8Array | null>;
-  /** False if a peer is too old to keep outputs. */
+  /** False if a third of the peers are too old to keep outputs. */
   readonly areKept: (signal: AbortSignal) => Promise<boolean>;
 };
 
@@ -120,8 +121,11 @@ export function nodeOutputs(parts: OutputParts): NodeOutputs {
     return null;
   };
   const areKept: NodeOutputs['areKept'] = async (signal) => {
-    const answers = await Promise.all(network.peers().map((peer) => ask(peer, probeKey, signal)));
-    return answers.every((answer) => answer?.kind !== 'absent');
+    const peers = network.peers().filter((peer) => !isRoute(peer));
+    const answers = await Promise.all(peers.map((peer) => ask(peer, probeKey, signal)));
+    // Anybody can be a peer, and one seat of a lane is enough to keep its outputs.
+    const oldCount = answers.filter((answer) => answer?.kind === 'absent').length;
+    return oldCount === 0 || 3 * oldCount < peers.length;
   };
   return { value, areKept };
 }

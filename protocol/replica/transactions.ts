@@ -149,12 +149,19 @@ export function pruneTransactions(
   };
   for (const [id, signed] of pool.waiting) if (isOver(cursor, timeMs, signed)) drop(id);
   let work = 0;
+  const failing = new Set<Hex>();
   for (const [id, last] of [...pool.trials]) {
-    if (work >= retriedWorkMax) return;
+    const signed = pool.waiting.get(id)!;
+    if (work >= retriedWorkMax) {
+      // Else dear ones that exclude each other would hold their places for long. Good ones come again.
+      if (!pool.own.has(id) && failing.has(hex(signed.transaction.account))) drop(id);
+      continue;
+    }
     // The block after this one is the first that its leader made with it at hand.
     if (last.code === null && last.height + 1 >= height) continue;
-    const trial = tryTransaction(chain, pool.waiting.get(id)!, rules);
+    const trial = tryTransaction(chain, signed, rules);
     work += trial.work;
+    if (trial.code !== null) failing.add(hex(signed.transaction.account));
     const isKept = pool.own.has(id) && trial.code !== 'EVIDENCE_KNOWN';
     if (isKept || trial.code === null) noteTrial(pool, id, trial);
     else drop(id);
@@ -187,9 +194,9 @@ export function offeredTransactions(
   const ranked = Array.from(hopeful(pool, chain), ({ signed, work }) => {
     mark('Q18');
     const account = hex(signed.transaction.account);
-    const sum = (ofAccount.get(account) ?? 0) + work;
-    ofAccount.set(account, sum);
-    return { signed, rank: Math.floor(sum / sharedWork) };
+    const before = ofAccount.get(account) ?? 0;
+    ofAccount.set(account, before + work);
+    return { signed, rank: Math.floor(before / sharedWork) };
   });
   return ranked
     .sort((a, b) => a.rank - b.rank)

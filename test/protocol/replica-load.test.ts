@@ -88,11 +88,11 @@ describe('transactions that are dear to apply', () => {
     return pool;
   };
 
-  test('fill only a part of a block, and let those of other accounts go first', () => {
+  test('fill only a part of a block, and take turns with those of other accounts', () => {
     const [pool, cheap] = [poolOf(dear), sign(2, transfer(1n))];
     insertTransaction(pool, cheap, false, tryTransaction(tip, cheap, rules));
     const offered = offeredTransactions(pool, tip);
-    expect(offered.map((one) => one.signed)).toEqual([cheap, ...dear]);
+    expect(offered.map((one) => one.signed)).toEqual([dear[0], cheap, ...dear.slice(1)]);
     const { items } = draftBlock(tip, seal, offered, rules, draftedWorkMax);
     expect(items.length - 1).toBe(Math.ceil(draftedWorkMax / work));
     expect(draftBlock(tip, seal, offered, rules).items.length).toBe(offered.length);
@@ -112,18 +112,20 @@ describe('transactions that are dear to apply', () => {
     expect(tokensAt(chain)).toBe(tokensAt(tip));
   });
 
-  test('are tried again a few with each final block, until all that fail have left', () => {
-    const pool = poolOf(failing);
+  test('are tried again a few with each final block, and take their untried like along', () => {
+    const others = [2, 3, 4, 5, 6, 7].map((account) =>
+      sign(account, update, update, update, transfer(2n ** 63n)),
+    );
+    const pool = poolOf([...failing, ...others]);
     const each = Math.ceil(retriedWorkMax / work);
-    for (let left = failing.length; left > 0; left -= each) {
+    expect(each).toBeLessThan(others.length);
+    pruneTransactions(pool, tip, rules);
+    expect([...pool.waiting.values()]).toEqual(others);
+    for (let left = others.length; left > 0; left -= each) {
       expect([pool.waiting.size, hasOffer(pool, tip)]).toEqual([left, true]);
       pruneTransactions(pool, tip, rules);
     }
-    expect([each < failing.length, pool.trials.size, hasOffer(pool, tip)]).toEqual([
-      true,
-      0,
-      false,
-    ]);
+    expect([pool.trials.size, hasOffer(pool, tip)]).toEqual([0, false]);
   });
 
   test('are tried once on a chain', () => {
