@@ -21,13 +21,8 @@ export function unhex(text: string): Uint8Array | null {
   if (text.length % 2 !== 0 || !/^[0-9a-f]*$/.test(text)) return null;
   const bytes = new Uint8Array(text.length / 2);
   for (let i = 0; i < bytes.length; i++)
-    bytes[i] = (digitAt(text, 2 * i) << 4) | digitAt(text, 2 * i + 1);
+    bytes[i] = Number.parseInt(text.slice(2 * i, 2 * i + 2), 16);
   return bytes;
-}
-
-function digitAt(text: string, at: number): number {
-  const unit = text.charCodeAt(at);
-  return unit - (unit > 0x39 ? 0x57 : 0x30);
 }
 
 /** A few bytes as a key of a Map, a character for each: several times as quick as {@link hex}. */

@@ -11,11 +11,11 @@
  *
  * The rules are in spec/protocol/codec.md.
  */
-import { decode as decodeCbor, encode as encodeCbor, Tokenizer } from 'cborg';
+import { decode as decodeCbor, Tokenizer } from 'cborg';
 import { mark } from '../assert.ts';
 import { sameBytes } from '../brand.ts';
 import { CodecError } from './error.ts';
-import { readPlain, sameWire, writePlain } from './plain.ts';
+import { readPlain, viewPlain, writePlain } from './plain.ts';
 import type { Shape, Wire } from './schema.ts';
 
 /** The one encoding of a type. `encode(decode(bytes))` gives back the same bytes. */
@@ -89,7 +89,7 @@ function codecBy<T>(
   headsMax: number,
 ): Codec<T> {
   const encode = (value: T): Uint8Array => {
-    const bytes = written(shape.write(value));
+    const bytes = writePlain(shape.write(value));
     if (bytes.length > bytesMax)
       throw new CodecError({ code: 'CODEC_TOO_LONG', bytes: bytes.length, bytesMax });
     return bytes;
@@ -99,19 +99,11 @@ function codecBy<T>(
       mark('E1');
       throw new CodecError({ code: 'CODEC_TOO_LONG', bytes: bytes.length, bytesMax });
     }
-    const plain = readPlain(bytes, headsMax);
-    if (plain !== undefined) {
-      const value = shaped(shape, plain, name);
-      if (sameWire(shape.write(value), plain)) {
-        mark('E5');
-        return value;
-      }
-    }
     if (!headsWithin(bytes, headsMax)) {
       mark('E6');
       throw new CodecError({ code: 'CODEC_TOO_MANY', headsMax });
     }
-    const value = shaped(shape, parse(read, bytes), name);
+    const value = shaped(shape, readPlain(bytes) ?? parse(read, bytes), name);
     if (!isWrittenAs(shape, value, bytes)) {
       mark('E4');
       throw new CodecError({ code: 'CODEC_NOT_CANONICAL' });
@@ -124,7 +116,7 @@ function codecBy<T>(
 
 function isWrittenAs<T>(shape: Shape<T>, value: T, bytes: Uint8Array): boolean {
   try {
-    return sameBytes(encodeCbor(shape.write(value)), bytes);
+    return sameBytes(viewPlain(shape.write(value)), bytes);
   } catch (error) {
     // A text that began with U+FEFF twice still begins with it.
     if (error instanceof CodecError) return false;
@@ -149,14 +141,6 @@ function shaped<T>(shape: Shape<T>, wire: Wire, name: string): T {
     if (error instanceof CodecError) mark('E3');
     throw error;
   }
-}
-
-/** The library may hand out a Buffer, whose `slice` shares memory: ours are plain bytes. */
-function written(wire: Wire): Uint8Array {
-  const plain = writePlain(wire);
-  if (plain !== undefined) return plain;
-  const { buffer, byteOffset, byteLength } = encodeCbor(wire);
-  return new Uint8Array(buffer, byteOffset, byteLength);
 }
 
 /** Decodes, or returns null where {@link Codec.decode} would throw for the sender's fault. */

@@ -1,73 +1,82 @@
 /**
  * Writes and reads the items that shapes use, without the object that the library makes of each.
  *
- * Whatever is unusual or wrong gives `undefined`: the library then decides.
+ * Bytes that are unusual or wrong are left to the library, which also words the error.
  */
-import { sameBytes, utf8 } from '../brand.ts';
+import { utf8 } from '../brand.ts';
+import { CodecError } from './error.ts';
 import type { Wire } from './schema.ts';
 
 const scratch = new Uint8Array(65_536);
-const scratchView = new DataView(scratch.buffer);
 const depthMax = 32;
-const [uintMajor, bytesMajor, textMajor, listMajor] = [0, 2, 3, 4];
-const [falseByte, trueByte, nullByte] = [0xf4, 0xf5, 0xf6];
+const uintMajor = 0;
+const bytesMajor = 2;
+const textMajor = 3;
+const listMajor = 4;
+const falseByte = 0xf4;
+const trueByte = 0xf5;
+const nullByte = 0xf6;
 
-/** Each `put` returns where it has ended, or -1. */
-function putHead(at: number, major: number, value: number): number {
+/** Each `put` returns where it has ended. An array ignores what is written beyond its end. */
+function putHead(out: Uint8Array, at: number, major: number, value: number): number {
   const size =
     value < 24 ? value : value < 2 ** 8 ? 24 : value < 2 ** 16 ? 25 : value < 2 ** 32 ? 26 : 27;
-  scratch[at] = (major << 5) | size;
+  out[at] = (major << 5) | size;
   const end = at + 1 + (size < 24 ? 0 : 1 << (size - 24));
   for (let to = end - 1, left = value; to > at; to--, left = Math.floor(left / 256))
-    scratch[to] = left % 256;
+    out[to] = left % 256;
   return end;
 }
 
-function putBytes(at: number, major: number, bytes: Uint8Array): number {
-  const start = putHead(at, major, bytes.length);
-  if (start + bytes.length > scratch.length) return -1;
-  scratch.set(bytes, start);
+function putBytes(out: Uint8Array, at: number, major: number, bytes: Uint8Array): number {
+  const start = putHead(out, at, major, bytes.length);
+  if (start + bytes.length <= out.length) out.set(bytes, start);
   return start + bytes.length;
 }
 
-function put(at: number, wire: Wire): number {
-  if (at + 9 > scratch.length) return -1;
-  if (typeof wire === 'number')
-    return Number.isSafeInteger(wire) && wire >= 0 ? putHead(at, uintMajor, wire) : -1;
-  if (wire instanceof Uint8Array) return putBytes(at, bytesMajor, wire);
+function put(out: Uint8Array, at: number, wire: Wire): number {
+  if (typeof wire === 'number' && Number.isSafeInteger(wire) && wire >= 0)
+    return putHead(out, at, uintMajor, wire);
+  if (ArrayBuffer.isView(wire)) return putBytes(out, at, bytesMajor, wire);
   if (Array.isArray(wire)) {
-    let end = putHead(at, listMajor, wire.length);
-    for (let place = 0; place < wire.length && end >= 0; place++) end = put(end, wire[place]);
+    let end = putHead(out, at, listMajor, wire.length);
+    for (const item of wire) end = put(out, end, item);
     return end;
   }
-  if (typeof wire === 'string')
-    return wire.length < scratch.length && wire.isWellFormed()
-      ? putBytes(at, textMajor, utf8(wire))
-      : -1;
-  if (typeof wire === 'bigint') {
-    if (wire <= Number.MAX_SAFE_INTEGER) return put(at, Number(wire));
-    if (wire >= 2n ** 64n) return -1;
-    scratch[at] = 27;
-    scratchView.setBigUint64(at + 1, wire);
+  if (typeof wire === 'string') return putBytes(out, at, textMajor, utf8(wire));
+  if (typeof wire === 'bigint' && wire < 2n ** 64n) {
+    if (wire <= Number.MAX_SAFE_INTEGER) return put(out, at, Number(wire));
+    out[at] = 27;
+    for (let to = at + 8, left = wire; to > at; to--, left >>= 8n) out[to] = Number(left & 255n);
     return at + 9;
   }
-  if (wire !== null && typeof wire !== 'boolean') return -1;
-  scratch[at] = wire === null ? nullByte : wire ? trueByte : falseByte;
+  if (wire !== null && typeof wire !== 'boolean')
+    throw new CodecError({ code: 'CODEC_SHAPE', at: '', expected: 'a value of its type' });
+  out[at] = wire === null ? nullByte : wire ? trueByte : falseByte;
   return at + 1;
 }
 
-export function writePlain(wire: Wire): Uint8Array | undefined {
-  const end = put(0, wire);
-  return end < 0 ? undefined : scratch.slice(0, end);
+/** Bytes that hold until the next call. @throws CodecError for what no shape writes, such as a fraction */
+export function viewPlain(wire: Wire): Uint8Array {
+  const length = put(scratch, 0, wire);
+  if (length <= scratch.length) return scratch.subarray(0, length);
+  const out = new Uint8Array(length);
+  put(out, 0, wire);
+  return out;
 }
 
-type Reading = { readonly bytes: Uint8Array; at: number; headsLeft: number };
+export function writePlain(wire: Wire): Uint8Array {
+  const bytes = viewPlain(wire);
+  return bytes.length > scratch.length ? bytes : bytes.slice();
+}
+
+type Reading = { readonly bytes: Uint8Array; at: number };
 
 const decoder = new TextDecoder();
 
 function take(reading: Reading, depth: number): Wire | undefined {
   const { bytes } = reading;
-  if (reading.at >= bytes.length || reading.headsLeft-- <= 0 || depth > depthMax) return undefined;
+  if (reading.at >= bytes.length || depth > depthMax) return undefined;
   const first = bytes[reading.at++]!;
   if (first >= falseByte && first <= nullByte)
     return first === nullByte ? null : first === trueByte;
@@ -99,26 +108,14 @@ function take(reading: Reading, depth: number): Wire | undefined {
   if (major === bytesMajor) return bytes.slice(start, reading.at);
   if (major !== textMajor) return undefined;
   for (let at = start; at < reading.at; at++) if (bytes[at]! > 0x7f) return undefined;
-  return value === 0 ? '' : decoder.decode(bytes.subarray(start, reading.at));
+  return decoder.decode(bytes.subarray(start, reading.at));
 }
 
 /** The item of which these bytes are the canonical encoding. Its texts are ASCII. */
-export function readPlain(given: Uint8Array, headsMax: number): Wire | undefined {
+export function readPlain(given: Uint8Array): Wire | undefined {
   // The slices of a Buffer would share its memory.
-  const isPlain = given.constructor === Uint8Array;
-  const bytes = isPlain ? given : new Uint8Array(given.buffer, given.byteOffset, given.length);
-  const reading = { bytes, at: 0, headsLeft: headsMax };
+  const bytes = new Uint8Array(given.buffer, given.byteOffset, given.length);
+  const reading = { bytes, at: 0 };
   const wire = take(reading, 0);
   return reading.at === bytes.length ? wire : undefined;
-}
-
-/** Whether what a shape has written has the same encoding as what it has read. */
-export function sameWire(written: Wire, read: Wire): boolean {
-  if (written === read) return true;
-  if (typeof written === 'bigint') return typeof read === 'number' && written === BigInt(read);
-  if (written instanceof Uint8Array) return read instanceof Uint8Array && sameBytes(written, read);
-  if (!Array.isArray(written) || !Array.isArray(read) || written.length !== read.length)
-    return false;
-  for (let at = 0; at < read.length; at++) if (!sameWire(written[at], read[at])) return false;
-  return true;
 }

@@ -5,7 +5,7 @@ import { decode, encode } from 'cborg';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { hex, unhex } from '../../protocol/brand.ts';
-import { readPlain, sameWire, writePlain } from '../../protocol/codec/plain.ts';
+import { readPlain, writePlain } from '../../protocol/codec/plain.ts';
 import type { Wire } from '../../protocol/codec/schema.ts';
 
 const edges = [24n, 2n ** 8n, 2n ** 16n, 2n ** 32n, 2n ** 53n, 2n ** 64n - 1n];
@@ -28,8 +28,8 @@ const { wire } = fc.letrec<{ wire: Wire }>((tie) => ({
 test('it writes what the library writes, and reads it back', () => {
   fc.assert(
     fc.property(wire, fc.string({ unit: 'grapheme' }), (one, text) => {
-      expect(hex(writePlain([one, text])!)).toBe(hex(encode([one, text])));
-      expect(sameWire(one, readPlain(encode(one), 65_536)!)).toBe(true);
+      expect(hex(writePlain([one, text]))).toBe(hex(encode([one, text])));
+      expect(readPlain(Uint8Array.from(encode(one)))).toEqual(decode(Uint8Array.from(encode(one))));
     }),
     { numRuns: 500 },
   );
@@ -42,7 +42,7 @@ test('what it reads of damaged bytes is canonical, and what the library reads', 
       const bytes = Uint8Array.from(encode(one));
       bytes[at % Math.min(bytes.length, 12)] = byte;
       const damaged = bytes.subarray(0, bytes.length - (cut >> 1));
-      const read = readPlain(damaged, 65_536);
+      const read = readPlain(damaged);
       seen[read === undefined ? 'left' : 'read']++;
       if (read === undefined) return;
       expect(read).toEqual(decode(damaged, { strict: true }));
@@ -53,17 +53,19 @@ test('what it reads of damaged bytes is canonical, and what the library reads', 
   expect(Math.min(seen.read, seen.left)).toBeGreaterThan(300);
 });
 
-test('it leaves long heads, other items, too many and too long ones to the library', () => {
+test('it leaves long heads, other items and too long ones to the library', () => {
   const others =
     '1817 1900ff 1a0000ffff 1b00000000ffffffff 580100 980100 20 a0 f7 f90000 9fff 0000';
   for (const text of [...others.split(' '), '63efbbbf', '5b0020000000000000'])
-    expect(readPlain(unhex(text)!, 9), text).toBeUndefined();
-  expect([3, 2].map((heads) => readPlain(unhex('820001')!, heads))).toEqual([[0, 1], undefined]);
-  for (const one of [-1, 0.5, -1n, 2n ** 64n, '\ud800', new Uint8Array(65_536)])
-    expect(writePlain([one])).toBeUndefined();
-  expect([sameWire([1n], [1]), sameWire([1n], [2]), sameWire([1], [1, 1])]).toEqual([
-    true,
-    false,
-    false,
-  ]);
+    expect(readPlain(unhex(text)!), text).toBeUndefined();
+  expect(readPlain(unhex('820001')!)).toEqual([0, 1]);
+});
+
+test('it writes items of any length, and refuses those that no shape writes', () => {
+  for (let length = 65_515; length < 65_545; length++) {
+    const long = [new Uint8Array(length).fill(7), 2n ** 60n, 'é', 300, null];
+    expect(Buffer.from(writePlain(long)).equals(encode(long))).toBe(true);
+  }
+  for (const one of [-1, 0.5, -1n, 2n ** 64n, undefined as never])
+    expect(() => writePlain([one])).toThrow('a value of its type');
 });
