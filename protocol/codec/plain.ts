@@ -51,7 +51,7 @@ function put(out: Uint8Array, at: number, wire: Wire): number {
     return at + 9;
   }
   if (wire !== null && typeof wire !== 'boolean')
-    throw new CodecError({ code: 'CODEC_SHAPE', at: '', expected: 'a value of its type' });
+    throw new CodecError({ code: 'CODEC_SHAPE', at: '', expected: 'a value' });
   out[at] = wire === null ? nullByte : wire ? trueByte : falseByte;
   return at + 1;
 }
@@ -78,8 +78,7 @@ function take(reading: Reading, depth: number): Wire | undefined {
   const { bytes } = reading;
   if (reading.at >= bytes.length || depth > depthMax) return undefined;
   const first = bytes[reading.at++]!;
-  if (first >= falseByte && first <= nullByte)
-    return first === nullByte ? null : first === trueByte;
+  if (first >= falseByte) return [false, true, null][first - falseByte];
   const major = first >> 5;
   let value = first & 31;
   if (value >= 24) {

@@ -67,5 +67,5 @@ test('it writes items of any length, and refuses those that no shape writes', ()
     expect(Buffer.from(writePlain(long)).equals(encode(long))).toBe(true);
   }
   for (const one of [-1, 0.5, -1n, 2n ** 64n, undefined as never])
-    expect(() => writePlain([one])).toThrow('a value of its type');
+    expect(() => writePlain([one])).toThrow('a value');
 });
