@@ -4,8 +4,8 @@
  * `startNode` opens the parts (`resources.ts`), reads back what the store kept, and starts them in
  * order; `stop` ends them in reverse.
  *
- * - The *driver* (`driver.ts`) is the only caller of the protocol core: it takes one input, steps
- *   the replica, writes what must survive a crash, then performs the other effects.
+ * - The *driver* (`driver.ts`) is the only caller of the protocol core: it steps the replica by the
+ *   inputs that wait, writes what must survive a crash, then performs the other effects.
  * - A *lane* is a share of a job that the own seat was drawn to execute. `duties.ts` queues lanes,
  *   `execute.ts` runs one, on all cores (`subtask-runner.ts`); `duty-history.ts` records what became
  *   of each.
