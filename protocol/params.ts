@@ -7,6 +7,9 @@ export const protocolVersion = 1;
 /** Versions of the rewriter and of the cost table by which programs are metered. */
 export const rewriterVersion = 1;
 export const costTableVersion = 1;
+/** From rules 4 on: the version of jobs that pay for their combines, and the rewriter that they can name. */
+export const paidJobVersion = 2;
+export const largeRewriterVersion = 2;
 
 /** Bytes of a SHA-256 digest, an Ed25519 key, an Ed25519 signature, an ECVRF proof, a CID. */
 export const digestBytes = 32;
@@ -51,14 +54,19 @@ export const guardPicosecondsPerFuel = 60_000n;
  * Milliseconds that a call may take in addition to those of its fuel, before the machine gives up.
  */
 export const guardBaseMs = 5_000;
+/** Fuel that a seat is paid for each byte of a program for rewriter 2, which it has to compile. */
+export const programByteFuel = 64n;
+/** Lanes of one job, from rules 4 on: one block draws them all, and one record holds them. */
+export const jobLaneCountMax = 256;
 /** Maximum number of spare seats of a lane. */
 export const spareCountMax = 16;
 /** Negated powers of ten of the loss a submitter may pick. */
 export const lossExponentMin = 1;
 export const lossExponentMax = 15;
 
-/** Bytes of one program, one item, one value. */
+/** Bytes of one program, of one for rewriter 2, of one item, one value. */
 export const programBytesMax = 4 * 1024 * 1024;
+export const largeProgramBytesMax = 32 * 1024 * 1024;
 export const itemBytesMax = 16 * 1024 * 1024;
 export const valueBytesMax = 16 * 1024 * 1024;
 /** Bytes within which text is cut into items, where a line ends. */

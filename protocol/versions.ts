@@ -15,30 +15,71 @@ export type RulesFeatures = {
   readonly shortWindows: boolean;
   /** Machines, with the long transactions, values and state keys that they need. */
   readonly machines: boolean;
+  /** Headers name their version, and jobs keep it. A running network can change to such rules. */
+  readonly namedRules: boolean;
+  /** All waves of a lane walk one order, so that nobody gains by choosing when a wave is drawn. */
+  readonly fixedOrder: boolean;
+  /** Work has a weight, which bounds a block and prices a transaction. */
+  readonly weights: boolean;
+  /** Jobs of version 2, which pay for their combines and can name rewriter 2. */
+  readonly paidCombines: boolean;
+  /** More counts as evidence, lapsed views silence nobody, and seats can have to admit newcomers. */
+  readonly guardedSeats: boolean;
+  /** The turns of machines share lanes; inboxes are longer, and machines can be deleted. */
+  readonly sharedLanes: boolean;
 };
 
 const one: RulesFeatures = {
   ...{ hiddenLanes: false, tiers: false, entryFees: false, transactions: false },
   ...{ epochs: false, shortWindows: false, machines: false },
+  ...{ namedRules: false, fixedOrder: false, weights: false, paidCombines: false },
+  ...{ guardedSeats: false, sharedLanes: false },
 };
 const two: RulesFeatures = {
   ...{ ...one, hiddenLanes: true, tiers: true, entryFees: true, transactions: true },
   ...{ epochs: true, shortWindows: true },
 };
+const three: RulesFeatures = { ...two, machines: true };
+const four: RulesFeatures = {
+  ...{ ...three, namedRules: true, fixedOrder: true, weights: true, paidCombines: true },
+  ...{ guardedSeats: true, sharedLanes: true },
+};
 const versions = new Map([
   [1, one],
   [2, two],
-  [3, { ...two, machines: true }],
+  [3, three],
+  [4, four],
 ]);
 
+/** A version is sealed once users can reach it, and never changes from then on. */
+const reachable = [1, 2, 3];
+
+/** For tests: lets this process use the version that is not sealed. */
+export function reachUnsealed(): void {
+  reachable.splice(0, reachable.length, ...versions.keys());
+}
+
 /** Versions that a genesis may name; the one for new networks; the first with machines. */
-export const rulesVersions: readonly number[] = [...versions.keys()];
+export const rulesVersions: readonly number[] = reachable;
 export const usualRules = 2;
 export const machineRules = 3;
 
 /** Whether this program knows the rules of a version. */
 export function isKnownVersion(version: number): boolean {
-  return versions.has(version);
+  return reachable.includes(version);
+}
+
+/** The version of the rules by which a block was made. */
+export function versionAt(
+  header: { readonly version?: number },
+  genesis: { readonly version: number },
+): number {
+  return header.version ?? genesis.version;
+}
+
+/** The field by which a header names its version, if it has one. */
+export function versionField(version: number): { readonly version?: number } {
+  return featuresOf(version).namedRules ? { version } : {};
 }
 
 /** An unknown version is read like the latest, so that it is refused by its number, not its fields. */

@@ -24,6 +24,7 @@ const letters: Readonly<Record<string, string>> = {
   ledger: 'L',
   epochs: 'G',
   machine: 'U',
+  four: 'F',
   receipt: 'V',
   replica: 'R',
   network: 'W',

@@ -226,6 +226,7 @@ const subjects: {
     return { kind, job: hex(job), seat, lane };
   },
   transaction: () => ({ kind: 'transaction', job: null, seat: null, lane: null }),
+  switch: () => ({ kind: 'switch', job: null, seat: null, lane: null }),
 };
 
 function itemView(encoded: Uint8Array): ItemView {

@@ -138,7 +138,7 @@ assert(idleAskerMs < idleAnswererMs, 'the asker lets go first, so no request mee
 // The names of topics and stream protocols, which include the network's id, so that networks never
 // mix.
 
-export const topics: readonly Topic[] = ['jobs', 'proposals', 'votes', 'statements'];
+export const topics: readonly Topic[] = ['jobs', 'proposals', 'votes', 'statements', 'rules'];
 export const streamProtocols: readonly StreamProtocol[] = ['sync', 'blob', 'places'];
 
 /** Number of bytes of the network id in names: 64 bits avoid accidental collisions. */

@@ -4,7 +4,7 @@
  * It implements the interface `Network` of `node/ports.ts`: publish on a topic, ask a peer, answer
  * peers.
  *
- * - *Gossip* (`gossip.ts`) has four topics: jobs, proposals, votes, statements. Each message is
+ * - *Gossip* (`gossip.ts`) has five topics: jobs, proposals, votes, statements, rules. Each message is
  *   validated before it is relayed; a peer that sends invalid ones loses score.
  * - *Requests* (`requests.ts`, `responses.ts`) fetch blocks and blobs over streams that stay open.
  * - *Peers*: `peers.ts` dials known ones again with backoff, `discovery.ts` finds others,

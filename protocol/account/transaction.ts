@@ -18,6 +18,7 @@ import { type Codec, codec } from '../codec/codec.ts';
 import {
   bigUint,
   bytesUpTo,
+  extended,
   fixedBytes,
   list,
   oneOf,
@@ -41,6 +42,7 @@ import {
   signatureBytes,
   timeMsMax,
 } from '../params.ts';
+import type { RulesFeatures } from '../versions.ts';
 import { consentMessage, seatShape } from './seat.ts';
 
 const key = fixedBytes(publicKeyBytes);
@@ -54,21 +56,23 @@ const actionShape = union({
   leave: struct({ key }),
   rekey: struct({ key, seat: seatShape, consent }),
   entrust: struct({ key, to: key }),
-  /** Two encoded messages that one seat must not sign both. */
+  /** Two encoded messages that one seat must not sign both; or an `early` vote, and its signer's key. */
   accuse: struct({
-    about: oneOf(['votes', 'proposals', 'commits']),
+    about: oneOf(['votes', 'proposals', 'commits', 'early']),
     first: evidenceShape,
     second: evidenceShape,
   }),
   /** Of networks with machines. */
   update: updateShape,
+  /** Of networks that admit newcomers: all seats that the account owns admit the seat with this key. */
+  admit: struct({ key }),
 });
 
 /** One thing that a transaction does. */
 export type Action = ShapeOf<typeof actionShape>;
 export type ActionOf<K extends Action['kind']> = Extract<Action, { kind: K }>;
 
-const transactionShape = struct({
+const transactionFields = {
   network: fixedBytes(digestBytes),
   account: fixedBytes(publicKeyBytes),
   nonce: bigUint(2n ** 64n - 1n),
@@ -76,6 +80,10 @@ const transactionShape = struct({
   /** Tokens that the account pays for the order itself. Nobody gets them. */
   price: bigUint(2n ** 64n - 1n),
   actions: list(actionShape, actionCountMax, 1),
+};
+const transactionShape = extended(transactionFields, {
+  /** From version 4 on: it pays by its weight, at least `price` and at most this, also if it fails. */
+  priceMax: bigUint(2n ** 64n - 1n),
 });
 
 /** A transaction, as its account signs it. */
@@ -101,6 +109,16 @@ export const signedTransactionCodec: Codec<SignedTransaction> = codec(
   ledgerValueBytesMax + 128,
   signedTransactionShape,
 );
+
+/** Whether rules have all that a transaction uses. For those that do not, it is no transaction at all. */
+export function knowsTransaction(features: RulesFeatures, transaction: Transaction): boolean {
+  const isKnown = (action: Action): boolean =>
+    features.guardedSeats ||
+    !(action.kind === 'admit' || (action.kind === 'accuse' && action.about === 'early'));
+  return (
+    (features.weights || transaction.priceMax === undefined) && transaction.actions.every(isKnown)
+  );
+}
 
 /**
  * The id of a transaction: its digest, signature left out.

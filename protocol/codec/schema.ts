@@ -171,8 +171,8 @@ export function struct<T extends Record<string, unknown>>(
  * the bytes are those of the struct before.
  */
 export function extended<T extends Record<string, unknown>, M extends Record<string, unknown>>(
-  fields: { readonly [K in keyof T]: Shape<T[K]> },
-  more: { readonly [K in keyof M]: Shape<M[K]> },
+  fields: Fields<T>,
+  more: Fields<M>,
 ): Shape<Readonly<T> & Readonly<Partial<M>>> {
   type Whole = Readonly<T> & Readonly<Partial<M>>;
   const short = struct(fields);
@@ -185,6 +185,29 @@ export function extended<T extends Record<string, unknown>, M extends Record<str
       const isLong = Array.isArray(wire) && wire.length === length;
       return (isLong ? long : short).read(wire, at) as Whole;
     },
+  };
+}
+
+type Fields<T> = { readonly [K in keyof T]: Shape<T[K]> };
+
+/** As {@link extended}, twice: the last fields come only with those before them. */
+export function extendedTwice<
+  T extends Record<string, unknown>,
+  M extends Record<string, unknown>,
+  L extends Record<string, unknown>,
+>(
+  fields: Fields<T>,
+  more: Fields<M>,
+  last: Fields<L>,
+): Shape<Readonly<T> & Readonly<Partial<M>> & Readonly<Partial<L>>> {
+  const short = extended(fields, more);
+  const long = extended({ ...fields, ...more }, last);
+  const names = Object.keys(last);
+  const length = Object.keys({ ...fields, ...more, ...last }).length;
+  return {
+    write: (value) => (names.some((name) => name in value) ? long : short).write(value as never),
+    read: (wire, at) =>
+      (Array.isArray(wire) && wire.length === length ? long : short).read(wire, at) as never,
   };
 }
 

@@ -59,6 +59,7 @@ export type SignatureDomain =
   | 'publish'
   | 'transaction'
   | 'consent'
+  | 'ready'
   | 'entries';
 
 /**

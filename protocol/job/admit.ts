@@ -12,6 +12,8 @@ import {
   fuelCallMax,
   fuelFoldMax,
   jobLifeMsMax,
+  largeRewriterVersion,
+  paidJobVersion,
   protocolVersion,
   rewriterVersion,
   spareCountMax,
@@ -38,11 +40,15 @@ export type JobRules = {
 export function admitJob(signed: SignedJob, rules: JobRules): Verdict {
   const { job } = signed;
   if (!sameBytes(job.network, rules.network)) return refuse('J3', 'JOB_OTHER_NETWORK');
-  if (job.version !== protocolVersion) return refuse('J4', 'JOB_VERSION');
-  if (job.rewriter !== rewriterVersion || job.costTable !== costTableVersion)
-    return refuse('J5', 'JOB_METERING_VERSION');
+  const { tiers, epochs, paidCombines } = featuresOf(rules.version ?? 1);
+  const isPaid = paidCombines && job.version === paidJobVersion;
+  if (job.version !== protocolVersion && !isPaid) return refuse('J4', 'JOB_VERSION');
+  const isMetered =
+    job.programBytes === undefined
+      ? job.rewriter === rewriterVersion
+      : isPaid && job.rewriter === largeRewriterVersion;
+  if (!isMetered || job.costTable !== costTableVersion) return refuse('J5', 'JOB_METERING_VERSION');
   if (!fuelInRange(job)) return refuse('J6', 'JOB_FUEL_OUT_OF_RANGE');
-  const { tiers, epochs } = featuresOf(rules.version ?? 1);
   const known = tiers ? ['exact', 'none'] : ['exact'];
   if (!known.includes(job.tier)) return refuse('J7', 'JOB_TIER_UNSUPPORTED');
   if (job.spare > (tiers ? spareCountMax : 0)) return refuse('J8', 'JOB_SPARE_UNSUPPORTED');

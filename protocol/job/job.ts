@@ -19,6 +19,7 @@ import { type Codec, codec } from '../codec/codec.ts';
 import {
   bigUint,
   bytesUpTo,
+  extended,
   fixedBytes,
   oneOf,
   type ShapeOf,
@@ -33,6 +34,7 @@ import {
   fuelMax,
   heightMax,
   itemCountMax,
+  largeProgramBytesMax,
   lossExponentMax,
   lossExponentMin,
   parameterBytesMax,
@@ -61,7 +63,7 @@ export type Adversary = (typeof adversaryDenominators)[number];
 export const adversaryWords = ['max', '1/20', '1/10', '1/5'] as const;
 export type AdversaryName = (typeof adversaryWords)[number];
 
-export const jobShape = struct({
+const jobFields = {
   version: uint(255),
   rewriter: uint(255),
   costTable: uint(255),
@@ -93,6 +95,11 @@ export const jobShape = struct({
   anchorHash: fixedBytes(digestBytes),
   includeByMs: uint(timeMsMax),
   waves: uint(waveCountMax, 1),
+};
+
+export const jobShape = extended(jobFields, {
+  /** With rewriter 2: the length of the program, which the job pays for. Seats run no longer one. */
+  programBytes: uint(largeProgramBytesMax, 1),
 });
 
 /** A job, as its submitter signs it. */

@@ -15,6 +15,7 @@ import { assert, mark } from '../assert.ts';
 import { type Codec, codec } from '../codec/codec.ts';
 import { fixedBytes, oneOf, type ShapeOf, struct, uint } from '../codec/schema.ts';
 import { instanceFuel } from '../execution/fuel.ts';
+import type { PaidFuel } from '../job/paid-fuel.ts';
 import { laneItemCount } from '../job/split.ts';
 import { type LaneClaim, statementKinds } from '../job/statement.ts';
 import { digestBytes, heightMax, seatCountMax, waveCountMax } from '../params.ts';
@@ -71,9 +72,22 @@ export type LaneRules = {
   readonly openingWindowMs: number;
   /** Waves after which the lane expires. */
   readonly waves: number;
+  /** From rules 4 on: all waves walk one order, and what is paid beside the items. */
+  readonly hasOneOrder?: boolean;
+  readonly paid?: PaidFuel;
 };
 
-/** The current accept table of a lane; it gets stricter with each wave. */
+/** The skipped views of each draw that a lane had. @see spec/protocol/four.md F13 */
+export function drawnViews(
+  { waves }: { readonly waves: readonly { readonly skippedViews: number }[] },
+  { hasOneOrder }: Pick<LaneRules, 'hasOneOrder'>,
+): readonly number[] {
+  if (!hasOneOrder) return waves.map((wave) => wave.skippedViews);
+  mark('F13');
+  return [waves[0]!.skippedViews];
+}
+
+/** The current accept table of a lane; it gets stricter with each draw. */
 export function laneTable(
   lane: { readonly waves: readonly { readonly skippedViews: number }[] },
   rules: LaneRules,
@@ -84,7 +98,7 @@ export function laneTable(
     loss: rules.loss,
     lanesMax: rules.lanesMax,
     perLane: rules.perLane,
-    skippedViews: lane.waves.map((wave) => wave.skippedViews),
+    skippedViews: drawnViews(lane, rules),
   });
 }
 
@@ -113,19 +127,27 @@ export function laneWork(rules: LaneRules): number {
   return laneItemCount(rules.items, rules.subtasks, rules.lanes, rules.lane);
 }
 
-/** The maximum fuel of a lane's items; no claim may exceed it. */
+function subtaskCount({ subtasks, lanes, lane }: LaneRules): number {
+  return Math.floor((subtasks - lane + lanes - 1) / lanes);
+}
+
+/** The maximum fuel of a lane's items, and of its fold if that is paid; no claim may exceed it. */
 export function laneFuelMax(rules: LaneRules): bigint {
-  return BigInt(laneWork(rules)) * rules.fuelItem;
+  const fold = subtaskCount(rules) > 1 ? (rules.paid?.fuelFold ?? 0n) : 0n;
+  return BigInt(laneWork(rules)) * rules.fuelItem + fold;
 }
 
 /**
  * Units of fuel that one execution is paid for, by the accepted claim; null if there is none.
- * @see spec/protocol/aggregation.md A39, A40
+ * @see spec/protocol/aggregation.md A39, A40; four.md F15
  */
 export function claimFuel(claim: LaneClaim | null, rules: LaneRules): bigint {
   if (claim !== null) {
     mark('A39');
-    return claim.mapFuel;
+    if (rules.paid === undefined) return claim.mapFuel;
+    mark('F15');
+    const combines = BigInt(laneWork(rules) - subtaskCount(rules));
+    return claim.mapFuel + combines * rules.paid.fuelCombine + rules.paid.fuelProgram;
   }
   mark('A40');
   const least = rules.fuelItem < instanceFuel ? rules.fuelItem : instanceFuel;

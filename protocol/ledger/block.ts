@@ -7,12 +7,15 @@ import { jobId, type SignedJob, signedJobShape } from '../job/job.ts';
 import { type SignedStatement, signedStatementShape } from '../job/statement.ts';
 import { listRoot } from '../merkle/list.ts';
 import { gossipBytesMax } from '../params.ts';
+import { switchShape } from './epochs/ready.ts';
 
 const itemShape = union({
   job: struct({ signed: signedJobShape }),
   statement: struct({ signed: signedStatementShape }),
   /** From version 2 on. */
   transaction: struct({ signed: signedTransactionShape }),
+  /** Only as the first item of an epoch. */
+  switch: switchShape,
 });
 
 /** One thing that a block orders. */

@@ -7,7 +7,7 @@ import type { CryptoSuite } from '../crypto/suite.ts';
 import { appendLeaf, emptyFrontier, frontierRoot, type ListFrontier } from '../merkle/list.ts';
 import { emptyMap, mapRoot, type StateMap } from '../merkle/map.ts';
 import type { RulesFeatures } from '../versions.ts';
-import { featuresOf } from '../versions.ts';
+import { featuresOf, versionField } from '../versions.ts';
 import { itemsRoot } from './block.ts';
 import { type Genesis, networkId, type Seat, seatSetHash } from './genesis.ts';
 import { type Header, headerHash, noParent, noProof } from './header.ts';
@@ -16,6 +16,8 @@ import { StateCursor } from './state.ts';
 /** What a ledger must know to apply blocks; the same for every block of an epoch. */
 export type LedgerRules = {
   readonly genesis: Genesis;
+  /** That of the genesis, until the network changes its rules. */
+  readonly version: number;
   readonly features: RulesFeatures;
   readonly network: Digest;
   /** The epoch, and its seats with their digest. */
@@ -45,6 +47,7 @@ export function ledgerRules(
   const network = networkId(genesis);
   return {
     genesis,
+    version: genesis.version,
     features: featuresOf(genesis.version),
     network,
     epoch: 0,
@@ -54,6 +57,11 @@ export function ledgerRules(
     suite,
     contracts,
   };
+}
+
+/** The same rules in another version. */
+export function inVersion(rules: LedgerRules, version: number): LedgerRules {
+  return version === rules.version ? rules : { ...rules, version, features: featuresOf(version) };
 }
 
 /** R of height 0; also the leader seed of the first epoch. */
@@ -90,6 +98,7 @@ export function genesisChain(rules: LedgerRules): ChainState {
     historyRoot: frontierRoot(emptyFrontier),
     seatSetHash: rules.seatSet,
     stateRoot: mapRoot(map),
+    ...versionField(genesis.version),
   };
   return { header, hash: headerHash(header), map, history: emptyFrontier };
 }

@@ -4,6 +4,7 @@ import type { StateCursor } from './state.ts';
 
 /** The block at hand and its parent, as far as the rules of jobs look at them. */
 export type BlockContext = {
+  readonly version: number;
   readonly height: number;
   readonly view: number;
   readonly timeMs: number;

@@ -6,7 +6,8 @@ import { type Codec, codec } from '../codec/codec.ts';
 import { CodecError } from '../codec/error.ts';
 import {
   bigUint,
-  extended,
+  bool,
+  extendedTwice,
   fixedBytes,
   list,
   oneOf,
@@ -104,7 +105,7 @@ const accountsShape: Shape<Accounts> = {
   read: (wire, at) => affordable(accountListShape.read(wire, at), at),
 };
 
-const genesisFields = extended(
+const genesisFields = extendedTwice(
   {
     version: uint(255),
     nonce: fixedBytes(digestBytes),
@@ -122,6 +123,10 @@ const genesisFields = extended(
     /** Tokens that whoever joins has to stake at least. */
     leastBond: bigUint(tokensMax),
   },
+  {
+    /** From version 4 on, and only if it is true: a quorum of the seats must admit each newcomer. */
+    admits: bool,
+  },
 );
 
 type GenesisFields = ShapeOf<typeof genesisFields>;
@@ -130,12 +135,14 @@ function ofItsVersion(genesis: GenesisFields, at: string): GenesisFields {
   const refuse = (expected: string): never => {
     throw new CodecError({ code: 'CODEC_SHAPE', at, expected });
   };
-  const { version, leastFee, epochMs = 0, contracts } = genesis;
+  const { version, leastFee, epochMs = 0, contracts, admits } = genesis;
   if (!featuresOf(version).entryFees && leastFee !== undefined)
     refuse('a least fee, the time of an epoch and a least bond only from version 2 on');
   if (epochMs > 0 && contracts === 'none')
     refuse('seats that never change where nothing is at stake');
   if (epochMs > 0 && epochMs < epochMsMin) refuse(`an epoch of ${epochMsMin} ms at least`);
+  if (admits !== undefined && !(admits && epochMs > 0 && featuresOf(version).guardedSeats))
+    refuse('that newcomers are admitted only from version 4 on, and only where seats change');
   return genesis;
 }
 

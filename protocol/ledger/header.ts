@@ -1,7 +1,7 @@
 /** The block header: what seats vote on, and what proofs refer to. */
 import { mark } from '../assert.ts';
 import { type Codec, codec } from '../codec/codec.ts';
-import { fixedBytes, list, type ShapeOf, struct, uint } from '../codec/schema.ts';
+import { extended, fixedBytes, list, type ShapeOf, struct, uint } from '../codec/schema.ts';
 import { type Digest, hash, zeroDigest } from '../crypto/hash.ts';
 import { signedMessage } from '../crypto/signature.ts';
 import {
@@ -16,7 +16,7 @@ import {
   vrfProofBytes,
 } from '../params.ts';
 
-export const headerShape = struct({
+const headerFields = {
   network: fixedBytes(digestBytes),
   epoch: uint(epochMax),
   view: uint(viewMax),
@@ -34,6 +34,12 @@ export const headerShape = struct({
   seatSetHash: fixedBytes(digestBytes),
   /** Root of the state after this block's own items. */
   stateRoot: fixedBytes(digestBytes),
+};
+
+/** No later version may change it: a node must be able to tell that rules are unknown to it. */
+export const headerShape = extended(headerFields, {
+  /** Of the rules by which the block was made, from 4 on. */
+  version: uint(255, 4),
 });
 
 export type Header = ShapeOf<typeof headerShape>;

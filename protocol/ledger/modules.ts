@@ -91,8 +91,8 @@ const machines: LedgerModule = {
 };
 
 /** The modules of a network, in the order in which they begin and end a block. */
-export function ledgerModules({ genesis, features }: LedgerRules): readonly LedgerModule[] {
-  if (!isKnownVersion(genesis.version)) return [];
+export function ledgerModules({ version, features }: LedgerRules): readonly LedgerModule[] {
+  if (!isKnownVersion(version)) return [];
   return [
     ...(features.epochs ? [epochs] : []),
     features.hiddenLanes ? hiddenJobs : revealedJobs,

@@ -26,10 +26,12 @@ import { frontierRoot } from '../merkle/list.ts';
 import { mapRoot, type StateMap } from '../merkle/map.ts';
 import { blockBytesMax, blockItemCountMax } from '../params.ts';
 import { beaconInput, nextBeacon } from '../sampling/beacon.ts';
+import { isKnownVersion, versionAt, versionField } from '../versions.ts';
 import { type BlockItem, blockItemCodec, decodeBody, itemsRoot } from './block.ts';
-import { type ChainState, childHistory, type LedgerRules } from './chain.ts';
+import { type ChainState, childHistory, inVersion, type LedgerRules } from './chain.ts';
 import type { BlockContext } from './context.ts';
 import { isClosed, rulesOnParent } from './epochs/epoch-change.ts';
+import { migrate, switchedRules } from './epochs/switch.ts';
 import { type Header, headerHash } from './header.ts';
 import { refusalOf, unlessFault } from './item-fault.ts';
 import type { EndedJob } from './jobs/end.ts';
@@ -68,12 +70,19 @@ export function applyBlock(
     headerFault(parent, header, rules) ??
     (vouched ? null : beaconFault(parent.header, header, rules));
   if (wrong !== null) return { ok: false, code: wrong };
+  if (!isKnownVersion(versionAt(header, rules.genesis)))
+    return refused('F5', 'BLOCK_RULES_UNKNOWN');
   if (!bodyFits(items)) return refused('L10', 'BLOCK_FULL');
   if (!sameBytes(itemsRoot(items), header.itemsRoot)) return refused('L11', 'BLOCK_ITEMS_ROOT');
   if (isOverrun(parent, rules)) return applyOverrun(parent, header, items);
-  return blamingItems((isCareful) =>
-    applyItems(beginBlock(parent, header, rules, isCareful), parent, header, items),
-  );
+  const body = decodeBody(items);
+  const own = body[0]?.kind === 'switch' ? switchedRules(parent, body[0], rules) : rules;
+  if (typeof own === 'string') return { ok: false, code: own };
+  if (header.version !== versionField(own.version).version) return refused('F4', 'BLOCK_RULES');
+  return blamingItems((isCareful) => {
+    const work = beginBlock(parent, header, own, isCareful);
+    return applyItems(work, parent, header, own === rules ? body : body.slice(1));
+  });
 }
 
 /**
@@ -91,9 +100,9 @@ function applyItems(
   work: BlockWork,
   parent: ChainState,
   header: Header,
-  items: readonly Uint8Array[],
+  items: readonly (BlockItem | null)[],
 ): Applied {
-  for (const item of decodeBody(items)) {
+  for (const item of items) {
     if (item === null) return refused('L12', 'BLOCK_ITEM_MALFORMED');
     const code = work.order(item);
     if (code !== null) return refused('L13', code);
@@ -118,6 +127,7 @@ function applyOverrun(parent: ChainState, header: Header, items: readonly Uint8A
   const { map } = parent;
   if (items.length > 0 || !sameBytes(mapRoot(map), header.stateRoot))
     return refused('G17', 'BLOCK_AFTER_EPOCH');
+  if (header.version !== parent.header.version) return refused('F4', 'BLOCK_RULES');
   const chain = { header, hash: headerHash(header), map, history: childHistory(parent) };
   return { ok: true, chain, ended: [] };
 }
@@ -187,6 +197,7 @@ function beginBlock(
 ): BlockWork {
   const cursor = new StateCursor(parent.map);
   const { header } = parent;
+  if (rules.version !== versionAt(header, rules.genesis)) migrate(cursor, rules);
   mark('L17');
   cursor.setRecent({
     height: header.height,
@@ -199,7 +210,11 @@ function beginBlock(
   const seconds = (timeMs: number): number => Math.floor(timeMs / 1000);
   for (let second = seconds(header.timeMs); second < seconds(seal.timeMs); second++)
     cursor.forgetNonces(second);
-  const block: BlockContext = { ...seal, parent: { hash: parent.hash, ...place(header) } };
+  const block: BlockContext = {
+    ...seal,
+    version: rules.version,
+    parent: { hash: parent.hash, ...place(header) },
+  };
   const modules = ledgerModules(rules);
   for (const { begin } of modules) begin(cursor, block, rules);
   return {
@@ -240,7 +255,8 @@ export type Draft = {
 };
 
 /**
- * Makes a block from the items that a pool offers, without those that are refused.
+ * Makes a block from the items that a pool offers, without those that are refused. If the first is a
+ * valid certificate of a switch, the block has its rules.
  * @param workMax - Once transactions have taken so much, also those that failed, the rest is left.
  * @see spec/protocol/ledger.md L41, L42
  */
@@ -248,9 +264,13 @@ export function draftBlock(
   parent: ChainState,
   seal: BlockSeal,
   offered: readonly BlockItem[],
-  rules: LedgerRules,
+  given: LedgerRules,
   workMax: number = Number.MAX_SAFE_INTEGER,
 ): Draft {
+  const before = inVersion(given, versionAt(parent.header, given.genesis));
+  const switched =
+    offered[0]?.kind === 'switch' ? switchedRules(parent, offered[0], before) : before;
+  const rules = typeof switched === 'string' ? before : switched;
   return blamingItems((isCareful) => draftItems(parent, seal, offered, rules, workMax, isCareful));
 }
 
@@ -265,11 +285,12 @@ function draftItems(
   const height = parent.header.height + 1;
   const isAfter = isOverrun(parent, rules);
   const work = isAfter ? idle(parent) : beginBlock(parent, { ...seal, height }, rules, isCareful);
-  const items: Uint8Array[] = [];
+  const isSwitch = rules.version !== versionAt(parent.header, rules.genesis);
+  const items = isSwitch ? [blockItemCodec.encode(offered[0]!)] : [];
   const left: { item: BlockItem; code: string }[] = [];
-  let bytes = bodyBytes([]);
+  let bytes = bodyBytes(items);
   let workLeft = workMax;
-  for (const item of isAfter ? [] : offered) {
+  for (const item of isAfter ? [] : offered.slice(items.length)) {
     const isTransaction = item.kind === 'transaction';
     const encoded = isTransaction && workLeft <= 0 ? null : blockItemCodec.encode(item);
     const size = (encoded?.length ?? 0) + itemFrameBytes;
@@ -297,6 +318,7 @@ function draftItems(
     seatSetHash: rules.seatSet,
     stateRoot: mapRoot(map),
     ...seal,
+    ...versionField(rules.version),
   };
   return { header, items, chain: { header, hash: headerHash(header), map, history }, ended, left };
 }

@@ -3,12 +3,13 @@
 import { mark } from '../assert.ts';
 import { faultyMax } from '../consensus/seats.ts';
 import type { Job } from '../job/job.ts';
-import type { LaneRules } from '../lane/lane.ts';
+import { drawnViews, type LaneRules } from '../lane/lane.ts';
 import { isReopened } from '../lane/revealed/votes.ts';
-import { hiddenRules, hidesClaims, laneRules } from '../ledger/jobs/record.ts';
+import { featuresOfJob, hiddenRules, hidesClaims, laneRules } from '../ledger/jobs/record.ts';
 import { compare, formatRatio, larger, one, type Ratio, ratio, zero } from '../ratio.ts';
 import { jointBound, laneBound } from '../sampling/accept.ts';
 import { acceptedRisk, drawBudget } from '../sampling/plan.ts';
+import { versionAt } from '../versions.ts';
 import type { HeaderAt, Network, ProvedRecord } from './finality.ts';
 import { type CheckOutcome, holds, untold } from './finding.ts';
 import type { AuditedLane } from './lane.ts';
@@ -16,6 +17,8 @@ import { type Policy, policyAdversarial, policyLoss } from './trust.ts';
 
 /** The assurance of a result. All probabilities are exact. */
 export type Assurance = {
+  /** Version of the rules that ordered the job. */
+  readonly rules: number;
   readonly tier: Job['tier'];
   /** Seats n, assumed adversarial seats K, and faulty seats f that consensus tolerates. */
   readonly seats: number;
@@ -62,7 +65,9 @@ export function assuranceOf(
 ): Assurance {
   const { seats, adversarial, perLane, lanesMax } = plan;
   const faulty = faultyMax(seats);
-  const isTimed = ({ waves }: AuditedLane): boolean => hidesClaims(record) && waves.length > 1;
+  const { fixedOrder } = featuresOfJob(record);
+  const isTimed = ({ waves }: AuditedLane): boolean =>
+    hidesClaims(record) && !fixedOrder && waves.length > 1;
   const isRedrawn = lanes.some((lane) => isTimed(lane) && voters(lane).length <= adversarial);
   const worst = (bad: number): Ratio =>
     lanes.reduce((most, state, lane) => {
@@ -76,6 +81,7 @@ export function assuranceOf(
   const certain = bound.numerator === 0n;
   mark(certain ? 'V37' : 'V38');
   return {
+    rules: versionAt(headerAt(record.includedHeight), genesis),
     tier: job.tier,
     seats,
     adversarial,
@@ -87,7 +93,7 @@ export function assuranceOf(
     anchorViews: headerAt(record.includedHeight).view - record.anchorView,
     loss: ratio(1n, 10n ** BigInt(job.lossExponent)),
     bound: certain ? null : bound,
-    patientBlocks: certain || isRedrawn ? null : patientBlocks(plan, bound, lanes),
+    patientBlocks: certain || isRedrawn ? null : patientBlocks(plan, bound, lanes, fixedOrder),
     condition: certain ? conditionOf(job.tier, adversarial, seats) : null,
     boundAtFaulty: boundAtFaulty.numerator === 0n ? null : boundAtFaulty,
     validators: lanes.map((lane) => voters(lane).length),
@@ -129,10 +135,11 @@ function patientBlocks(
   { seats, adversarial }: ProvedRecord['plan'],
   bound: Ratio,
   lanes: readonly AuditedLane[],
+  hasOneOrder: boolean,
 ): bigint {
   mark('S25');
   // The bound pays for several draws already: here each is counted by itself.
-  const paid = lanes.map(({ waves }) => drawBudget(waves.map(({ skippedViews }) => skippedViews)));
+  const paid = lanes.map((lane) => drawBudget(drawnViews(lane, { hasOneOrder })));
   const draws = paid.reduce((least, one) => (one < least ? one : least));
   const numerator = BigInt(seats) ** 2n * bound.denominator * draws;
   return numerator / (BigInt(adversarial) ** 2n * bound.numerator) + 1n;
@@ -146,7 +153,7 @@ function conditionOf(tier: Job['tier'], adversarial: number, seats: number): str
 /** The bound of an accepted lane. A lane that was opened again needs more than K distinct seats. */
 function acceptedBound(lane: Pick<AuditedLane, 'waves'>, rules: LaneRules, bad: number): Ratio {
   if (isReopened(lane)) return bad > rules.adversarial ? one : zero;
-  return acceptedRisk({ ...rules, skippedViews: lane.waves.map((wave) => wave.skippedViews) }, bad);
+  return acceptedRisk({ ...rules, skippedViews: drawnViews(lane, rules) }, bad);
 }
 
 function patienceText({ patientBlocks: blocks }: Assurance): string {
@@ -210,6 +217,9 @@ export function checkPolicy(assurance: Assurance, policy: Policy): CheckOutcome<
   const isUnchecked = assurance.tier === 'none';
   const loss = larger(assurance.loss, assurance.bound ?? zero);
   const weaker = [
+    (policy.rules?.includes(assurance.rules) ?? true)
+      ? []
+      : [`rules of version ${assurance.rules}`],
     policy.tiers.includes(assurance.tier) ? [] : [`tier ${assurance.tier}`],
     isUnchecked || compare(loss, policyLoss(policy)) <= 0
       ? []

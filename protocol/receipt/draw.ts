@@ -10,7 +10,7 @@ import { planOf } from '../ledger/jobs/draw.ts';
 import { type JobPlan, type JobRecord, recordCodec, recordedTerms } from '../ledger/jobs/record.ts';
 import { blockJobCountMax } from '../params.ts';
 import { skippedViews } from '../sampling/plan.ts';
-import { featuresOf } from '../versions.ts';
+import { featuresOf, versionAt } from '../versions.ts';
 import { type HeaderAt, type Network, type ProvedRecord, short } from './finality.ts';
 import { type CheckOutcome, fails, holds } from './finding.ts';
 import { isFirstItem, pathRoot } from './inclusion.ts';
@@ -29,16 +29,13 @@ export function checkJob(
     return fails(code, because);
   };
   const { id: networkId, suite, genesis } = network;
-  const verdict = admitJob(receipt.job, {
-    network: networkId,
-    seats: network.seats.length,
-    suite,
-    version: genesis.version,
-  });
-  if (verdict.verdict !== 'accept')
-    return wrong('AUDIT_JOB', `the job could not have been admitted: ${verdict.code}`);
   const h = record.includedHeight;
   const block = headerAt(h);
+  const version = versionAt(block, genesis);
+  const seats = network.seats.length;
+  const verdict = admitJob(receipt.job, { network: networkId, seats, suite, version });
+  if (verdict.verdict !== 'accept')
+    return wrong('AUDIT_JOB', `the job could not have been admitted: ${verdict.code}`);
   const item = blockItemCodec.encode({ kind: 'job', signed: receipt.job });
   if (!sameBytes(pathRoot(item, receipt.jobPath), block.itemsRoot))
     return wrong('AUDIT_JOB_INCLUSION', `the block of height ${h} does not order job ${short(id)}`);
@@ -50,14 +47,15 @@ export function checkJob(
     );
   if (block.timeMs > job.includeByMs || !lifeFits(job.includeByMs, anchor.timeMs))
     return wrong('AUDIT_JOB_TIME', `the job could not be ordered at the time of height ${h}`);
+  const { tier, spare, rules, beacon, fuelCombine, fuelFold, fuelProgram, ...common } = record;
   const told: JobRecord = {
-    ...record,
-    ...recordedTerms(job),
+    ...common,
+    ...recordedTerms(job, version),
     escrow: 0n,
     parentView: headerAt(h - 1).view,
     anchorView: anchor.view,
     anchorHeight: anchor.height,
-    ...(featuresOf(genesis.version).tiers ? { tier: job.tier, spare: job.spare } : {}),
+    ...(featuresOf(version).fixedOrder ? { beacon: headerAt(h + 1).beacon } : {}),
   };
   if (!sameBytes(recordCodec.encode(told), receipt.record)) {
     mark('V23');

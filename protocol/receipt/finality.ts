@@ -18,7 +18,7 @@ import { hidesClaims, type JobPlan, type JobRecord, recordCodec } from '../ledge
 import { stateKeys } from '../ledger/state.ts';
 import { verifyInclusion } from '../merkle/list.ts';
 import { verifyMapProof } from '../merkle/proof.ts';
-import { isKnownVersion } from '../versions.ts';
+import { isKnownVersion, versionAt } from '../versions.ts';
 import { isFuture, whyImpossible } from './chain-time.ts';
 import { type CheckOutcome, fails, holds, untold } from './finding.ts';
 import { followHandovers, type SeatSet } from './handover.ts';
@@ -44,7 +44,7 @@ export type Network = {
 
 /** @see spec/protocol/receipt.md V12 to V15 */
 export function checkNetwork(
-  carried: { readonly genesis: Uint8Array; readonly version?: number },
+  carried: { readonly genesis: Uint8Array; readonly version?: number; readonly final?: Header },
   trust: Trust | null,
   suite: CryptoSuite,
 ): CheckOutcome<Network> {
@@ -57,10 +57,12 @@ export function checkNetwork(
   const { seats } = genesis;
   const network = { genesis, id, suite, seats, seatSet: seatSetHash(0, seats) };
   const name = `network ${short(id)} of ${seats.length} seats`;
-  const isOfReceipt = carried.version === undefined || carried.version === genesis.version;
-  if (!isKnownVersion(genesis.version) || !isOfReceipt) {
+  // A file has the version of its latest header.
+  const version = versionAt(carried.final ?? {}, genesis);
+  const isOfReceipt = carried.version === undefined || carried.version === version;
+  if (!isKnownVersion(genesis.version) || !isKnownVersion(version) || !isOfReceipt) {
     mark('V13');
-    return untold('AUDIT_NETWORK_VERSION', `${name} is of version ${genesis.version}`);
+    return untold('AUDIT_NETWORK_VERSION', `${name} is of version ${version}`);
   }
   const unknown = (code: string, because: string): CheckOutcome<Network> => {
     mark('V14');

@@ -17,7 +17,7 @@ import { listRoot } from '../merkle/list.ts';
 import { mapGet, mapRoot, type StateMap } from '../merkle/map.ts';
 import { proveKey } from '../merkle/proof.ts';
 import { receiptValueBytesMax } from '../params.ts';
-import { featuresOf } from '../versions.ts';
+import { featuresOf, versionAt } from '../versions.ts';
 import { ReceiptError } from './error.ts';
 import type { Handover } from './handover.ts';
 import { neededHeights } from './heights.ts';
@@ -100,7 +100,7 @@ export function issueReceipt(pieces: ReceiptPieces): Receipt {
   mark('V11');
   return {
     magic: receiptMagic,
-    version: genesis.version,
+    version: versionAt(final, genesis),
     genesis: genesisCodec.encode(genesis),
     final,
     votes: finalVotes(certificate),

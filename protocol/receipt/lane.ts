@@ -14,6 +14,7 @@ import {
   type ClosedLane,
   closeHidden,
   closeLane,
+  featuresOfJob,
   hiddenRules,
   hidesClaims,
   laneRules,
@@ -21,7 +22,7 @@ import {
 } from '../ledger/jobs/record.ts';
 import { blobCid } from '../merkle/blob.ts';
 import { listRoot } from '../merkle/list.ts';
-import { cutLane, drawId, drawSeats, laneCut } from '../sampling/draw.ts';
+import { cutLane, drawId, drawSeats, laneCut, laneOrder } from '../sampling/draw.ts';
 import { skippedWaveViews } from '../sampling/plan.ts';
 import type { HeaderAt, Network, ProvedRecord } from './finality.ts';
 import { type CheckOutcome, fails, holds } from './finding.ts';
@@ -168,21 +169,19 @@ function drawsOf(lane: number, question: LaneAuditInput): (wave: number) => Wave
     const base = wave === 0 ? record.includedHeight : waves[wave]!.base;
     const next = headerAt(base + 1);
     const id = { network: network.id, height: base, wave, beacon: next.beacon };
-    const order = orderOf(base, wave);
+    const named = { base, drawId: drawId({ ...id, blockHash: headerHash(headerAt(base)) }) };
+    const first = orderOf(record.includedHeight, 0);
     const cut = laneCut({ offset: plan.offset, lane, lanesMax: plan.lanesMax });
-    return {
-      base,
-      drawId: drawId({ ...id, blockHash: headerHash(headerAt(base)) }),
-      skippedViews:
-        wave === 0
-          ? plan.skippedViews
-          : skippedWaveViews({
-              next,
-              parent: headerAt(base - 1),
-              commitClose: headerAt(sinceOf(wave)),
-            }),
-      order: wave === 0 ? cutLane(order, plan.perLane, cut) : order,
-    };
+    if (wave === 0)
+      return {
+        ...named,
+        skippedViews: plan.skippedViews,
+        order: cutLane(first, plan.perLane, cut),
+      };
+    if (featuresOfJob(record).fixedOrder)
+      return { ...named, skippedViews: 0, order: laneOrder(first, plan.perLane, cut) };
+    const points = { next, parent: headerAt(base - 1), commitClose: headerAt(sinceOf(wave)) };
+    return { ...named, skippedViews: skippedWaveViews(points), order: orderOf(base, wave) };
   };
 }
 

@@ -37,7 +37,7 @@ import { frontVersion } from './magic.ts';
 import { finalVotesShape } from './votes.ts';
 
 export const receiptMagic = 'anwansi-receipt';
-/** The version of a receipt is that of the rules of its network. */
+/** The version of a receipt is that of the rules of its final header. */
 export const receiptVersion = 1;
 
 /** Bytes of a receipt without its values and its program. */

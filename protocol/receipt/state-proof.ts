@@ -23,7 +23,7 @@ import { listProofShape } from '../merkle/list.ts';
 import { mapGet, mapPath, mapRoot, type StateMap } from '../merkle/map.ts';
 import { mapProofShape, proveKey } from '../merkle/proof.ts';
 import { digestBytes } from '../params.ts';
-import { featuresOf, isKnownVersion } from '../versions.ts';
+import { featuresOf, isKnownVersion, versionAt } from '../versions.ts';
 import { StateProofError } from './error.ts';
 import { type Handover, handoverCountMax, handoverShape } from './handover.ts';
 import { type History, historyProofs } from './inclusion.ts';
@@ -31,7 +31,7 @@ import { frontVersion } from './magic.ts';
 import { finalVotes, finalVotesShape } from './votes.ts';
 
 export const stateProofMagic = 'anwansi-state-proof';
-/** The version of a state proof is that of the rules of its network. */
+/** The version of a state proof is that of the rules of its header. */
 const stateProofVersion = 1;
 
 /** Bytes of a key, and of one in a network with machines. */
@@ -118,7 +118,8 @@ export function issueStateProof(pieces: StateProofPieces): StateProof {
     certificate.kind === 'final' && sameBytes(certificate.block, headerHash(final)),
     'the certificate is of Final votes for the final header',
   );
-  const keyBytesMax = featuresOf(genesis.version).machines ? entryKeyBytesMax : stateKeyBytesMax;
+  const version = versionAt(final, genesis);
+  const keyBytesMax = featuresOf(version).machines ? entryKeyBytesMax : stateKeyBytesMax;
   if (key.length > keyBytesMax)
     return refuse({
       code: 'STATE_PROOF_KEY_TOO_LONG',
@@ -133,7 +134,7 @@ export function issueStateProof(pieces: StateProofPieces): StateProof {
   mark('V64');
   return {
     magic: stateProofMagic,
-    version: genesis.version,
+    version,
     genesis: genesisCodec.encode(genesis),
     key,
     path: mapPath(key),

@@ -33,6 +33,8 @@ export type Policy = {
   readonly adversary: AdversaryName;
   /** Where seats change: believe only those whose bonds are still held. */
   readonly recent?: boolean;
+  /** Versions of the rules that may have ordered a job; all if it is left out. */
+  readonly rules?: readonly number[];
 };
 
 /** The latest epoch that a reader has verified, and how the seats changed up to it. */
@@ -204,7 +206,7 @@ function parseRenewal(value: unknown): Renewal {
 }
 
 function parsePolicy(value: unknown): Policy {
-  const policy = fields(value, 'policy', ['tiers', 'loss', 'adversary'], 'recent');
+  const policy = fields(value, 'policy', ['tiers', 'loss', 'adversary'], 'recent', 'rules');
   const {
     tiers: allowed,
     loss,
@@ -217,13 +219,17 @@ function parsePolicy(value: unknown): Policy {
     refuse('policy.loss', 'a decimal text from 0 to 1, such as "1e-9"');
   if (!adversaryWords.includes(adversary as AdversaryName))
     refuse('policy.adversary', `one of ${adversaryWords.join(', ')}`);
-  const { recent } = policy;
+  const { recent, rules } = policy;
+  const isVersion = (one: unknown): boolean => Number.isSafeInteger(one) && (one as number) > 0;
+  if (rules !== undefined && !(Array.isArray(rules) && rules.every(isVersion)))
+    refuse('policy.rules', 'a list of versions, such as [4]');
   if (recent !== undefined && typeof recent !== 'boolean') refuse('policy.recent', 'true or false');
   return {
     tiers: allowed as Tier[],
     loss: loss as string,
     adversary: adversary as AdversaryName,
     ...(recent === undefined ? {} : { recent }),
+    ...(rules === undefined ? {} : { rules: rules as number[] }),
   };
 }
 
@@ -240,16 +246,16 @@ function fields(
   value: unknown,
   at: string,
   names: readonly string[],
-  optional?: string,
+  ...optional: readonly string[]
 ): Record<string, unknown> {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) refuse(at, 'an object');
   const present = Object.keys(value as object)
-    .filter((name) => name !== optional)
+    .filter((name) => !optional.includes(name))
     .sort();
   if (present.join() !== [...names].sort().join())
     refuse(
       at,
-      `exactly the fields ${names.join(', ')}${optional ? `, and optionally ${optional}` : ''}`,
+      `exactly the fields ${names.join(', ')}${optional.length > 0 ? `, and optionally ${optional.join(', ')}` : ''}`,
     );
   return value as Record<string, unknown>;
 }

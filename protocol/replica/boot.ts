@@ -14,6 +14,7 @@ import { dutyKey, followDuties, startDuties } from './duty.ts';
 import { engineRules, otherSeats, rulesAfter } from './epoch.ts';
 import { emptyPool, insertStatement } from './mempool.ts';
 import { forgetSaid } from './own-statements.ts';
+import { readinessAt } from './readiness.ts';
 import { type Stepped, settle } from './replica.ts';
 import { emptyAgenda, type ReplicaState } from './state.ts';
 import { blockId, blockRef, takeBlock } from './tree.ts';
@@ -88,6 +89,9 @@ export function boot(setup: ReplicaSetup, kept: Kept, now: number): Stepped {
   const state: ReplicaState = {
     rules: { ...setup, ledger, engine, seat: engine.self },
     otherSeats: otherSeats(final, ledger),
+    readiness: readinessAt(final, null),
+    readyFor: null,
+    unknownRules: null,
     closing: finalCertificate === null ? last : null,
     begun: [],
     now,

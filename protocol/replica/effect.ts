@@ -1,5 +1,6 @@
 /** The effects that a replica asks its host to perform. */
 
+import type { Hex } from '../brand.ts';
 import type { Certificate, Vote } from '../consensus/message.ts';
 import type { SignedJob } from '../job/job.ts';
 import type { SignedStatement } from '../job/statement.ts';
@@ -54,6 +55,8 @@ export type Effect =
       readonly chain: ChainState;
       /** Jobs that these blocks ended. */
       readonly ended: readonly EndedJob[];
+      /** Transactions that they ordered and that failed, with their codes, by id. */
+      readonly failed?: ReadonlyMap<Hex, string>;
     }
   | { readonly kind: 'publish'; readonly topic: Topic; readonly bytes: Uint8Array }
   | {
@@ -68,10 +71,11 @@ export type Effect =
   | { readonly kind: 'notice'; readonly notice: Notice }
   | { readonly kind: 'wake'; readonly at: number };
 
-/** Facts for people and tests. Nothing depends on them. */
+/** Facts for people and tests. Nothing depends on them, but that a host stops at `rules-unknown`. */
 export type Notice =
   | { readonly kind: 'block-refused'; readonly height: number; readonly code: string }
   | { readonly kind: 'equivocation'; readonly seat: number; readonly view: number }
   | { readonly kind: 'job-refused' | 'transaction-refused'; readonly code: string }
+  | { readonly kind: 'rules-unknown'; readonly version: number }
   /** Said by a node, not by its replica: somebody who watched it threw. */
   | { readonly kind: 'watcher-failed'; readonly reason: string };

@@ -5,7 +5,9 @@ import { hex, sameBytes, utf8 } from '../brand.ts';
 import { type Vote, voteCodec } from '../consensus/message.ts';
 import { type SignedStatement, signedStatementCodec } from '../job/statement.ts';
 import { hasEpochs } from '../ledger/epochs/epoch-change.ts';
+import { contradicts } from '../ledger/epochs/evidence.ts';
 import { type Proposal, sealedHeaderCodec } from '../ledger/header.ts';
+import { StateCursor } from '../ledger/state.ts';
 import { jobLifeMsMax } from '../params.ts';
 import type { ReplicaState } from './state.ts';
 import { insertTransaction, transactionFault } from './transactions.ts';
@@ -37,16 +39,15 @@ export function checkProposer(state: ReplicaState, proposal: Proposal): void {
     }
 }
 
-/** Accuses the seat of a commit if the pool has another one for the same draw. */
+/** Accuses the seat of a commit or an abstention if the pool has one that excludes it. */
 export function checkCommitter(state: ReplicaState, signed: SignedStatement): void {
-  if (signed.statement.kind !== 'commit' || !canAccuse(state)) return;
-  const { job, lane, seat, drawId, digest } = signed.statement;
+  const { kind, job, lane, seat } = signed.statement;
+  if ((kind !== 'commit' && kind !== 'abstain') || !canAccuse(state)) return;
   const { ofLane, statements } = state.pool;
   for (const id of ofLane.get(`${hex(job)}/${lane}`) ?? []) {
     const other = statements.get(id)!.signed;
-    const { statement } = other;
-    if (statement.kind !== 'commit' || statement.seat !== seat) continue;
-    if (sameBytes(statement.drawId, drawId) && !sameBytes(statement.digest, digest))
+    if (other.statement.seat !== seat) continue;
+    if (contradicts(other.statement, signed.statement, new StateCursor(state.final.map).job(job)))
       accuse(
         state,
         seat,

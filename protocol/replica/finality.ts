@@ -3,20 +3,23 @@ import { assert, mark } from '../assert.ts';
 import { type Hex, hex, unhex } from '../brand.ts';
 import type { Certificate } from '../consensus/message.ts';
 import type { Digest } from '../crypto/hash.ts';
-import { jobsIn } from '../ledger/block.ts';
-import type { ChainState } from '../ledger/chain.ts';
+import { jobsIn, statementsIn } from '../ledger/block.ts';
+import { type ChainState, inVersion } from '../ledger/chain.ts';
 import { isClosed } from '../ledger/epochs/epoch-change.ts';
 import { type EndedJob, proveEnd } from '../ledger/jobs/end.ts';
 import { hidesClaims } from '../ledger/jobs/record.ts';
 import { machineStore } from '../ledger/machines/store.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { signatureBytes } from '../params.ts';
+import { featuresOf, isKnownVersion, versionAt } from '../versions.ts';
 import { isOrdered, openJobs } from './block-content.ts';
 import { askFinal, wantBlock, wantFinal } from './block-requests.ts';
 import { followDuties, startDuties } from './duty.ts';
 import { enterEpoch, otherSeats } from './epoch.ts';
+import { checkCommitter } from './evidence.ts';
 import { removeJob, removeStatement } from './mempool.ts';
 import { forgetSaid } from './own-statements.ts';
+import { readinessAt } from './readiness.ts';
 import type { CertifiedBlock, ReplicaState, TreeEntry } from './state.ts';
 import { pruneTransactions } from './transactions.ts';
 import { dropBlock, dropOrphans, missingBelow } from './tree.ts';
@@ -50,7 +53,18 @@ export function finalizeReady(state: ReplicaState): boolean {
     const { id, certificate } = state.certified;
     seekAncestors(state, { id, view: certificate.view });
   }
+  for (const target of [state.certified, state.stretch])
+    if (target) noteUnknownRules(state, target);
   return false;
+}
+
+/** A header alone proves nothing: any leader can sign one. @see spec/protocol/four.md F43 */
+function noteUnknownRules(state: ReplicaState, { id }: CertifiedBlock): void {
+  const version = (state.tree.get(id) ?? state.orphans.get(id))?.header.version;
+  if (version === undefined || isKnownVersion(version) || state.unknownRules !== null) return;
+  mark('F43');
+  state.unknownRules = version;
+  state.effects.push({ kind: 'notice', notice: { kind: 'rules-unknown', version } });
 }
 
 function advance(
@@ -79,6 +93,11 @@ function advance(
   state.effects.push({ kind: 'finalize', blocks, certificate, overrun, chain: last.chain, ended });
   if (end >= 0) enterEpoch(state);
   else state.closing = null;
+  const { ledger } = state.rules;
+  const version = versionAt(last.header, ledger.genesis);
+  if (version !== ledger.version)
+    state.rules = { ...state.rules, ledger: inVersion(ledger, version) };
+  state.readiness = readinessAt(state.final, state.readiness);
   state.otherSeats = otherSeats(state.final, state.rules.ledger);
   prune(state);
   followDuties(state);
@@ -192,12 +211,15 @@ export function learn(state: ReplicaState, { items, chain }: TreeEntry): void {
     state.jobs.set(hex(id), signed);
     state.effects.push({ kind: 'store-job', signed });
   }
+  // A seat that has abstained by gossip can put its commit straight into a block of its own.
+  if (state.rules.ledger.features.guardedSeats)
+    for (const { signed } of statementsIn(items)) checkCommitter(state, signed);
   startDuties(state, chain);
 }
 
 /** The jobs that the ledger itself has ordered in a block. Their signatures are zeros. */
-function tasksOf({ rules }: ReplicaState, { map }: ChainState) {
-  if (!rules.ledger.features.machines) return [];
+function tasksOf({ rules }: ReplicaState, { map, header }: ChainState) {
+  if (!featuresOf(versionAt(header, rules.ledger.genesis)).machines) return [];
   const { cursor, task } = machineStore(new StateCursor(map));
   return cursor.ordered().flatMap((id) => {
     const job = task(id).get()?.job;

@@ -6,7 +6,7 @@ import type { AbstainClass, LaneClaim } from '../job/statement.ts';
 import type { SyncResponse } from './wire.ts';
 
 /** Gossip topics. */
-export type Topic = 'jobs' | 'proposals' | 'votes' | 'statements';
+export type Topic = 'jobs' | 'proposals' | 'votes' | 'statements' | 'rules';
 
 /** The outcome of executing a lane, with the items in the seat's own order. */
 export type LaneOutcome =
@@ -47,6 +47,8 @@ export type Input =
       readonly now: number;
       readonly signed: SignedTransaction;
     }
+  /** Our operator is ready for a version of the rules, or no longer. It is not kept over a new start. */
+  | { readonly kind: 'ready'; readonly now: number; readonly version: number | null }
   /** The submitter withdraws a job that is not ordered yet. */
   | { readonly kind: 'withdrawn'; readonly now: number; readonly job: Uint8Array }
   | {

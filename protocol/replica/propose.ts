@@ -18,6 +18,7 @@ import { beaconInput, nextBeacon } from '../sampling/beacon.ts';
 import { awaitsDraw, offeredItems, openJobs } from './block-content.ts';
 import { removeStatement } from './mempool.ts';
 import { bringsOn } from './pending-lanes.ts';
+import { offeredSwitch } from './readiness.ts';
 import type { Leadership, ReplicaState, TreeEntry } from './state.ts';
 import { draftedWorkMax, noteTrial } from './transactions.ts';
 import { addOwnBlock, chainAt } from './tree.ts';
@@ -196,7 +197,8 @@ export function proposeDue(state: ReplicaState): TreeEntry | null {
   const latest = latestMs(state, leadership);
   const timeMs = Math.min(Math.max(state.now, earliest), latest);
   const seal = { view, proposer: seat, timeMs, beacon, vrfProof: proof };
-  const draft = draftBlock(parent, seal, offeredItems(state.pool, parent), ledger, draftedWorkMax);
+  const offered = [...offeredSwitch(state, leadership), ...offeredItems(state.pool, parent)];
+  const draft = draftBlock(parent, seal, offered, ledger, draftedWorkMax);
   noteRefused(state, draft.left);
   dropHopeless(state, draft.left);
   const signature = keys.sign(proposalMessage(draft.header));

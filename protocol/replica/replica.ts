@@ -39,6 +39,7 @@ import { isLeaderAbsent, isOutage, noteVoter, workDueAt } from './leader-timeout
 import { insertJob, insertStatement, removeJob, sayInTurn } from './mempool.ts';
 import { repeatStatements } from './own-statements.ts';
 import { announce, isBusy, paceOf, proposalDueAt, proposeDue } from './propose.ts';
+import { hearReady, sayReady } from './readiness.ts';
 import type { ReplicaState, Wanted } from './state.ts';
 import { readAnswer } from './sync.ts';
 import { insertTransaction, isWaiting, tryTransaction } from './transactions.ts';
@@ -85,6 +86,7 @@ function rebase(state: ReplicaState, now: number): void {
   state.repeatAt = Math.min(state.repeatAt, now + repeatMs);
   state.viewSaidAt = Math.min(state.viewSaidAt, now);
   state.repeats = new WeakMap();
+  if (state.readiness !== null) state.readiness.sayAt = now;
   hastenAll(state, now);
 }
 
@@ -109,6 +111,10 @@ function take(state: ReplicaState, input: Input): void {
       return;
     case 'submitted-transaction':
       takeTransaction(state, input.signed);
+      return;
+    case 'ready':
+      state.readyFor = input.version;
+      if (state.readiness !== null) state.readiness.sayAt = 0;
       return;
     case 'withdrawn':
       mark('R69');
@@ -181,6 +187,9 @@ function hear(state: ReplicaState, { topic, bytes }: Extract<Input, { kind: 'hea
       return;
     case 'proposals':
       hearProposal(state, message.proposal, message.items);
+      return;
+    case 'rules':
+      hearReady(state, message.ready);
       return;
   }
 }
@@ -321,6 +330,7 @@ export function settle(state: ReplicaState): void {
   wantReached(state);
   if (state.now >= state.repeatAt) repeatAll(state);
   repeatView(state);
+  sayReady(state);
   askDue(state);
   state.effects.push({ kind: 'wake', at: nextWakeAt(state, workAt) });
 }

@@ -6,6 +6,7 @@ import type { SeatKeys } from '../crypto/suite.ts';
 import type { SignedJob } from '../job/job.ts';
 import type { SignedStatement } from '../job/statement.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
+import type { Ready } from '../ledger/epochs/ready.ts';
 import type { Seat } from '../ledger/genesis.ts';
 import type { Header } from '../ledger/header.ts';
 import type { EndedJob } from '../ledger/jobs/end.ts';
@@ -103,6 +104,15 @@ export type DutyState = {
   outcome: LaneOutcome | null;
 };
 
+/** Which seats of an epoch that has no final block yet are ready for other rules. */
+export type Readiness = {
+  readonly epoch: number;
+  readonly seats: readonly Seat[];
+  readonly heard: Map<number, Ready>;
+  /** When we say it next. */
+  sayAt: number;
+};
+
 /** A block that a Final certificate names, and that certificate. */
 export type CertifiedBlock = { readonly id: Hex; readonly certificate: Certificate };
 
@@ -114,6 +124,12 @@ export type ReplicaState = {
   rules: ReplicaRules;
   /** Sets of seats beside those of this epoch, of which some have lanes that are open. */
   otherSeats: readonly (readonly Seat[])[];
+  /** Null where there are no epochs. */
+  readiness: Readiness | null;
+  /** The version of the rules that our operator is ready for. */
+  readyFor: number | null;
+  /** A final block has this version, which we do not know: nothing after it can be followed. */
+  unknownRules: number | null;
   /** What made the end of the last epoch final: for those who have not heard of it. */
   closing: Certificate | null;
   /** What consensus asked for when it began in this epoch, until it is done. */

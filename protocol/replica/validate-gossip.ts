@@ -2,6 +2,7 @@
 
 import {
   admitTransaction,
+  knowsTransaction,
   signedTransactionCodec,
   transactionCodec,
 } from '../account/transaction.ts';
@@ -21,14 +22,17 @@ import {
 } from '../job/statement.ts';
 import { plainBytesMax } from '../ledger/accounts/transactions.ts';
 import { type ItemOf, itemsRoot } from '../ledger/block.ts';
-import type { LedgerRules } from '../ledger/chain.ts';
+import { inVersion, type LedgerRules } from '../ledger/chain.ts';
 import { hasEpochs } from '../ledger/epochs/epoch-change.ts';
+import { type Ready, readyCodec, readyMessage } from '../ledger/epochs/ready.ts';
+import { isUpgrade } from '../ledger/epochs/switch.ts';
 import type { Seat } from '../ledger/genesis.ts';
 import { type Header, type Proposal, proposalCodec, proposalMessage } from '../ledger/header.ts';
 import { itemFault, unlessFault } from '../ledger/item-fault.ts';
 import { inlineValueBytesMax } from '../params.ts';
+import { rulesVersions } from '../versions.ts';
 import type { Topic } from './input.ts';
-import type { ReplicaState } from './state.ts';
+import type { Readiness, ReplicaState } from './state.ts';
 import { type Ballot, ballotCodec, pushedBlockCodec } from './wire.ts';
 
 /** A decoded gossip message. */
@@ -41,11 +45,12 @@ export type GossipMessage =
       readonly items: readonly Uint8Array[] | null;
     }
   | { readonly topic: 'votes'; readonly ballot: Ballot }
-  | { readonly topic: 'statements'; readonly signed: SignedStatement };
+  | { readonly topic: 'statements'; readonly signed: SignedStatement }
+  | { readonly topic: 'rules'; readonly ready: Ready };
 
 /** What a replica can judge messages by. */
-export function judgeRules({ rules, otherSeats }: ReplicaState): GossipRules {
-  return { ...rules.ledger, otherSeats };
+export function judgeRules({ rules, otherSeats, readiness }: ReplicaState): GossipRules {
+  return { ...rules.ledger, otherSeats, readiness };
 }
 
 // A message is validated first and processed later: it is decoded once for both.
@@ -84,12 +89,18 @@ function decodeGossip(topic: Topic, bytes: Uint8Array): GossipMessage | null {
       const signed = tryDecode(signedStatementCodec, bytes);
       return signed === null ? null : { topic, signed };
     }
+    case 'rules': {
+      const ready = tryDecode(readyCodec, bytes);
+      return ready === null ? null : { topic, ready };
+    }
   }
 }
 
 /** The rules of the epoch that goes on, and other seats that may still speak about their lanes. */
 export type GossipRules = LedgerRules & {
   readonly otherSeats?: readonly (readonly Seat[])[];
+  /** The epoch after that of the last final block. */
+  readonly readiness?: Pick<Readiness, 'epoch' | 'seats'> | null;
 };
 
 /**
@@ -100,9 +111,20 @@ export type GossipRules = LedgerRules & {
 export function judgeGossip(topic: Topic, bytes: Uint8Array, rules: GossipRules): Verdict {
   // Our bug is no reason to penalize the sender.
   return unlessFault(
-    () => judgeMessage(topic, bytes, rules),
+    () => judgeLeniently(topic, bytes, rules),
     () => ignore(itemFault),
   );
+}
+
+/** Whoever passes on what later rules allow may know of a switch. @see spec/protocol/four.md F44 */
+function judgeLeniently(topic: Topic, bytes: Uint8Array, rules: GossipRules): Verdict {
+  const verdict = judgeMessage(topic, bytes, rules);
+  const latest = rulesVersions.at(-1)!;
+  if (verdict.verdict !== 'reject' || !hasEpochs(rules) || !isUpgrade(rules.version, latest))
+    return verdict;
+  if (judgeMessage(topic, bytes, inVersion(rules, latest)).verdict === 'reject') return verdict;
+  mark('F44');
+  return ignore(verdict.code);
 }
 
 function judgeMessage(topic: Topic, bytes: Uint8Array, rules: GossipRules): Verdict {
@@ -110,8 +132,7 @@ function judgeMessage(topic: Topic, bytes: Uint8Array, rules: GossipRules): Verd
   if (message === null) return refuse('R1', 'GOSSIP_MALFORMED');
   switch (message.topic) {
     case 'jobs': {
-      const { network, suite, genesis, seats } = rules;
-      const { version } = genesis;
+      const { network, suite, version, seats } = rules;
       const { item } = message;
       if (item.kind === 'job')
         return admitJob(item.signed, { network, seats: seats.length, suite, version });
@@ -120,7 +141,8 @@ function judgeMessage(topic: Topic, bytes: Uint8Array, rules: GossipRules): Verd
         !rules.features.machines &&
         (transaction.actions.some(({ kind }) => kind === 'update') ||
           transactionCodec.encode(transaction).length > plainBytesMax);
-      if (!rules.features.transactions || isEarly) return refuse('Q14', 'GOSSIP_MALFORMED');
+      const isKnown = rules.features.transactions && knowsTransaction(rules.features, transaction);
+      if (!isKnown || isEarly) return refuse('Q14', 'GOSSIP_MALFORMED');
       return admitTransaction(item.signed, rules);
     }
     case 'proposals':
@@ -129,7 +151,18 @@ function judgeMessage(topic: Topic, bytes: Uint8Array, rules: GossipRules): Verd
       return judgeBallot(message.ballot, rules);
     case 'statements':
       return judgeStatement(message.signed, rules);
+    case 'rules':
+      return judgeReady(message.ready, rules);
   }
+}
+
+/** @see spec/protocol/four.md F41 */
+function judgeReady(ready: Ready, { readiness, suite, network }: GossipRules): Verdict {
+  if (readiness?.epoch !== ready.epoch) return otherEpoch();
+  const key = readiness.seats[ready.seat]?.publicKey;
+  const isSigned = key && suite.verify(key, readyMessage(network, ready), ready.signature);
+  mark('F41');
+  return isSigned ? accept : reject('READY_SIGNATURE');
 }
 
 function judgeProposal(

@@ -48,6 +48,19 @@ export function cutLane(
 }
 
 /**
+ * The order that all waves of a lane walk: the permutation from its cut on, and then from the start.
+ * @see spec/protocol/four.md F12
+ */
+export function laneOrder(
+  permutation: readonly number[],
+  perLane: number,
+  cut: number,
+): readonly number[] {
+  mark('F12');
+  return [...permutation.slice(cut * perLane), ...permutation.slice(0, cut * perLane)];
+}
+
+/**
  * The cut that a job's lane takes: `(offset + lane) mod lanesMax`.
  * @param place - `offset` counts the lanes of earlier jobs of the block, `lanesMax` is G.
  * @see spec/protocol/sampling.md S19

@@ -275,7 +275,15 @@ describe('the draw', () => {
 function blockOf({ tip: { header, hash: parentHash } }: LedgerWorld): BlockContext {
   const { height, view, timeMs, proposer, beacon } = header;
   const parent = { hash: parentHash, height, view, timeMs };
-  return { height: height + 1, view: view + 1, timeMs: timeMs + 1, proposer, beacon, parent };
+  return {
+    version: 1,
+    height: height + 1,
+    view: view + 1,
+    timeMs: timeMs + 1,
+    proposer,
+    beacon,
+    parent,
+  };
 }
 
 describe('ordering a statement', () => {

@@ -39,7 +39,7 @@ export type Cut = {
 /** What left a node, in order, with the number of batches that had been written before. */
 export type Said = {
   readonly batches: number;
-  readonly topic: 'jobs' | 'proposals' | 'votes' | 'statements';
+  readonly topic: 'jobs' | 'proposals' | 'votes' | 'statements' | 'rules';
   readonly bytes: Uint8Array;
 };
 

@@ -56,7 +56,7 @@ export function nextBlock(world: LedgerWorld, stepMs = 1_000): BlockContext {
   const { header, hash: id } = world.tip;
   return {
     ...{ height: header.height + 1, view: header.view + 1, timeMs: header.timeMs + stepMs },
-    ...{ proposer: 0, beacon: hash('beacon', header.height) },
+    ...{ version: world.nextRules().version, proposer: 0, beacon: hash('beacon', header.height) },
     parent: { hash: id, height: header.height, view: header.view, timeMs: header.timeMs },
   };
 }

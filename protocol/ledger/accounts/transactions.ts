@@ -15,6 +15,7 @@ import {
   type Action,
   type ActionOf,
   admitTransaction,
+  knowsTransaction,
   type SignedTransaction,
   type Transaction,
   transactionCodec,
@@ -28,6 +29,7 @@ import {
   secondNonceCountMax,
 } from '../../params.ts';
 import type { LedgerRules } from '../chain.ts';
+import { admitSeat } from '../epochs/admission.ts';
 import {
   accuseSeat,
   entrustSeat,
@@ -62,6 +64,7 @@ const applied: { readonly [K in Action['kind']]: ApplyAction<K> } = {
   rekey: rekeySeat,
   entrust: entrustSeat,
   accuse: accuseSeat,
+  admit: admitSeat,
   update: (cursor, account, update, rules, block) =>
     rules.features.machines
       ? applyUpdate(machineLedger(cursor, block, rules), account, update)
@@ -84,6 +87,7 @@ export function applyTransaction(
 ): string | null {
   const { account, nonce, latestMs, price, actions } = transaction;
   const { timeMs } = block;
+  if (!knowsTransaction(rules.features, transaction)) return code('F6', 'TRANSACTION_UNSUPPORTED');
   const bytesMax = rules.features.machines ? ledgerValueBytesMax : plainBytesMax;
   if (transactionCodec.encode(transaction).length > bytesMax)
     return code('U30', 'TRANSACTION_TOO_LONG');

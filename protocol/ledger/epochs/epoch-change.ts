@@ -3,13 +3,15 @@ import { assert, mark } from '../../assert.ts';
 import { type Hex, hex, sameBytes } from '../../brand.ts';
 import { leaderOf } from '../../consensus/seats.ts';
 import type { Digest } from '../../crypto/hash.ts';
-import type { ChainState, LedgerRules } from '../chain.ts';
+import { versionAt } from '../../versions.ts';
+import { type ChainState, inVersion, type LedgerRules } from '../chain.ts';
 import type { BlockContext } from '../context.ts';
 import { type Seat, seatSetCodec, seatSetHash } from '../genesis.ts';
 import type { JobPlan } from '../jobs/record.ts';
 import { StateCursor } from '../state.ts';
 import { type Epoch, heldEpochCount, type Member } from './epoch.ts';
-import { changeMembers, type MemberChanges, missedViewsMax } from './members.ts';
+import { changeMembers, type MemberChanges, missedViewsMax, unheard } from './members.ts';
+import { switchedIn } from './switch.ts';
 
 /** Whether a network ever changes its seats. */
 export function hasEpochs({ genesis }: Pick<LedgerRules, 'genesis'>): boolean {
@@ -27,9 +29,10 @@ const countedRounds = 8;
 export function rulesOnParent(
   parent: ChainState,
   number: number,
-  rules: LedgerRules,
+  given: LedgerRules,
 ): LedgerRules | null {
-  if (!hasEpochs(rules)) return number === rules.epoch ? rules : null;
+  if (!hasEpochs(given)) return number === given.epoch ? given : null;
+  const rules = inVersion(given, versionAt(parent.header, given.genesis));
   const cursor = new StateCursor(parent.map);
   const epoch = cursor.epoch()!;
   if (number === epoch.number) {
@@ -97,8 +100,10 @@ export function beginEpoch(cursor: StateCursor, block: BlockContext, rules: Ledg
   const number = before.number + 1;
   assert(number === rules.epoch, 'a closed epoch is followed by the next');
   showSeats(cursor, before, rules.seats);
-  const isSilent = ({ missedViews }: Member): boolean => missedViews >= missedViewsMax;
-  const heard = listened(cursor, before, block, rules.network);
+  const isExcused = rules.features.guardedSeats && excusesSilence(cursor, before, block);
+  const isSilent = ({ missedViews }: Member): boolean =>
+    !isExcused && missedViews >= missedViewsMax;
+  const heard = listened(cursor, before, block, rules.network, isExcused);
   const { members, gone, renamed, left } = changeMembers(
     heard,
     cursor.changes(),
@@ -130,6 +135,22 @@ function showSeats(cursor: StateCursor, { seats: digest }: Epoch, seats: readonl
       cursor.setSeat(index, seats[index] ?? null);
 }
 
+/** Epochs that operators have to upgrade their nodes after a change of the rules. */
+const graceEpochCount = 2;
+
+/**
+ * Whether an epoch says nothing about who is silent. A third of the seats can let the views of all
+ * others lapse.
+ * @see spec/protocol/four.md F7
+ */
+function excusesSilence(cursor: StateCursor, epoch: Epoch, { parent }: BlockContext): boolean {
+  mark('F7');
+  const switched = switchedIn(cursor).get();
+  if (switched !== null && epoch.number < switched + graceEpochCount) return true;
+  const views = parent.view - epoch.view + 1;
+  return 3 * (views - (parent.height - epoch.height + 1)) > views;
+}
+
 /**
  * Counts the views that members led in the last epoch, if it has no block of theirs.
  * @see spec/protocol/epochs.md G6
@@ -139,6 +160,7 @@ function listened(
   { number: epoch, seats: digest, view, leaderSeed }: Epoch,
   { parent }: BlockContext,
   network: Digest,
+  isExcused: boolean,
 ): readonly Member[] {
   mark('G6');
   const seats = cursor.seats(digest)!;
@@ -156,7 +178,9 @@ function listened(
     const place = places.get(hex(member.seat.publicKey));
     if (place === undefined) return member;
     if (heard.has(place)) return { ...member, missedViews: 0, rekeyed: false };
-    return { ...member, missedViews: member.missedViews + (led.get(place) ?? 0) };
+    const missed = member.missedViews + (led.get(place) ?? 0);
+    const most = isExcused ? Math.max(member.missedViews, unheard) : missed;
+    return { ...member, missedViews: Math.min(missed, most) };
   });
 }
 

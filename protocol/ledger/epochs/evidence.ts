@@ -4,10 +4,12 @@ import { mark } from '../../assert.ts';
 import { sameBytes } from '../../brand.ts';
 import { tryDecode } from '../../codec/codec.ts';
 import { checkEquivocation } from '../../consensus/evidence.ts';
-import { voteCodec } from '../../consensus/message.ts';
-import { signedStatementCodec, statementMessage } from '../../job/statement.ts';
+import { voteCodec, voteMessage } from '../../consensus/message.ts';
+import { type Statement, signedStatementCodec, statementMessage } from '../../job/statement.ts';
+import { publicKeyBytes } from '../../params.ts';
 import type { LedgerRules } from '../chain.ts';
 import { headerHash, proposalMessage, sealedHeaderCodec } from '../header.ts';
+import { featuresOfJob, type JobRecord } from '../jobs/record.ts';
 import type { StateCursor } from '../state.ts';
 
 /** The key that signed both messages, and the last epoch in which it could. */
@@ -68,21 +70,15 @@ const readers: { readonly [K in Accusation['about']]: ReadEvidence } = {
   },
   commits: (cursor, a, b, { network, suite }) => {
     const both = [tryDecode(signedStatementCodec, a), tryDecode(signedStatementCodec, b)];
-    const [first, second] = both.map((signed) =>
-      signed?.statement.kind === 'commit' ? signed.statement : null,
-    );
-    if (first == null || second == null) return null;
-    const excludes =
-      sameBytes(first.drawId, second.drawId) &&
-      sameBytes(first.job, second.job) &&
-      first.lane === second.lane &&
-      first.seat === second.seat &&
-      !sameBytes(first.digest, second.digest);
-    const plan = cursor.job(first.job)?.plan ?? null;
+    const [first, second] = both.map((signed) => signed?.statement);
+    if (first === undefined || second === undefined) return null;
+    const record = cursor.job(first.job);
+    if (record === null || !contradicts(first, second, record)) return null;
+    const { plan } = record;
     const kept = cursor
       .sets()
       .find(({ seats }) => plan !== null && sameBytes(seats, plan.seatSetHash));
-    if (!excludes || kept === undefined) return null;
+    if (kept === undefined) return null;
     const key = cursor.seats(kept.seats)![first.seat]?.publicKey;
     if (key === undefined) return null;
     const isSigned = both.every((signed) =>
@@ -91,7 +87,30 @@ const readers: { readonly [K in Accusation['about']]: ReadEvidence } = {
     // A job keeps its seats, so they can commit in any epoch that still knows them.
     return isSigned ? { key, lastEpoch: cursor.epoch()!.number } : null;
   },
+  // An honest seat votes in an epoch only once the one before has ended for good.
+  early: (cursor, a, key, { network, suite }) => {
+    mark('F9');
+    const vote = tryDecode(voteCodec, a);
+    const { number } = cursor.epoch()!;
+    if (vote === null || vote.epoch <= number || key.length !== publicKeyBytes) return null;
+    const isSigned = suite.verify(key, voteMessage(network, vote, vote.seat), vote.signature);
+    return isSigned ? { key, lastEpoch: number } : null;
+  },
 };
+
+/** Whether a seat may sign only one of two statements. @see spec/protocol/four.md F8 */
+export function contradicts(a: Statement, b: Statement, record: JobRecord | null): boolean {
+  const isOneSlot =
+    a.seat === b.seat &&
+    a.lane === b.lane &&
+    sameBytes(a.drawId, b.drawId) &&
+    sameBytes(a.job, b.job);
+  if (!isOneSlot) return false;
+  if (a.kind === 'commit' && b.kind === 'commit') return !sameBytes(a.digest, b.digest);
+  if ([a.kind, b.kind].sort().join() !== 'abstain,commit') return false;
+  mark('F8');
+  return record !== null && featuresOfJob(record).guardedSeats;
+}
 
 /** The seats of an epoch that is not long ago; null for others. */
 function seatsOfEpoch(cursor: StateCursor, number: number) {

@@ -7,6 +7,7 @@ import type { LedgerRules } from '../chain.ts';
 import type { Seat } from '../genesis.ts';
 import { pricingOf } from '../pricing.ts';
 import type { StateCursor } from '../state.ts';
+import { takeAdmission } from './admission.ts';
 import { heldEpochCount, joinCountMax, type Member, type SeatChange } from './epoch.ts';
 import { offenderOf } from './evidence.ts';
 import { unheard } from './members.ts';
@@ -24,7 +25,8 @@ export function joinSeats(
   if (cursor.epoch() === null) return code('G20', 'SEATS_FIXED');
   if (!pricingOf(rules).mayJoin(bond, rules.genesis.leastBond ?? 0n))
     return code('G21', 'SEAT_BOND_TOO_LOW');
-  const fault = keyFault(cursor, seat);
+  const fault =
+    keyFault(cursor, seat) ?? (rules.genesis.admits ? takeAdmission(cursor, seat.publicKey) : null);
   if (fault !== null) return fault;
   const tokens = cursor.tokens(owner);
   if (tokens < bond) return code('G24', 'TRANSACTION_TOKENS');

@@ -4,6 +4,7 @@ import { assert, mark } from '../../assert.ts';
 import { adversaryDenominator } from '../../job/job.ts';
 import { currentWave, emptyLane } from '../../lane/revealed/lane.ts';
 import { awaitsWave, drawWave } from '../../lane/revealed/phases.ts';
+import { jobLaneCountMax } from '../../params.ts';
 import { cutLane, drawId, drawSeats, laneCut } from '../../sampling/draw.ts';
 import {
   adversarialSeats,
@@ -16,7 +17,7 @@ import type { LedgerRules } from '../chain.ts';
 import type { BlockContext } from '../context.ts';
 import type { StateCursor } from '../state.ts';
 import { rulesOfLane } from './order.ts';
-import type { JobPlan, JobRecord } from './record.ts';
+import { featuresOfJob, type JobPlan, type JobRecord } from './record.ts';
 
 /**
  * Draws wave 0 of every job of the parent block from the beacon of this one.
@@ -52,7 +53,7 @@ export function drawJobs(cursor: StateCursor, block: BlockContext, rules: Ledger
 
 /** How many seats check a job, and how they are drawn: what a record asks for. */
 export function planOf(
-  record: Pick<JobRecord, 'adversary' | 'lossExponent' | 'subtasks' | 'tier' | 'spare'>,
+  record: Pick<JobRecord, 'adversary' | 'lossExponent' | 'subtasks' | 'tier' | 'spare' | 'rules'>,
   seats: number,
   skipped: number,
 ): Pick<JobPlan, 'adversarial' | 'perLane' | 'lanesMax' | 'lanes'> {
@@ -68,7 +69,8 @@ export function planOf(
         : tolerableSeats(seats, denominator);
   const plan = planFor({ ...question, adversarial, spare });
   const { perLane, lanesMax } = plan;
-  return { adversarial, perLane, lanesMax, lanes: Math.min(subtasks, lanesMax) };
+  const most = featuresOfJob(record).weights ? jobLaneCountMax : seats;
+  return { adversarial, perLane, lanesMax, lanes: Math.min(subtasks, lanesMax, most) };
 }
 
 /** Plans the draw of a job that the parent block ordered. */

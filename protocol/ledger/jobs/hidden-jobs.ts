@@ -18,8 +18,9 @@ import {
 } from '../../lane/hidden/lane.ts';
 import { abstainedWhy, awaitsDraw, drawHidden, endHidden } from '../../lane/hidden/phases.ts';
 import { votesFor } from '../../lane/hidden/votes.ts';
-import { claimFuel } from '../../lane/lane.ts';
-import { cutLane, laneCut } from '../../sampling/draw.ts';
+import { claimFuel, type WaveDraw } from '../../lane/lane.ts';
+import { recent } from '../../lru.ts';
+import { cutLane, drawSeats, laneCut, laneOrder } from '../../sampling/draw.ts';
 import { skippedWaveViews } from '../../sampling/plan.ts';
 import type { LedgerRules } from '../chain.ts';
 import { type BlockContext, leadersSince } from '../context.ts';
@@ -27,7 +28,7 @@ import type { LaneRef, StateCursor } from '../state.ts';
 import { keepLane, lookAt, tickMs } from './agenda.ts';
 import { permutation, planJob, waveDrawId } from './draw.ts';
 import { type EndedJob, endJob, jobEnd, type LaneEnd } from './end.ts';
-import { closeHidden, hiddenRules, type JobRecord } from './record.ts';
+import { closeHidden, featuresOfJob, hiddenRules, type JobRecord } from './record.ts';
 
 /** Blocks for which the record of an ended job stays in the state. */
 export const recordStayBlocks = 8_192;
@@ -59,7 +60,13 @@ function drawOrdered(
     assert(record !== null, 'an ordered job has a record');
     const plan = planJob(record, block, offset, rules);
     offset += plan.lanes;
-    const running: JobRecord = { ...record, state: 'running', reason: 'JOB_AWAITS_LANES', plan };
+    const running: JobRecord = {
+      ...record,
+      state: 'running',
+      reason: 'JOB_AWAITS_LANES',
+      plan,
+      ...(featuresOfJob(record).fixedOrder ? { beacon: block.beacon } : {}),
+    };
     cursor.setJob(id, running);
     for (let lane = 0; lane < plan.lanes; lane++) {
       const cut = laneCut({ offset: plan.offset, lane, lanesMax: plan.lanesMax });
@@ -95,22 +102,51 @@ function drawFurther(
     const lane = cursor.hidden(job, number)!;
     const record = cursor.job(job)!;
     const wave = lane.waves.length;
-    const before = cursor.recent(block.parent.height - 1);
-    // Views that lapsed since the last draw may have been skipped to draw again.
-    const last = cursor.recent(lastWave(lane).base + 1);
-    assert(before !== null, 'the block before the parent is recent');
     const draw = {
       base: block.parent.height,
       drawId: waveDrawId(block, wave, rules),
-      skippedViews: skippedWaveViews({ next: block, parent: before, commitClose: last ?? before }),
-      // Of the seats that drew the job, also in a later epoch.
-      order: permutation(block, wave, rules, record.plan!.seats),
+      ...(featuresOfJob(record).fixedOrder
+        ? firstOrder(record, number, rules)
+        : freshOrder(cursor, record, lane, block, rules)),
     };
     const laneRules = hiddenRules(job, record, rules.genesis.parameters, number);
     keepLane(cursor, ref, lane, drawHidden(lane, laneRules, draw, block.timeMs));
   }
   cursor.setUndrawn([]);
   return waiting;
+}
+
+type WaveOrder = Pick<WaveDraw, 'order' | 'skippedViews'>;
+
+/** The order of a lane's first wave. @see spec/protocol/four.md F12 */
+function firstOrder(record: JobRecord, lane: number, { network }: LedgerRules): WaveOrder {
+  const { seats, perLane, offset, lanesMax } = record.plan!;
+  const draw = { network, height: record.includedHeight, wave: 0, beacon: record.beacon!, seats };
+  const name = `${hex(network)}/${draw.height}/${hex(draw.beacon)}/${seats}`;
+  const order = permutations.get(name) ?? drawSeats(draw);
+  permutations.set(name, order);
+  return { skippedViews: 0, order: laneOrder(order, perLane, laneCut({ offset, lane, lanesMax })) };
+}
+
+// All lanes of a block's jobs have the same one.
+const permutations = recent<readonly number[]>(64);
+
+/** A permutation of this block's beacon: of the seats that drew the job, also in a later epoch. */
+function freshOrder(
+  cursor: StateCursor,
+  { plan }: JobRecord,
+  lane: HiddenLane,
+  block: BlockContext,
+  rules: LedgerRules,
+): WaveOrder {
+  const before = cursor.recent(block.parent.height - 1);
+  // Views that lapsed since the last draw may have been skipped to draw again.
+  const last = cursor.recent(lastWave(lane).base + 1);
+  assert(before !== null, 'the block before the parent is recent');
+  return {
+    skippedViews: skippedWaveViews({ next: block, parent: before, commitClose: last ?? before }),
+    order: permutation(block, lane.waves.length, rules, plan!.seats),
+  };
 }
 
 /**

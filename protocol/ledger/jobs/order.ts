@@ -16,6 +16,7 @@ import { code, mark } from '../../assert.ts';
 import { sameBytes } from '../../brand.ts';
 import { admitJob, lifeFits } from '../../job/admit.ts';
 import { itemCount, type Job, jobId, type SignedJob } from '../../job/job.ts';
+import { escrowFuel } from '../../job/paid-fuel.ts';
 import { messageHash, type SignedStatement, statementMessage } from '../../job/statement.ts';
 import { orderHidden } from '../../lane/hidden/order.ts';
 import { orderStatement } from '../../lane/revealed/order.ts';
@@ -47,7 +48,7 @@ export function orderJob(
   if (epoch !== null && block.timeMs >= epoch.endMs) return code('G18', 'BLOCK_ENDS_EPOCH');
   const { job } = signed;
   const seats = rules.seats.length;
-  const { version } = rules.genesis;
+  const { version } = rules;
   const verdict = admitJob(signed, { network: rules.network, seats, suite: rules.suite, version });
   if (verdict.verdict !== 'accept') return code('L21', verdict.code);
   if (block.timeMs > job.includeByMs) return code('L22', 'JOB_NOT_INCLUDED_IN_TIME');
@@ -67,8 +68,7 @@ export function orderJob(
   mark('L28');
   cursor.setTokens(job.submitter, tokens - needed);
   cursor.useNonce(job.submitter, job.nonce, job.includeByMs);
-  const later = rules.features.tiers ? { tier: job.tier, spare: job.spare } : {};
-  openJob(cursor, job, block, anchor, { escrow, ...later });
+  openJob(cursor, job, block, anchor, { escrow });
   return null;
 }
 
@@ -86,7 +86,7 @@ export function openJob(
   cursor.setJob(id, {
     state: 'ordered',
     reason: 'JOB_AWAITS_DRAW',
-    ...recordedTerms(job),
+    ...recordedTerms(job, block.version),
     escrow: 0n,
     includedHeight: block.height,
     parentView: block.parent.view,
@@ -158,8 +158,8 @@ const orderInHiddenLane: OrderStatement = (cursor, record, signed, block, rules)
 
 /** Tokens that a network's contracts hold for a job. */
 export function jobEscrow(job: Job, { contracts, seats }: LedgerRules): bigint {
-  const { fuelItem, fee } = job;
-  return contracts.escrow({ items: itemCount(job), fuelItem, fee, seats: seats.length });
+  const fuelItem = escrowFuel(job, seats.length);
+  return contracts.escrow({ items: itemCount(job), fuelItem, fee: job.fee, seats: seats.length });
 }
 
 /** The rules of a lane of a drawn job. */

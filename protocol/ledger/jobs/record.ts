@@ -5,7 +5,7 @@ import { type Codec, codec } from '../../codec/codec.ts';
 import {
   bigUint,
   bool,
-  extended,
+  extendedTwice,
   fixedBytes,
   list,
   nullable,
@@ -17,6 +17,7 @@ import {
 } from '../../codec/schema.ts';
 import { faultyMax } from '../../consensus/seats.ts';
 import { adversaryWords, itemCount, type Job, tiers } from '../../job/job.ts';
+import { paidFuelOf } from '../../job/paid-fuel.ts';
 import { laneClaimShape } from '../../job/statement.ts';
 import { acceptedClaim, type HiddenLane, type HiddenRules } from '../../lane/hidden/lane.ts';
 import { commitWindowMs, type LaneRules, laneOutcomes, logEntryCodec } from '../../lane/lane.ts';
@@ -39,6 +40,7 @@ import {
 } from '../../params.ts';
 import { ratio } from '../../ratio.ts';
 import { withoutSpare } from '../../sampling/plan.ts';
+import { featuresOf, type RulesFeatures } from '../../versions.ts';
 import { type NetworkParameters, tokensMax } from '../genesis.ts';
 
 /** The state of a job. The last four are final. */
@@ -110,14 +112,26 @@ const recordFields = {
   ended: nullable(uint(heightMax)),
 };
 
-const recordShape = extended(recordFields, {
-  /**
-   * From version 2 on: how results are checked, and seats drawn beside those that must agree. `ledger` is
-   * `exact` for a value that the ledger reads.
-   */
-  tier: oneOf([...tiers, 'ledger']),
-  spare: uint(spareCountMax),
-});
+const recordShape = extendedTwice(
+  recordFields,
+  {
+    /**
+     * From version 2 on: how results are checked, and seats drawn beside those that must agree. `ledger` is
+     * `exact` for a value that the ledger reads.
+     */
+    tier: oneOf([...tiers, 'ledger']),
+    spare: uint(spareCountMax),
+  },
+  {
+    /** From version 4 on: the rules that ordered it, and the beacon that drew it. */
+    rules: uint(255, 4),
+    beacon: nullable(fixedBytes(digestBytes)),
+    /** What it pays beside its items. */
+    fuelCombine: bigUint(fuelMax),
+    fuelFold: bigUint(fuelMax),
+    fuelProgram: bigUint(fuelMax),
+  },
+);
 
 /** A job as the state keeps it. */
 export type JobRecord = ShapeOf<typeof recordShape>;
@@ -127,11 +141,17 @@ export function hidesClaims({ tier }: JobRecord): boolean {
   return tier !== undefined;
 }
 
+/** A job keeps the rules that ordered it. Those of versions 2 and 3 are the same for jobs. */
+export function featuresOfJob(record: Pick<JobRecord, 'rules' | 'tier'>): RulesFeatures {
+  return featuresOf(record.rules ?? (record.tier === undefined ? 1 : 2));
+}
+
 export const recordCodec: Codec<JobRecord> = codec(
   'job record',
   4 * 1024 * 1024,
   recordShape,
-  2 ** 20,
+  // As many items as bytes: whatever was written can be read.
+  4 * 1024 * 1024,
 );
 
 /** The rules of one lane, from the record of its job. */
@@ -206,11 +226,13 @@ export function hiddenRules(
 ): HiddenRules {
   mark('H26');
   const plan = record.plan!;
-  const { slowItemMs, items, spare = 0 } = record;
+  const { slowItemMs, items, spare = 0, fuelCombine, fuelFold = 0n, fuelProgram = 0n } = record;
   const itemsOfLane = Math.floor((items + plan.lanes - 1) / plan.lanes);
   return {
     ...laneRules(record, plan, parameters, lane),
     job: id,
+    hasOneOrder: featuresOfJob(record).fixedOrder,
+    ...(fuelCombine === undefined ? {} : { paid: { fuelCombine, fuelFold, fuelProgram } }),
     needsValue: record.tier === 'ledger',
     perLane: withoutSpare(plan.perLane, spare),
     commitWindowMs: parameters.commitWindowMs + slowWindowFactor * slowItemMs * itemsOfLane,
@@ -230,8 +252,13 @@ export function closeHidden(lane: HiddenLane): ClosedLane {
 }
 
 /** What a record takes over from its job. */
-export function recordedTerms(job: Job) {
+export function recordedTerms(job: Job, version: number) {
   const { submitter, subtasks, lossExponent, adversary, slowItemMs, waves, fuelItem, fee } = job;
   const items = itemCount(job);
-  return { submitter, items, subtasks, lossExponent, adversary, slowItemMs, waves, fuelItem, fee };
+  const { tiers: hasTiers, namedRules } = featuresOf(version);
+  return {
+    ...{ submitter, items, subtasks, lossExponent, adversary, slowItemMs, waves, fuelItem, fee },
+    ...(hasTiers ? { tier: job.tier, spare: job.spare } : {}),
+    ...(namedRules ? { rules: version, beacon: null, ...paidFuelOf(job) } : {}),
+  };
 }

@@ -1,0 +1,72 @@
+/** Networks in which a quorum of the members must admit each newcomer. */
+import type { ActionOf } from '../../account/transaction.ts';
+import { code, mark } from '../../assert.ts';
+import { hex, sameBytes, utf8 } from '../../brand.ts';
+import { codec } from '../../codec/codec.ts';
+import { fixedBytes, list, struct } from '../../codec/schema.ts';
+import { quorum } from '../../consensus/seats.ts';
+import { publicKeyBytes, seatCountMax } from '../../params.ts';
+import type { LedgerRules } from '../chain.ts';
+import type { StateCursor } from '../state.ts';
+
+/** Newcomers that one owner has admitted and that have not joined; a further one replaces the oldest. */
+export const admittedCountMax = 8;
+
+const keyShape = fixedBytes(publicKeyBytes);
+const admissionsCodec = codec(
+  'admissions',
+  2 * 1024 * 1024,
+  list(struct({ owner: keyShape, keys: list(keyShape, admittedCountMax, 1) }), seatCountMax),
+);
+
+/** By owner, the keys of the seats that it admits. */
+export function admissions(cursor: StateCursor) {
+  return cursor.place(admissionsCodec, utf8('admissions'));
+}
+
+/** @see spec/protocol/four.md F10 */
+export function admitSeat(
+  cursor: StateCursor,
+  owner: Uint8Array,
+  { key }: ActionOf<'admit'>,
+  { genesis }: LedgerRules,
+): string | null {
+  if (!genesis.admits) return code('F10', 'SEATS_OPEN');
+  const owners = new Set(cursor.members().map((member) => hex(member.owner)));
+  if (!owners.has(hex(owner))) return code('F10', 'SEAT_UNKNOWN');
+  const all = (admissions(cursor).get() ?? []).filter((one) => owners.has(hex(one.owner)));
+  const own = all.find((one) => sameBytes(one.owner, owner));
+  const keys = [...(own?.keys ?? []).filter((one) => !sameBytes(one, key)), key];
+  mark('F10');
+  admissions(cursor).set([
+    ...all.filter((one) => one !== own),
+    { owner, keys: keys.slice(-admittedCountMax) },
+  ]);
+  return null;
+}
+
+/** How many members admit the seat with a key, and how many must. */
+export function admittedBy(
+  cursor: StateCursor,
+  key: Uint8Array,
+): { readonly members: number; readonly needed: number } {
+  const admitting = (admissions(cursor).get() ?? []).filter(({ keys }) =>
+    keys.some((one) => sameBytes(one, key)),
+  );
+  const owners = new Set(admitting.map(({ owner }) => hex(owner)));
+  const all = cursor.members();
+  const members = all.filter(({ owner }) => owners.has(hex(owner))).length;
+  return { members, needed: quorum(all.length) };
+}
+
+/** Uses up the admission of a newcomer. Returns null, or why it has none. @see spec/protocol/four.md F11 */
+export function takeAdmission(cursor: StateCursor, key: Uint8Array): string | null {
+  const { members, needed } = admittedBy(cursor, key);
+  if (members < needed) return code('F11', 'SEAT_NOT_ADMITTED');
+  const left = admissions(cursor)
+    .get()!
+    .map(({ owner, keys }) => ({ owner, keys: keys.filter((one) => !sameBytes(one, key)) }))
+    .filter(({ keys }) => keys.length > 0);
+  admissions(cursor).set(left.length === 0 ? null : left);
+  return null;
+}

@@ -1,0 +1,35 @@
+/** What seats sign to change the rules of their network: the word of one, and that of enough. */
+import { concatBytes } from '../../brand.ts';
+import { type Codec, codec } from '../../codec/codec.ts';
+import { fixedBytes, list, type ShapeOf, struct, uint } from '../../codec/schema.ts';
+import { quorum } from '../../consensus/seats.ts';
+import { uint64 } from '../../crypto/hash.ts';
+import { signedMessage } from '../../crypto/signature.ts';
+import { epochMax, seatCountMax, signatureBytes } from '../../params.ts';
+
+const signerFields = { seat: uint(seatCountMax - 1), signature: fixedBytes(signatureBytes) };
+const readyShape = struct({ epoch: uint(epochMax), version: uint(255), ...signerFields });
+
+/** A seat of an epoch, by its number there, is ready to begin it with a version of the rules. */
+export type Ready = ShapeOf<typeof readyShape>;
+export const readyCodec: Codec<Ready> = codec('ready', 96, readyShape);
+
+export const switchShape = struct({
+  version: uint(255),
+  /** Exactly {@link readyQuorum}, in rising order of seats. */
+  signers: list(struct(signerFields), seatCountMax),
+});
+/** Lets the first block of an epoch change the rules. */
+export type SwitchCertificate = ShapeOf<typeof switchShape>;
+
+export function readyMessage(
+  network: Uint8Array,
+  { epoch, version }: Pick<Ready, 'epoch' | 'version'>,
+): Uint8Array {
+  return signedMessage('ready', network, concatBytes(uint64(epoch), uint64(version)));
+}
+
+/** Five sixths: a sixth may be down or have old software, and a further sixth may sign falsely. */
+export function readyQuorum(seats: number): number {
+  return Math.max(quorum(seats), Math.floor((5 * seats + 5) / 6));
+}

@@ -1,0 +1,67 @@
+/** Says that our seat is ready for other rules, hears who else is, and makes the certificate of a switch. */
+import { mark } from '../assert.ts';
+import { faultyMax } from '../consensus/seats.ts';
+import type { ItemOf } from '../ledger/block.ts';
+import type { ChainState } from '../ledger/chain.ts';
+import { type Ready, readyCodec, readyMessage, readyQuorum } from '../ledger/epochs/ready.ts';
+import { isUpgrade } from '../ledger/epochs/switch.ts';
+import { StateCursor } from '../ledger/state.ts';
+import { seatIndex } from './epoch.ts';
+import type { Leadership, Readiness, ReplicaState } from './state.ts';
+
+/** Times in an epoch that a seat says it: gossip loses messages, and nodes start anew. */
+const sayCount = 8;
+
+/** Of the epoch after that of a final block; null where there are no epochs. */
+export function readinessAt(final: ChainState, before: Readiness | null): Readiness | null {
+  const epoch = final.header.epoch + 1;
+  if (before?.epoch === epoch) return before;
+  const cursor = new StateCursor(final.map);
+  const next = cursor.epoch()?.next;
+  return next ? { epoch, seats: cursor.seats(next)!, heard: new Map(), sayAt: 0 } : null;
+}
+
+/** Keeps the highest version of each seat. Its signature has been judged. */
+export function hearReady({ readiness }: ReplicaState, ready: Ready): void {
+  if (readiness?.epoch !== ready.epoch) return;
+  if (ready.version > (readiness.heard.get(ready.seat)?.version ?? 0))
+    readiness.heard.set(ready.seat, ready);
+}
+
+/** @see spec/protocol/four.md F40 */
+export function sayReady(state: ReplicaState): void {
+  const { readiness, readyFor: version, now } = state;
+  const { keys, ledger, repeatMs } = state.rules;
+  if (readiness === null || version === null || now < readiness.sayAt) return;
+  const { epoch, seats } = readiness;
+  readiness.sayAt = now + Math.max(repeatMs, Math.floor(ledger.genesis.epochMs! / sayCount));
+  const seat = seatIndex(seats, keys);
+  if (seat === null || !isUpgrade(ledger.version, version)) return;
+  mark('F40');
+  const signature = keys!.sign(readyMessage(ledger.network, { epoch, version }));
+  const ready = { epoch, version, seat, signature };
+  hearReady(state, ready);
+  state.effects.push({ kind: 'publish', topic: 'rules', bytes: readyCodec.encode(ready) });
+}
+
+/**
+ * The certificate that a leader puts first. After f + 1 views without a block, the epoch begins by the
+ * old rules: some seats have signed for software that they do not run.
+ * @see spec/protocol/four.md F42
+ */
+export function offeredSwitch(
+  { readiness, rules: { ledger }, finalRef }: ReplicaState,
+  { view, parent }: Leadership,
+): readonly ItemOf<'switch'>[] {
+  const isFirst = readiness?.epoch === ledger.epoch && parent.id === finalRef.id;
+  if (!isFirst || view - parent.view > faultyMax(ledger.seats.length) + 1) return [];
+  const heard = [...readiness.heard.values()].sort((a, b) => a.seat - b.seat);
+  const needed = readyQuorum(ledger.seats.length);
+  for (const version of new Set(heard.map((ready) => ready.version))) {
+    const signers = heard.filter((ready) => ready.version === version).slice(0, needed);
+    if (signers.length < needed || !isUpgrade(ledger.version, version)) continue;
+    mark('F42');
+    return [{ kind: 'switch', version, signers }];
+  }
+  return [];
+}
