@@ -77,6 +77,8 @@ export const statusSchema = z
     protocol: z.literal('anwansi/1'),
     software: z.string(),
     network: digestText,
+    /** Version of the rules of the last final block. Older nodes lack it: theirs is the genesis's. */
+    rules: z.number().int().optional(),
     seats: z.number().int(),
     /** The seat of this node; null for an observer. */
     seat: z.number().int().nullable(),
@@ -316,6 +318,8 @@ export const headerSchema = z
     historyRoot: digestText,
     stateRoot: digestText,
     seatSetHash: digestText,
+    /** Of the rules; a header without it has the version of the genesis. */
+    version: z.number().int().optional(),
   })
   .openapi('Header');
 export type HeaderView = z.infer<typeof headerSchema>;

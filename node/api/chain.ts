@@ -203,6 +203,7 @@ export function headerView(header: Header): HeaderView {
     historyRoot: hex(header.historyRoot),
     stateRoot: hex(header.stateRoot),
     seatSetHash: hex(header.seatSetHash),
+    ...(header.version === undefined ? {} : { version: header.version }),
   };
 }
 

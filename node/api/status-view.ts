@@ -57,6 +57,7 @@ export function statusOf(
     protocol: 'anwansi/1',
     software,
     network: hex(rules.network),
+    rules: rules.version,
     seats: rules.seats.length,
     seat,
     final: { height, hash: hex(hash), time: new Date(timeMs).toISOString(), timeMs },

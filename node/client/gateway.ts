@@ -13,7 +13,7 @@ import { leastFee } from '../../protocol/ledger/pricing.ts';
 import { stateKeys } from '../../protocol/ledger/state.ts';
 import type { Cid } from '../../protocol/merkle/cid.ts';
 import type { LanePhase } from '../../protocol/replica/job-progress.ts';
-import type { JobView } from '../api-schema/schemas.ts';
+import type { JobView, Status } from '../api-schema/schemas.ts';
 import type { StoreFailureView } from '../api-schema/store-views.ts';
 import type { Files, StoredPlace } from '../ports.ts';
 import { ApiError, ClientError } from '../program/error.ts';
@@ -75,6 +75,8 @@ export type Anchor = {
 export type Gateway = {
   readonly genesis: Genesis;
   readonly network: Uint8Array;
+  /** The version of its rules at the latest anchor, or when this was opened. It never falls. */
+  readonly rules: number;
   /** How many seats it had when this was opened. */
   readonly seats: number;
   readonly anchor: (signal: AbortSignal) => Promise<Anchor>;
@@ -114,6 +116,11 @@ export type Gateway = {
   readonly receipt: (job: Uint8Array, signal: AbortSignal) => Promise<Uint8Array>;
 };
 
+/** The version of the rules that a network has now. Older nodes know of no change. */
+export function rulesOf(status: Pick<Status, 'rules'>, genesis: Pick<Genesis, 'version'>): number {
+  return status.rules ?? genesis.version;
+}
+
 /** Blobs under way at the same time: enough to hide the way there and back, few to hold. */
 const putsAtOnce = 6;
 
@@ -148,12 +155,18 @@ export async function remoteGateway(
       found: hex(network),
     });
   const placed = new Set<string>();
+  let rules = rulesOf(status, genesis);
   return {
     genesis,
     network,
+    get rules() {
+      return rules;
+    },
     seats: status.seats,
     anchor: async (signal) => {
-      const { final, openJobs, backlogMs } = await client.status({ signal });
+      const now = await client.status({ signal });
+      const { final, openJobs, backlogMs } = now;
+      rules = Math.max(rules, rulesOf(now, genesis));
       const { height, hash, timeMs } = final;
       const fee = leastFee({ genesis }, openJobs);
       return { height, hash: unhex(hash)!, timeMs, leastFee: fee, backlogMs };

@@ -225,10 +225,10 @@ const backlogMsMax = 5_000;
 export function underLoad(
   job: Job,
   { backlogMs = 0 }: Pick<Anchor, 'backlogMs'>,
-  { genesis, seats }: Pick<Gateway, 'genesis' | 'seats'>,
+  { rules, seats }: Pick<Gateway, 'rules' | 'seats'>,
 ): Job {
   // The wide windows of version 1 allow for it.
-  if (backlogMs <= 0 || !featuresOf(genesis.version).shortWindows) return job;
+  if (backlogMs <= 0 || !featuresOf(rules).shortWindows) return job;
   const itemsOfLane = Math.ceil(job.input.items / planOf(job, seats, 0).lanes);
   const least = Math.floor(Math.min(backlogMs, backlogMsMax) / itemsOfLane);
   return { ...job, slowItemMs: Math.max(job.slowItemMs, least) };
@@ -240,9 +240,9 @@ export function underLoad(
  */
 export function usualSpare(
   { tier, lossExponent, adversary }: Pick<JobOptions, 'tier' | 'lossExponent' | 'adversary'>,
-  { genesis, seats }: { readonly genesis: { readonly version: number }; readonly seats: number },
+  { rules, seats }: Pick<Gateway, 'rules' | 'seats'>,
 ): number {
-  if (!featuresOf(genesis.version).tiers || tier === 'none') return 0;
+  if (!featuresOf(rules).tiers || tier === 'none') return 0;
   const adversarial = tolerableSeats(seats, adversaryDenominator(adversary));
   return planFor({ seats, adversarial, lossExponent, skippedViews: 0 }).certain ? 0 : 1;
 }
@@ -251,8 +251,8 @@ export function usualSpare(
 const fetcherCountMax = 8;
 
 /** Seats that share the line of the submitter's node. The wide windows of version 1 allow for them. */
-function fetcherCount({ genesis, seats }: Gateway): number {
-  return featuresOf(genesis.version).shortWindows ? Math.min(seats, fetcherCountMax) : 1;
+function fetcherCount({ rules, seats }: Gateway): number {
+  return featuresOf(rules).shortWindows ? Math.min(seats, fetcherCountMax) : 1;
 }
 
 export function freshNonce(): bigint {

@@ -45,6 +45,7 @@ import {
 } from '../program/machine.ts';
 import { openAnswers, type ReceivedEntry } from './answers.ts';
 import { type AskedAnswer, askMachine } from './ask.ts';
+import { rulesOf } from './gateway.ts';
 import { freshNonce } from './job.ts';
 import { type ListenOptions, listenTo, nextMessage } from './listen.ts';
 import { isRefusal, openOutbox, sharing } from './outbox.ts';
@@ -149,12 +150,10 @@ export async function openAccount(
   request: Omit<TransactionRequest, 'actions'>,
 ): Promise<MachineAccount> {
   const { node, signal = new AbortController().signal, patience } = request;
-  const genesis = await node.genesis({ signal });
-  if (!featuresOf(genesis.version).machines)
-    throw new MachineError(
-      'MACHINES_UNSUPPORTED',
-      `the network has rules of version ${genesis.version}`,
-    );
+  const [genesis, status] = await Promise.all([node.genesis({ signal }), node.status({ signal })]);
+  const rules = rulesOf(status, genesis);
+  if (!featuresOf(rules).machines)
+    throw new MachineError('MACHINES_UNSUPPORTED', `the network has rules of version ${rules}`);
   const address = (request.keys ?? devAccount(0)).publicKey;
   const price = machinePrice({ genesis });
   const inbox = { node, address, patience: { ...patience, signal } };

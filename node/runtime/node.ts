@@ -37,6 +37,7 @@ import { seatIndex } from '../../protocol/replica/epoch.ts';
 import { pooledJobCountMax } from '../../protocol/replica/mempool.ts';
 import type { Stepped } from '../../protocol/replica/replica.ts';
 import { judgeRules, readGossip } from '../../protocol/replica/validate-gossip.ts';
+import { featuresOf, versionAt } from '../../protocol/versions.ts';
 import { answerBlob } from '../network/blob-fetch.ts';
 import { judging } from '../network/gossip.ts';
 import type { StoreChange, Topic } from '../ports.ts';
@@ -131,8 +132,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   const open = openJobs(final);
   await parts.journals.remove((job) => !open.has(job));
   await parts.outputs.prune();
-  const hasMachines = rules.features.machines;
-  if (hasMachines) await parts.machines.restore(store, final);
+  if (hasMachines(parts, final)) await parts.machines.restore(store, final);
   await blobs.trim();
   const certified = kept.finalCertificate?.block ?? null;
   if (kept.final !== null && certified !== null && sameBytes(certified, kept.final.hash))
@@ -166,7 +166,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
         const lost = effect.ended.filter(({ record }) => record.state !== 'settled');
         track(parts.outputs.prune(lost.map(({ id }) => hex(id))));
       }
-      if (hasMachines) {
+      if (hasMachines(parts, final)) {
         parts.machines.follow(final);
         parts.programs.fetchMissing();
       }
@@ -222,6 +222,11 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   });
 }
 
+/** A network without machines gains them if it changes its rules. */
+function hasMachines({ rules }: Parts, { header }: ChainState): boolean {
+  return featuresOf(versionAt(header, rules.genesis)).machines;
+}
+
 /** Boots the replica. @throws StorageError STORE_CORRUPT where nothing may be signed on the disk */
 function bootKept({ options, rules: ledger }: Parts, kept: Kept): Stepped {
   const { seat, keys } = options;
@@ -249,7 +254,7 @@ function derive(
     ...orderedChanges(blocks),
     ...jobLogChanges(blocks),
     ...endedChanges(ended),
-    ...(rules.features.machines ? parts.machines.changes(before, chain) : []),
+    ...(hasMachines(parts, chain) ? parts.machines.changes(before, chain) : []),
   ];
   const stretch = { before, ended, chain };
   try {

@@ -146,8 +146,7 @@ type JobAnswers = Pick<
   'submit' | 'cancel' | 'submission' | 'signedJob' | 'endedRecord' | 'jobs'
 >;
 
-function jobAnswers({ rules, store, pending, pins }: Parts, driver: Driver): JobAnswers {
-  const { genesis } = rules;
+function jobAnswers({ store, pending, pins }: Parts, driver: Driver): JobAnswers {
   const isOrdered = (id: Uint8Array): boolean =>
     new StateCursor(driver.state().final.map).job(id) !== null;
   /** Jobs that are being written down: each has its place among those that wait. */
@@ -176,9 +175,8 @@ function jobAnswers({ rules, store, pending, pins }: Parts, driver: Driver): Job
   };
   return {
     submit: async (signed, jobName = null, places = null) => {
-      const seats = driver.state().rules.ledger.seats.length;
-      const { version } = genesis;
-      const verdict = admitJob(signed, { network: rules.network, seats, suite, version });
+      const { network, seats, version } = driver.state().rules.ledger;
+      const verdict = admitJob(signed, { network, seats: seats.length, suite, version });
       if (verdict.verdict !== 'accept') return verdict;
       const id = jobId(signed.job);
       const name = hex(id);

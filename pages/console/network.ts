@@ -68,7 +68,7 @@ async function follow(
   let height = -1;
   let looks = 0;
   let hasEpochs = true;
-  let isDev: boolean | null = null;
+  let rules: number | null = null;
   for (;;) {
     await visible();
     const { promise: woken, resolve } = Promise.withResolvers<void>();
@@ -76,10 +76,10 @@ async function follow(
     try {
       const status = await node.status();
       tell({ kind: 'status', status });
-      if (isDev === null) {
+      if (rules === null || (status.rules ?? rules) !== rules) {
         const genesis = await node.genesis();
-        isDev = isDevGenesis(genesis);
-        tell({ kind: 'network', isDev, rules: genesis.version });
+        rules = status.rules ?? genesis.version;
+        tell({ kind: 'network', isDev: isDevGenesis(genesis), rules });
       }
       let hasNews = looks % quietLooks === 0;
       if (status.final.height !== height) {

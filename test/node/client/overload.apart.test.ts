@@ -77,7 +77,7 @@ test.each([
   const nonces = new Set<bigint>();
   const late = new ApiError({ ...problem, code: 'JOB_NOT_INCLUDED_IN_TIME', status: 422 }, '');
   const gateway = {
-    ...{ genesis: genesisOf(2), network: hash, seats: 4 },
+    ...{ genesis: genesisOf(2), rules: 2, network: hash, seats: 4 },
     anchor: async () => ({ height: 0, hash, timeMs: 0, leastFee: 0n }),
     submit: async ({ job }: typeof signed) => {
       vi.advanceTimersByTime(ms);
@@ -150,7 +150,7 @@ test.each([
   'with a backlog of %s ms, %i items under rules %i declare %i ms',
   (backlogMs, items, version, ms) => {
     const job = { ...signed.job, input: { kind: 'generated', items }, subtasks: items } as const;
-    const network = { genesis: genesisOf(version), seats: 4 };
+    const network = { rules: version, seats: 4 };
     expect(underLoad(job, { backlogMs }, network)).toEqual({ ...job, slowItemMs: ms });
   },
 );
