@@ -25,6 +25,7 @@ import {
 } from './cli/commands/job.ts';
 import { machineCommands } from './cli/commands/machine.ts';
 import { nodeDoctor, nodeDuties, nodeInit, nodePeers, nodeStatus } from './cli/commands/node.ts';
+import { nodeRules } from './cli/commands/node-rules.ts';
 import {
   nodeEntrust,
   nodeJoin,
@@ -95,6 +96,7 @@ const commands = [
   nodeLeave,
   nodeRekey,
   nodeEntrust,
+  nodeRules,
   ...fleetCommands,
 ];
 

@@ -64,6 +64,11 @@ export const rulesVersions: readonly number[] = reachable;
 export const usualRules = 2;
 export const machineRules = 3;
 
+/** The highest version that this program knows. */
+export function latestRules(): number {
+  return reachable.at(-1)!;
+}
+
 /** Whether this program knows the rules of a version. */
 export function isKnownVersion(version: number): boolean {
   return reachable.includes(version);

@@ -131,6 +131,22 @@ export const epochSeatSchema = z
   .openapi('EpochSeat');
 export type EpochSeat = z.infer<typeof epochSeatSchema>;
 
+/** Who is ready to begin the next epoch with other rules, as far as this node has heard. */
+const readinessSchema = z.object({
+  /** The version of the last final block, and the highest that the node's software knows. */
+  version: z.number().int(),
+  latest: z.number().int(),
+  /** The epoch that could begin with them, its number of seats, and how many must be ready. */
+  epoch: z.number().int(),
+  seats: z.number().int(),
+  needed: z.number().int(),
+  /** The version that the operator of this node is ready for. */
+  own: z.number().int().nullable(),
+  /** The keys of the seats that are ready, by version; that with most of them first. */
+  ready: z.array(z.object({ version: z.number().int(), keys: z.array(digestText) })),
+});
+export type ReadinessView = z.infer<typeof readinessSchema>;
+
 export const epochSchema = z
   .object({
     number: z.number().int(),
@@ -144,6 +160,8 @@ export const epochSchema = z
     seats: z.array(epochSeatSchema),
     /** The key with which this node signs; null for one that only observes. */
     own: digestText.nullable(),
+    /** Missing where there are no epochs, and in older nodes. */
+    rules: readinessSchema.optional(),
     /** Height of the final block that this view is based on. */
     at: z.number().int(),
   })

@@ -1,4 +1,5 @@
 /** The epoch as the API shows it: its seats, who comes and goes, and when. */
+
 import { type Hex, hex, sameBytes } from '../../protocol/brand.ts';
 import { faultyMax } from '../../protocol/consensus/seats.ts';
 import {
@@ -11,6 +12,7 @@ import { changeMembers } from '../../protocol/ledger/epochs/members.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { BondView, EpochSeat, EpochView } from '../api-schema/schemas.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
+import { readinessOf } from './readiness-view.ts';
 
 /** Epochs that are foreseen at most; each lets at least one of the seats that wait join. */
 const foreseenCountMax = 72;
@@ -43,7 +45,7 @@ export function epochOf(node: AnwansiNode): EpochView {
   const turn = (ahead: number) => turnOf(number + ahead, epoch, epochMs);
   const seats = seatViews([holders, ...later], left, turn);
   const ends = new Date(endMs).toISOString();
-  return { number, ends, stake: stakeOf(holders), seats, ...common };
+  return { number, ends, stake: stakeOf(holders), seats, rules: readinessOf(node), ...common };
 }
 
 /** About when a later epoch begins. */

@@ -1,4 +1,5 @@
 /** The health of a node as the API shows it: what is final, whether it keeps up, and why not. */
+
 import { assert } from '../../protocol/assert.ts';
 import { hex } from '../../protocol/brand.ts';
 import { leaderOf, quorum } from '../../protocol/consensus/seats.ts';
@@ -15,6 +16,7 @@ import { codeEntry } from '../codes.ts';
 import { type ClockComparison, clockWord } from '../runtime/clocks.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { awaitedQuorum, spanText } from '../text.ts';
+import { rulesAheadText } from './readiness-view.ts';
 
 /**
  * How many views a certified block may be ahead of the final one while its body is being fetched.
@@ -69,7 +71,7 @@ export function statusOf(
     heard: [...hearing.heard],
     quorum: hearing.needed,
     clock,
-    warnings: [keyWarning(node, now)].filter((one) => one !== null),
+    warnings: [keyWarning(node, now), rulesWarning(node)].filter((one) => one !== null),
     openJobs: new StateCursor(map).open().length,
     startedAt: new Date(startedAt).toISOString(),
   };
@@ -167,6 +169,12 @@ export function keyWarning(node: AnwansiNode, now: number): Reason | null {
   const vote = node.unknownVote();
   if (vote === null || now - vote.atMs > unknownVoteMs) return null;
   return reasonOf('KEY_SIGNS_ELSEWHERE');
+}
+
+/** That the network may soon have rules which this software lacks; null if nothing says so. */
+export function rulesWarning(node: AnwansiNode): Reason | null {
+  const text = rulesAheadText(node);
+  return text === null ? null : { ...reasonOf('NETWORK_RULES_AHEAD'), meaning: `${text}.` };
 }
 
 // Text about wrong clocks.

@@ -1,4 +1,5 @@
 /** Runs development networks: all validators in this process, or each in a process of its own. */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
@@ -20,7 +21,7 @@ import {
   isDevGenesis,
   parseTrust,
 } from '../../protocol/receipt/trust.ts';
-import { usualRules } from '../../protocol/versions.ts';
+import { latestRules, usualRules } from '../../protocol/versions.ts';
 import { abortable } from '../async.ts';
 import { peerIdOf } from '../network/peers.ts';
 import { devPeerSeed, type Embedded, seatDirectory, startEmbedded } from '../runtime/embedded.ts';
@@ -37,6 +38,7 @@ import {
 import { readGenesis } from './genesis.ts';
 import { lockKey } from './key-lock.ts';
 import { failureLines, type Log } from './log.ts';
+import { checkUpgrade, followReadiness, writeReady } from './readiness.ts';
 import { servers } from './servers.ts';
 import { nothingOpened, stopMsMax } from './start.ts';
 
@@ -73,8 +75,10 @@ export async function startDevTogether(layout: DevLayout, log: Log): Promise<Dev
     opened.add('the network', () => network.stop());
     const { promise: failed, reject } = Promise.withResolvers<never>();
     failed.catch(() => undefined);
-    for (const [seat, node] of network.nodes.entries())
+    for (const [seat, node] of network.nodes.entries()) {
       node.watch(failureLines({ log, node, ended: reject }, { seat }));
+      opened.add('the readiness for other rules', followReadiness(node, seats[seat]!.paths, log));
+    }
     const first = seats[0]!;
     const config = configSchema.parse({
       network: {},
@@ -298,6 +302,16 @@ export async function layDevNetwork(wish: DevOptions): Promise<DevLayout> {
   const stores = given.map((store) => ({ submitters, ...store }));
   for (const one of seats) await writeSeat(one, seats, stores);
   return { root, genesis, genesisFile, trustFile, seats, stores };
+}
+
+/**
+ * Makes all seats ready for the latest rules, unless the network began with them.
+ * @throws OperatorError `NETWORK_RULES_FIXED`, `NETWORK_RULES_UNSUPPORTED`
+ */
+export async function upgradeDevNetwork({ genesis, seats }: DevLayout): Promise<void> {
+  if (genesis.version === latestRules()) return;
+  checkUpgrade(genesis, latestRules());
+  for (const { paths } of seats) await writeReady(paths, latestRules());
 }
 
 /** Other settings in the file are passed over, so that it may be the config.toml of a node. */

@@ -15,6 +15,8 @@ export type OperatorErrorDetail = Readonly<
   | { code: 'KEY_LOCKED'; processId: number | null; directory: string | null }
   | { code: 'KEY_NOT_SEATED'; publicKey: string; network: string }
   | { code: 'SEAT_OFFER_UNUSABLE'; file: string; reason: string }
+  | { code: 'NETWORK_RULES_FIXED'; version: number }
+  | { code: 'NETWORK_RULES_UNSUPPORTED'; from: number; to: number; possible: readonly number[] }
   | { code: 'VALIDATOR_FILE_MALFORMED'; file: string; reason: string }
   | { code: 'VALIDATOR_POSSESSION'; name: string }
   | { code: 'VALIDATOR_DUPLICATE'; name: string; other: string }
@@ -78,6 +80,14 @@ function describe(detail: OperatorErrorDetail): string {
       return `the key ${detail.publicKey} holds no seat in network ${detail.network}`;
     case 'SEAT_OFFER_UNUSABLE':
       return `${detail.file} is no offer that can be taken: ${detail.reason}`;
+    case 'NETWORK_RULES_FIXED':
+      return `this network has no epochs, so it keeps its rules of version ${detail.version}`;
+    case 'NETWORK_RULES_UNSUPPORTED': {
+      const { from, to, possible } = detail;
+      if (possible.length === 0)
+        return `this software has no rules to which a running network of rules ${from} can change`;
+      return `with this software a network of rules ${from} can change to rules ${possible.join(' or ')}, not to ${to}`;
+    }
     default:
       return describeNetwork(detail);
   }

@@ -44,6 +44,16 @@ export function writeSecretOnce(path: string, content: string): Promise<boolean>
   return place(path, content, secretMode, linkOnce);
 }
 
+/** Removes a file durably, if it exists. @throws OperatorError */
+export async function removeWhole(path: string): Promise<void> {
+  try {
+    await rm(path, { force: true });
+    await flushFolder(dirname(path));
+  } catch (cause) {
+    throw unusable(path, cause);
+  }
+}
+
 /** A link never replaces an existing file, and makes the complete file visible at once. */
 async function linkOnce(draft: string, target: string): Promise<boolean> {
   try {
@@ -144,6 +154,8 @@ export type OperatorPaths = {
   readonly genesis: string;
   /** The trust file for auditors of this network. */
   readonly trust: string;
+  /** The version of the rules that the operator is ready for. */
+  readonly ready: string;
   /** Files for sandboxed children, one folder for each process. */
   readonly scratch: string;
   readonly pid: string;
@@ -172,6 +184,7 @@ export async function operatorPaths(directory: string | null): Promise<OperatorP
     validator: join(data, 'validator.json'),
     genesis: join(data, 'genesis.cbor'),
     trust: join(data, 'trust.json'),
+    ready: join(data, 'ready-rules'),
     scratch: join(data, 'scratch'),
     pid: join(state, 'pid'),
     apiToken: join(state, 'api-token'),

@@ -1,6 +1,17 @@
 /** The health checks of a running node: disk, clock, peers, quorum. */
+
 import { statfs } from 'node:fs/promises';
-import { clockOf, clockRemedy, hearingOf, isBehindChain, keyWarning } from '../api/status-view.ts';
+import { epochOf } from '../api/epoch-view.ts';
+import { readinessOf } from '../api/readiness-view.ts';
+import {
+  clockOf,
+  clockRemedy,
+  hearingOf,
+  isBehindChain,
+  keyWarning,
+  rulesWarning,
+} from '../api/status-view.ts';
+import { readinessTexts } from '../api-schema/readiness-text.ts';
 import type { Finding, Peer } from '../api-schema/schemas.ts';
 import { codeEntry } from '../codes.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
@@ -26,6 +37,7 @@ export async function findingsOf(parts: FindingParts): Promise<readonly Finding[
     ...stoppedFinding(parts),
     await diskFinding(parts),
     ...keyFinding(parts),
+    ...rulesFinding(parts),
     ...storeFinding(parts),
     clockFinding(parts),
     peersFinding(parts),
@@ -84,6 +96,31 @@ function keyFinding({ node }: FindingParts): readonly Finding[] {
       cause: warning.meaning,
       consequence: 'Two processes with one key could sign two different votes, which is punished.',
       remedy: warning.remedy,
+    },
+  ];
+}
+
+/** Who is ready for other rules, and whether this node is; nothing while nobody is. */
+function rulesFinding({ node }: FindingParts): readonly Finding[] {
+  const view = readinessOf(node);
+  if (view === undefined || view.ready.length === 0) return [];
+  const name = 'rules';
+  const warning = rulesWarning(node);
+  if (warning !== null) {
+    const consequence = 'When the rules change, this node stops.';
+    return [
+      { name, state: 'warning', cause: warning.meaning, consequence, remedy: warning.remedy },
+    ];
+  }
+  const { version } = view.ready[0]!;
+  const isAwaited = node.seat !== null && view.own !== version;
+  return [
+    {
+      name,
+      state: 'ok',
+      cause: `${readinessTexts(epochOf(node)).join('. ')}.`,
+      consequence: 'This node follows when the rules change.',
+      remedy: isAwaited ? `To agree: anwansi node rules --ready ${version}` : 'Nothing to do.',
     },
   ];
 }

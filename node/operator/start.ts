@@ -17,9 +17,11 @@
  * start.
  *
  * - `log.ts` writes the log. `health-checks.ts` has the health checks.
+ * - `readiness.ts` tells the node when its operator is ready for other rules.
  * - `dev.ts` runs a development network: in this process, or with one process per seat.
  * - `files.ts` writes files that survive a power failure, and protects keys from other users.
  */
+
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { concatBytes, hex, sameBytes } from '../../protocol/brand.ts';
@@ -44,6 +46,7 @@ import type { SeatFleet } from './fleet-seat.ts';
 import { adoptGenesis, type GenesisFile, genesisOf } from './genesis.ts';
 import { lockKey } from './key-lock.ts';
 import { type Log, networkLines, noticeLines, report } from './log.ts';
+import { followReadiness } from './readiness.ts';
 import { keepTrustRenewed } from './trust-renewal.ts';
 
 /** Timeout for stopping a node, in milliseconds. */
@@ -161,6 +164,7 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
   const followed = report({ log, node, peers: connected, unreachable, ended: reject });
   opened.add('the log of the node', followed);
   opened.add('the renewal of the trust file', keepTrustRenewed(node, paths.trust, log));
+  opened.add('the readiness for other rules', followReadiness(node, paths, log));
 
   const servers: RunningServer[] = [];
   const parts = { node, network, executor, scratch, genesis, config, paths, log, fleet };

@@ -126,6 +126,8 @@ export type AnwansiNode = {
   readonly clocksAhead: () => ReadonlyMap<number, number>;
   /** The latest vote of the own seat that somebody else must have made; null if there is none. */
   readonly unknownVote: () => UnknownVote | null;
+  /** Says from now on that the own seat is ready for a version of the rules; null ends that. */
+  readonly readyFor: (version: number | null) => void;
   readonly watch: (listener: (event: NodeEvent) => void) => () => void;
   /** Stops announcing and taking part, writes what is left, closes what was opened. */
   readonly stop: () => Promise<void>;

@@ -23,6 +23,7 @@ import { mark, unreachable } from '../../protocol/assert.ts';
 import { type Hex, hex, sameBytes } from '../../protocol/brand.ts';
 import { LogError } from '../../protocol/consensus/error.ts';
 import type { Vote } from '../../protocol/consensus/message.ts';
+import { ProtocolError } from '../../protocol/errors.ts';
 import { jobId } from '../../protocol/job/job.ts';
 import { type ChainState, genesisChain } from '../../protocol/ledger/chain.ts';
 import { hasEpochs } from '../../protocol/ledger/epochs/epoch-change.ts';
@@ -37,7 +38,7 @@ import { seatIndex } from '../../protocol/replica/epoch.ts';
 import { pooledJobCountMax } from '../../protocol/replica/mempool.ts';
 import type { Stepped } from '../../protocol/replica/replica.ts';
 import { judgeRules, readGossip } from '../../protocol/replica/validate-gossip.ts';
-import { featuresOf, versionAt } from '../../protocol/versions.ts';
+import { featuresOf, latestRules, versionAt } from '../../protocol/versions.ts';
 import { answerBlob } from '../network/blob-fetch.ts';
 import { judging } from '../network/gossip.ts';
 import type { StoreChange, Topic } from '../ports.ts';
@@ -80,6 +81,14 @@ const paces = { repeatMs: 1_000, retryMs: 200, standstillMs: 3_000 };
 const againCountMax = 64;
 /** How far two machines' clocks may differ before a pending job is forgotten too early. */
 const clockDoubtMs = 24 * 3_600_000;
+
+/** A final block has rules that this software lacks, so nothing after it can be followed. */
+class UnknownRulesError extends ProtocolError<{ code: 'NETWORK_RULES_UNKNOWN'; version: number }> {
+  constructor(version: number) {
+    const message = `this network now has rules ${version}; this software knows 1 to ${latestRules()}`;
+    super({ code: 'NETWORK_RULES_UNKNOWN', version }, message);
+  }
+}
 
 /** Starts a node, where its store stopped. Everything that it opened is closed by `stop`. */
 export async function startNode(options: NodeOptions): Promise<AnwansiNode> {
@@ -149,6 +158,8 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
       perform(parts, duties, ask, effect);
       // Once our own certificate is sent, that of another seat need not be relayed.
       if (effect.kind === 'publish' && effect.topic === 'votes') judge.sent(effect.bytes);
+      if (effect.kind === 'notice' && effect.notice.kind === 'rules-unknown')
+        halt(new UnknownRulesError(effect.notice.version));
       if (effect.kind !== 'finalize') return;
       const { ledger, seat: own } = driver.state().rules;
       if (ledger.epoch !== epoch.epoch) renumber(parts, epoch.seats, ledger.seats, own);

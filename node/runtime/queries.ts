@@ -115,6 +115,7 @@ export function faceOf(parts: Parts, driver: Driver, stop: () => Promise<void>):
         ? { ...summary, seat, text: 'An observer has no seat and is never drawn.' }
         : summary;
     },
+    readyFor: (version) => void driver.take({ kind: 'ready', version }),
     watch: (listener) => {
       listeners.add(listener);
       return () => listeners.delete(listener);

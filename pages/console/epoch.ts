@@ -1,4 +1,5 @@
 /** Shows the epoch, and which seats come and go. */
+import { readinessTexts } from '../../node/api-schema/readiness-text.ts';
 import type { EpochSeat, EpochView } from '../../node/client/http.ts';
 import { spanText } from '../../node/text.ts';
 import { byId, element } from '../elements.ts';
@@ -7,7 +8,8 @@ import { say } from './overview.ts';
 /** Changes that are listed; the others are counted. */
 const changesShownMax = 8;
 
-export function showEpoch({ number, ends, seats }: EpochView): void {
+export function showEpoch(view: EpochView): void {
+  const { number, ends, seats, rules } = view;
   byId('epoch').hidden = ends === null;
   if (ends === null) return;
   const ms = Date.parse(ends) - Date.now();
@@ -15,6 +17,13 @@ export function showEpoch({ number, ends, seats }: EpochView): void {
   const changes = seats.flatMap(changesOf);
   const stay = changes.length === 0 ? ' The seats stay.' : '';
   say(byId('epoch-state'), `Epoch ${number} ends ${when}.${stay}`);
+  const lacks = rules?.ready.some(({ version }) => version > rules.latest);
+  const ready = [
+    ...(rules === undefined ? [] : [`The rules have version ${rules.version}`]),
+    ...readinessTexts(view),
+    ...(lacks ? ['This node lacks those rules, and stops if they come: upgrade it'] : []),
+  ];
+  say(byId('epoch-rules'), ready.map((text) => `${text}.`).join(' '));
   const more = changes.length - changesShownMax;
   const lines = more > 1 ? [...changes.slice(0, changesShownMax), `And ${more} more.`] : changes;
   const list = byId('epoch-changes');

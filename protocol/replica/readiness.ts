@@ -11,6 +11,8 @@ import type { Leadership, Readiness, ReplicaState } from './state.ts';
 
 /** Times in an epoch that a seat says it: gossip loses messages, and nodes start anew. */
 const sayCount = 8;
+/** Most milliseconds in between: a leader that has just started needs all of them, and operators watch. */
+const sayMsMax = 15_000;
 
 /** Of the epoch after that of a final block; null where there are no epochs. */
 export function readinessAt(final: ChainState, before: Readiness | null): Readiness | null {
@@ -34,7 +36,8 @@ export function sayReady(state: ReplicaState): void {
   const { keys, ledger, repeatMs } = state.rules;
   if (readiness === null || version === null || now < readiness.sayAt) return;
   const { epoch, seats } = readiness;
-  readiness.sayAt = now + Math.max(repeatMs, Math.floor(ledger.genesis.epochMs! / sayCount));
+  const pauseMs = Math.min(sayMsMax, Math.floor(ledger.genesis.epochMs! / sayCount));
+  readiness.sayAt = now + Math.max(repeatMs, pauseMs);
   const seat = seatIndex(seats, keys);
   if (seat === null || !isUpgrade(ledger.version, version)) return;
   mark('F40');

@@ -30,7 +30,7 @@ import type { Seat } from '../ledger/genesis.ts';
 import { type Header, type Proposal, proposalCodec, proposalMessage } from '../ledger/header.ts';
 import { itemFault, unlessFault } from '../ledger/item-fault.ts';
 import { inlineValueBytesMax } from '../params.ts';
-import { rulesVersions } from '../versions.ts';
+import { latestRules } from '../versions.ts';
 import type { Topic } from './input.ts';
 import type { Readiness, ReplicaState } from './state.ts';
 import { type Ballot, ballotCodec, pushedBlockCodec } from './wire.ts';
@@ -119,7 +119,7 @@ export function judgeGossip(topic: Topic, bytes: Uint8Array, rules: GossipRules)
 /** Whoever passes on what later rules allow may know of a switch. @see spec/protocol/four.md F44 */
 function judgeLeniently(topic: Topic, bytes: Uint8Array, rules: GossipRules): Verdict {
   const verdict = judgeMessage(topic, bytes, rules);
-  const latest = rulesVersions.at(-1)!;
+  const latest = latestRules();
   if (verdict.verdict !== 'reject' || !hasEpochs(rules) || !isUpgrade(rules.version, latest))
     return verdict;
   if (judgeMessage(topic, bytes, inVersion(rules, latest)).verdict === 'reject') return verdict;

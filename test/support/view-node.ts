@@ -56,6 +56,7 @@ export function viewNode(wish: NodeWish): AnwansiNode {
     blobs: {} as AnwansiNode['blobs'],
     outputs: { value: async () => null, areKept: async () => true },
     seat,
+    readyFor: notForViews,
     failure: () => wish.failure ?? null,
     machines: createMachineIndex(() => undefined),
     startedAt: wish.startedAt ?? rules.genesis.timeMs,

@@ -5,7 +5,7 @@ import { hex, utf8 } from '../../../protocol/brand.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { hasEpochs } from '../../../protocol/ledger/epochs/epoch-change.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
-import { featuresOf, usualRules } from '../../../protocol/versions.ts';
+import { featuresOf, latestRules, usualRules } from '../../../protocol/versions.ts';
 import { fired } from '../../async.ts';
 import type { DevLayout } from '../../operator/dev.ts';
 import { shellWord } from '../../text.ts';
@@ -52,7 +52,11 @@ export const dev = defineCommand({
       describe:
         'Version of the rules; 3 has machines. Default: 2, or that of the existing network.',
       min: 1,
-      max: 3,
+      max: latestRules(),
+    },
+    upgrade: {
+      kind: 'flag',
+      describe: 'Change the network in --data-dir to the latest rules, when its next epoch begins.',
     },
     epoch: {
       kind: 'text',
@@ -86,12 +90,13 @@ export const dev = defineCommand({
   stopMsMax,
   run: async (context, values) => {
     const { output, signal, onExit } = context;
-    const [{ layDevNetwork }, { startDevProcesses, startDevTogether }, { openLog }] =
-      await Promise.all([
-        import('../../operator/dev.ts'),
-        import('../../operator/dev.ts'),
-        import('../../operator/log.ts'),
-      ]);
+    if (values.upgrade && values.dataDir === undefined)
+      throw usageError(
+        '--upgrade needs --data-dir',
+        'Name the folder of the network, or start a new one with --rules N.',
+      );
+    const [{ layDevNetwork, startDevProcesses, startDevTogether, upgradeDevNetwork }, { openLog }] =
+      await Promise.all([import('../../operator/dev.ts'), import('../../operator/log.ts')]);
     const root = values.dataDir ?? scratchFolder(context);
     const nonce = values.seed === undefined ? randomBytes(32) : sha256(utf8(values.seed));
     if (values.epoch !== undefined && !featuresOf(values.rules ?? usualRules).epochs)
@@ -108,9 +113,15 @@ export const dev = defineCommand({
     const { version } = layout.genesis;
     if (values.rules !== undefined && values.rules !== version)
       throw usageError(
-        `the network in ${root} has rules of version ${version}, and keeps them`,
-        'Omit --rules to continue it, or choose another folder with --data-dir.',
+        `the network in ${root} began with rules of version ${version}`,
+        'Omit --rules to continue it, and add --upgrade for later rules; or choose another folder with --data-dir.',
       );
+    if (values.upgrade) {
+      await upgradeDevNetwork(layout);
+      output.note(
+        `the network gets rules ${latestRules()} with its next epoch, unless it has them: see \`anwansi node rules\``,
+      );
+    }
     output.note(
       `starting ${layout.seats.length} validators with public keys, for development only` +
         (values.dataDir === undefined ? '; deleted at the end (--data-dir keeps the data)' : ''),

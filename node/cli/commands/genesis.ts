@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { basename } from 'node:path';
 import { hex } from '../../../protocol/brand.ts';
 import { contractNames, genesisCodec, networkId } from '../../../protocol/ledger/genesis.ts';
-import { featuresOf, usualRules } from '../../../protocol/versions.ts';
+import { featuresOf, latestRules, usualRules } from '../../../protocol/versions.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { checkAbsent, checkTarget, parseEpoch, writeNew, writeTarget } from '../frame/options.ts';
@@ -50,7 +50,7 @@ export const genesisNew = defineCommand({
       placeholder: 'N',
       describe: 'Version of the rules (default: 2; with --contracts none and no --account, 1).',
       min: 1,
-      max: 3,
+      max: latestRules(),
     },
     leastFee: {
       kind: 'text',

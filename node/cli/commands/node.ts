@@ -109,6 +109,7 @@ function statusLines(status: Status, url: string): readonly string[] {
   return [
     `node      ${url}, ${plainText(status.software, 60)}`,
     `network   ${status.network}`,
+    ...(status.rules === undefined ? [] : [`rules     ${status.rules}`]),
     `sync      ${sync}${reason === null ? '' : `: ${plainText(reason.meaning, 160)}`}`,
     ...(reason === null ? [] : [`          ${plainText(reason.remedy, 160)}`]),
     `final     height ${final.height}, ${agoText(final.timeMs)}, ${final.hash}`,

@@ -1,5 +1,6 @@
 /** Says when seats come and go: in `node status`, and after what their owners ask for. */
 
+import { readinessTexts } from '../../api-schema/readiness-text.ts';
 import type { BondView } from '../../api-schema/schemas.ts';
 import type { EpochSeat, EpochView } from '../../client/http.ts';
 import { spanText } from '../../text.ts';
@@ -62,6 +63,7 @@ export function epochLines(view: EpochView): readonly string[] {
   ]);
   return [
     `epoch     ${number}, the next one begins ${end}`,
+    ...readinessTexts(view).map((line) => `ready     ${line}`),
     `this node ${text}`,
     `stake     the cheapest ${stake.seats} seats, one more than may be faulty, have ${tokens}`,
     '',

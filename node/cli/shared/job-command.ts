@@ -9,7 +9,7 @@ import {
 } from '../../../protocol/job/job.ts';
 import { spareCountMax } from '../../../protocol/params.ts';
 import { defaultAdversary } from '../../../protocol/sampling/plan.ts';
-import { featuresOf, usualRules } from '../../../protocol/versions.ts';
+import { featuresOf, latestRules, usualRules } from '../../../protocol/versions.ts';
 import type { Client } from '../../client/http.ts';
 import type { JobOptions } from '../../client/job.ts';
 import { jobNameMax } from '../../ports.ts';
@@ -144,7 +144,7 @@ export const jobOptions = {
     placeholder: 'N',
     describe: 'Version of the rules of an embedded network. Default: 2.',
     min: 1,
-    max: 3,
+    max: latestRules(),
   },
   api: {
     kind: 'text',

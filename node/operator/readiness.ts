@@ -1,0 +1,93 @@
+/**
+ * The operator's word that a validator is ready for other rules: a file in its data directory.
+ *
+ * A file needs no running node, survives a restart, and can be written only by who owns the node.
+ */
+import { hasEpochs } from '../../protocol/ledger/epochs/epoch-change.ts';
+import { isUpgrade } from '../../protocol/ledger/epochs/switch.ts';
+import type { Genesis } from '../../protocol/ledger/genesis.ts';
+import { rulesVersions } from '../../protocol/versions.ts';
+import { rulesWarning } from '../api/status-view.ts';
+import type { AnwansiNode } from '../runtime/node-interface.ts';
+import { savedText } from '../saved-text.ts';
+import { OperatorError } from './error.ts';
+import { type OperatorPaths, readBounded, removeWhole, writeWhole } from './files.ts';
+import type { Log } from './log.ts';
+
+/** Milliseconds between two looks at the file. */
+const lookMs = 500;
+const fileBytesMax = 64;
+
+/** @throws OperatorError unless this software can take the network of a genesis to a version */
+export function checkUpgrade(genesis: Genesis, to: number): void {
+  const { version: from } = genesis;
+  if (!hasEpochs({ genesis }))
+    throw new OperatorError({ code: 'NETWORK_RULES_FIXED', version: from });
+  const possible = rulesVersions.filter((version) => isUpgrade(from, version));
+  if (!possible.includes(to))
+    throw new OperatorError({ code: 'NETWORK_RULES_UNSUPPORTED', from, to, possible });
+}
+
+/** @throws OperatorError */
+export function writeReady({ ready }: OperatorPaths, version: number | null): Promise<void> {
+  return version === null ? removeWhole(ready) : writeWhole(ready, `${version}\n`);
+}
+
+/** Null if the operator has named no version. @throws OperatorError */
+export async function readReady({ ready: file }: OperatorPaths): Promise<number | null> {
+  const bytes = await readBounded(file, fileBytesMax);
+  if (bytes === null) return null;
+  const text = bytes === 'too-long' ? '' : (savedText(bytes) ?? '').trim();
+  if (/^[1-9]\d{0,2}$/.test(text)) return Number(text);
+  const reason =
+    'it has no version; write it anew with `anwansi node rules --ready N`, or `--ready none`';
+  throw new OperatorError({ code: 'CONFIG_UNREADABLE', file, reason });
+}
+
+/** Tells a node what the file says, and logs what happens to the rules. Returns a function that stops this. */
+export function followReadiness(node: AnwansiNode, paths: OperatorPaths, log: Log): () => void {
+  if (!hasEpochs(node.rules)) return () => undefined;
+  const module = 'rules';
+  let [told, version]: [number | null, number] = [null, node.rules.version];
+  let [fault, warning]: (string | undefined)[] = [];
+  let timer: NodeJS.Timeout | undefined;
+  let isStopped = false;
+  const read = async (): Promise<number | null> => {
+    try {
+      const ready = await readReady(paths);
+      // As after going back to an earlier release. The replica would not sign it either.
+      if (ready !== null && ready > version) checkUpgrade(node.rules.genesis, ready);
+      fault = undefined;
+      return ready;
+    } catch (reason) {
+      if (fault !== String(reason)) log.warn({ module, reason }, 'not ready for other rules');
+      fault = String(reason);
+      return null;
+    }
+  };
+  const look = async (): Promise<void> => {
+    const ready = await read();
+    if (isStopped) return;
+    if (node.rules.version !== version)
+      log.info({ module, version: node.rules.version }, 'the network has changed its rules');
+    version = node.rules.version;
+    if (ready !== told) {
+      node.readyFor(ready);
+      if (ready === null) log.info({ module }, 'no longer ready for other rules');
+      else if (ready > version) log.info({ module, version: ready }, 'ready for other rules');
+    }
+    told = ready;
+    const ahead = rulesWarning(node);
+    // What was heard is forgotten with each epoch, so only a new count is news.
+    if (ahead !== null && ahead.meaning !== warning) {
+      warning = ahead.meaning;
+      log.warn({ module, code: ahead.code, remedy: ahead.remedy }, ahead.meaning);
+    }
+    timer = setTimeout(look, lookMs);
+  };
+  void look();
+  return () => {
+    isStopped = true;
+    clearTimeout(timer);
+  };
+}
