@@ -168,7 +168,12 @@ export type SubtaskRun = {
   /** Postfix fold plan over places: a number >= 0 maps that item and pushes it, -1 combines two. */
   readonly plan: readonly number[] | Int32Array;
   /** Units of fuel that each item, and each combine, may use. */
-  readonly fuel: { readonly item: bigint; readonly combine: bigint };
+  readonly fuel: {
+    readonly item: bigint;
+    readonly combine: bigint;
+    /** The sandbox gives up, as `timeout`, once the combines have used too much beside the items. */
+    readonly isRationed?: true;
+  };
   /** Whose turn it takes where several want the machine: a job's id. The program, if not given. */
   readonly turn?: string;
   /** Its place among the subtasks of a lane. */

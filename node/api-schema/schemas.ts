@@ -247,6 +247,8 @@ export const jobSchema = z
     /** The fuel limit of an item, and the fuel that one execution of all accepted lanes used. */
     fuelItem: bigText.nullable(),
     mapFuel: bigText.nullable(),
+    /** Only if the job pays for its combines: the limit of one. Then mapFuel has the folds too. */
+    fuelCombine: bigText.optional(),
     includedHeight: z.number().int().nullable(),
     endedHeight: z.number().int().nullable(),
     /** Only for running jobs. It is not the result; that is proved by a receipt. */

@@ -97,6 +97,7 @@ function orderedView(node: AnwansiNode, id: Uint8Array, job: ProvisionalJob, now
     fee: String(record.fee),
     fuelItem: String(record.fuelItem),
     mapFuel: usedFuel(record),
+    ...(record.fuelCombine ? { fuelCombine: String(record.fuelCombine) } : {}),
     includedHeight: record.includedHeight,
     endedHeight: record.ended,
     provisional: provisionalView(job),

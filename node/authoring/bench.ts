@@ -1,6 +1,7 @@
 /** Measures a program: fuel, time and memory per item, fuel per combine. */
 
 import { statSync } from 'node:fs';
+import { usualRules } from '../../protocol/versions.ts';
 import { placeStates } from '../executor/task.ts';
 import type { FailureClass } from '../ports.ts';
 import type { FailingLines, ItemPlace } from '../program/failure.ts';
@@ -9,7 +10,7 @@ import type { FuelLimits } from '../program/fuel.ts';
 import { evenIndices, type JobItems, linesOf, placeOf } from '../program/measure.ts';
 import type { SandboxedProgram } from '../program/program.ts';
 import type { InputPaths } from './workspace.ts';
-import { type Estimate, estimateJob } from './workspace.ts';
+import { type Estimate, estimateJob, underRules } from './workspace.ts';
 
 /** Minimum, median and maximum. */
 export type Spread<T> = { readonly least: T; readonly median: T; readonly most: T };
@@ -86,7 +87,8 @@ export async function benchProgram(
   { inputPath, itemCount, only = null, wished, told = () => {}, msMax = benchMsMax }: BenchOptions,
 ): Promise<Bench> {
   const startedAt = performance.now();
-  const estimate = await estimateJob(given, inputPath, wished, only);
+  const found = await estimateJob(given, inputPath, wished, only);
+  const estimate = only === null ? underRules(found, wished, usualRules) : found;
   const { sandboxed, items, measured, limits } = estimate;
   const unrun = measured.unrun?.reason ?? null;
   const ended = (run: Pick<Bench, 'benched' | 'unrun' | 'stoppedMs'>): Bench => ({

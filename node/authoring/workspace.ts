@@ -3,9 +3,12 @@
 import { statSync } from 'node:fs';
 import { programForm } from '../../protocol/input/form.ts';
 import { linesOfFile } from '../../protocol/input/input.ts';
+import type { DrawPlan } from '../../protocol/sampling/plan.ts';
+import { featuresOf } from '../../protocol/versions.ts';
 import { createExecutor } from '../executor/pool.ts';
 import type { Files } from '../ports.ts';
 import { ClientError } from '../program/error.ts';
+import { sharedAmongWorkers } from '../program/expected-workers.ts';
 import { folderFiles } from '../program/files.ts';
 import { findFiles } from '../program/find-files.ts';
 import type { FuelLimits } from '../program/fuel.ts';
@@ -20,6 +23,7 @@ import {
   measureJob,
 } from '../program/measure.ts';
 import { takesFiles } from '../program/output.ts';
+import { type PaidTerms, paidTerms } from '../program/paid-combines.ts';
 import type { Program, SandboxedProgram } from '../program/program.ts';
 import { itemParts } from '../program/smaller-cut.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../temporary.ts';
@@ -160,7 +164,33 @@ export type Estimate = {
   readonly limits: FuelLimits;
   /** Estimated fuel of one execution of all items; null if no item returned a value. */
   readonly fuel: bigint | null;
+  /** Where combines are paid: the terms that `run` would choose, and those for another network. */
+  readonly paid?: PaidTerms;
+  readonly paidOn?: (network: NetworkSize) => PaidTerms;
 };
+
+type NetworkSize = Pick<DrawPlan, 'seats' | 'lanesMax'>;
+
+/** That of `dev`. */
+const usualSize: NetworkSize = { seats: 7, lanesMax: 2 };
+
+/** The estimate for a network with these rules, and by default of the size of `dev`. */
+export function underRules(
+  estimate: Estimate,
+  wished: Partial<FuelLimits>,
+  rules: number,
+  size = usualSize,
+): Estimate {
+  if (!featuresOf(rules).paidCombines) return estimate;
+  const { items, measured, limits } = estimate;
+  const paidOn = ({ seats, lanesMax: lanes }: NetworkSize): PaidTerms => {
+    const shape = { items: items.count, subtasks: null, slowItemMs: 0, seats };
+    const { subtasks } = sharedAmongWorkers(shape);
+    return paidTerms({ items, measured, limits, wished, subtasks, isNamed: false, seats, lanes });
+  };
+  const paid = paidOn(size);
+  return { ...estimate, limits: paid.limits, paid, paidOn };
+}
 
 /**
  * @param only - Index of the only item to run; null for a selection.

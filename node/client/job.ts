@@ -19,13 +19,15 @@ import {
   protocolVersion,
   rewriterVersion,
   smallBlobBytesMax,
+  subtaskCountMax,
   waveCountMin,
 } from '../../protocol/params.ts';
 import { planFor, tolerableSeats } from '../../protocol/sampling/plan.ts';
 import { featuresOf } from '../../protocol/versions.ts';
 import type { Executor, Files } from '../ports.ts';
 import { ClientError } from '../program/error.ts';
-import type { FuelLimits } from '../program/fuel.ts';
+import { sharedAmongWorkers } from '../program/expected-workers.ts';
+import { type FuelLimits, limitsOf } from '../program/fuel.ts';
 import { chooseLimits } from '../program/fuel-limits.ts';
 import { checkParameters, type InputOf, type JobInput, type ReadInput } from '../program/input.ts';
 import { keptSubtasks } from '../program/kept-outputs.ts';
@@ -37,9 +39,9 @@ import {
   measureJob,
   slowItemMs,
 } from '../program/measure.ts';
+import { type MeasuredJob, paidFields, paidTerms } from '../program/paid-combines.ts';
 import type { Program } from '../program/program.ts';
 import { trySmallerCut } from '../program/smaller-cut.ts';
-import { sharedAmongWorkers } from './expected-workers.ts';
 import type { Anchor, Gateway } from './gateway.ts';
 import { itemUploads } from './item-uploads.ts';
 
@@ -66,6 +68,10 @@ export type JobOptions = {
   readonly feeMax?: bigint | undefined;
   /** Requested fuel limits; the others are chosen by the measurement. */
   readonly fuel?: Partial<FuelLimits>;
+  /** Limits in place of measured ones, as far as they cost nothing. */
+  readonly freeFuel?: Partial<FuelLimits>;
+  /** Subtasks of a job that names none; more if it pays less then. */
+  readonly usualSubtasks?: number | undefined;
   /** Submit the job even if the measurement predicts a failure. */
   readonly unchecked?: boolean;
   /** Anwansi made the program's `combine`, and the cut is part of the question: neither is tested. */
@@ -132,7 +138,7 @@ export async function prepareJob(
   const given = checkParameters(wish.parameters);
   const programCid = await gateway.putBlob(program.bytes, signal);
   const programPath = await gateway.file(programCid, signal);
-  const wished = wish.fuel ?? {};
+  const wished = { ...wish.freeFuel, ...wish.fuel };
   const measure = async (read: CutInput | null) => {
     const parameters = read?.parameters ?? given;
     const sandboxed = { program, programPath, parameters, executor, files, signal };
@@ -155,10 +161,10 @@ export async function prepareJob(
           (read) => (measuring = measure(read)),
         )));
   const { parameters, items, measured, cutFault } = await (measuring ?? measure(list));
-  const limits = chooseLimits(wished, measured);
   const anchor = await gateway.anchor(signal);
   const fees = { fee: wish.fee, feeMax: feeMaxOf(wish, gateway) };
-  const job: Job = {
+  const limits = chooseLimits(wished, measured);
+  const unpaid: Job = {
     version: protocolVersion,
     rewriter: rewriterVersion,
     costTable: costTableVersion,
@@ -182,7 +188,8 @@ export async function prepareJob(
     fuelRender: limits.render,
     ...sharedAmongWorkers({
       isOfDataSet: wish.supplied !== undefined,
-      ...{ items: items.count, subtasks: wish.subtasks, seats: gateway.seats },
+      ...{ items: items.count, subtasks: wish.subtasks ?? wish.usualSubtasks ?? null },
+      seats: gateway.seats,
       keptSubtasks: keptSubtasks(program.bytes, items, measured),
       slowItemMs: slowItemMs(measured, fetcherCount(gateway)),
       expectWorkers: wish.expectWorkers,
@@ -190,12 +197,26 @@ export async function prepareJob(
     ...anchored(anchor, fees),
     waves: waveCountMin,
   };
+  const job = featuresOf(gateway.rules).paidCombines
+    ? withPaidCombines(unpaid, wish, { measured, items }, gateway.seats)
+    : unpaid;
   const named = signJob(underLoad(job, anchor, gateway), gateway, keys);
   const inputBytes = list?.bytes ?? 0;
   const notes = [...(list?.notes ?? []), ...feeNotes(job.fee, wish.fee)];
   const told = { notes, reading: list?.reading ?? null, cutFault };
   const rest = { ...told, programCid, measured, feeMax: fees.feeMax, renewals: 0 };
   return { ...named, items: items.count, inputBytes, places: wish.supplied?.places, ...rest };
+}
+
+/** The job in version 2, with subtasks and limits that keep its price low. */
+function withPaidCombines(job: Job, wish: JobOptions, found: MeasuredJob, seats: number): Job {
+  const { subtasks } = job;
+  const terms = paidTerms({
+    ...{ ...found, limits: limitsOf(job), wished: wish.fuel ?? {} },
+    ...{ subtasks, isNamed: wish.subtasks !== null, seats },
+    lanes: planOf({ ...job, subtasks: subtaskCountMax }, seats, 0).lanes,
+  });
+  return { ...job, ...paidFields(terms, job.input.items), input: job.input };
 }
 
 /** The same job with a new nonce, a later anchor and a new deadline, and so with a new id. */

@@ -225,7 +225,10 @@ export async function* runJob(
   yield* jobEvents(work, request, options);
 }
 
-type ProgramWithInput = Pick<JobOptions, 'program' | 'parameters' | 'input' | 'isLawful' | 'fuel'>;
+type ProgramWithInput = Pick<
+  JobOptions,
+  'program' | 'parameters' | 'input' | 'isLawful' | 'freeFuel'
+>;
 
 export async function* jobEvents(
   work: ProgramWithInput,

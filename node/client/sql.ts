@@ -70,7 +70,7 @@ export async function* runSql(
     parameters: '',
     input,
     isLawful: true,
-    fuel: sqlFuel,
+    freeFuel: sqlFuel,
   };
   for await (const event of jobEvents(work, request, options))
     yield event.kind === 'ended'

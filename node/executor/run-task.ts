@@ -1,5 +1,7 @@
 /** Runs a task on a compiled program, in a child process or in the calling thread. */
+
 import { evaluatePlan, type Folded } from '../../protocol/execution/evaluate.ts';
+import { unpaidFuelMax } from '../../protocol/execution/fuel.ts';
 import { ProgramError } from '../../protocol/wasm/error.ts';
 import { type CallResult, HostFailure, takePeakBytes, takeUsedFuel } from './instance.ts';
 import {
@@ -117,6 +119,7 @@ function runSubtask(
 ): SubtaskResult {
   let slowestItemMs = 0;
   const spent = { itemMax: 0n, combineMax: 0n, combineSum: 0n };
+  let paid = 0n;
   const begunNs = workedNs();
   // Each failing item has a lower index than the one before; only one combine can fail.
   const said: { item?: string; combine?: string } = {};
@@ -129,11 +132,14 @@ function runSubtask(
       );
       slowestItemMs = Math.max(slowestItemMs, performance.now() - startMs);
       spent.itemMax = larger(spent.itemMax, mapped.ok ? mapped.fuel : fuel.item);
-      if (!mapped.ok) said.item = mapped.reason;
+      if (mapped.ok) paid += mapped.fuel;
+      else said.item = mapped.reason;
       step();
       return mapped;
     },
     combine: (a, b) => {
+      if (fuel.isRationed && spent.combineSum > unpaidFuelMax(paid))
+        throw new HostFailure('timeout', 'its combines, which are not paid, take too much fuel');
       const combined = combine(program, a, b, fuel.combine);
       const used = combined.ok ? combined.fuel : fuel.combine;
       spent.combineMax = larger(spent.combineMax, used);

@@ -16,7 +16,7 @@ export type SubtaskTask = {
   readonly items: readonly ItemSource[];
   /** One a subtask. */
   readonly plans: readonly Int32Array[];
-  readonly fuel: { readonly item: bigint; readonly combine: bigint };
+  readonly fuel: { readonly item: bigint; readonly combine: bigint; readonly isRationed?: true };
 };
 
 /** What a child is asked to do. */

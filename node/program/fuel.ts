@@ -11,7 +11,8 @@ export type FuelLimits = {
   /** Limit of one item. Its usage is paid for. */
   readonly item: bigint;
   /**
-   * Limits of one combine, of all combines of a fold together, and of rendering. These are free.
+   * Limits of one combine, of all combines of a fold together, and of rendering. These are free, but
+   * under rules 4 each combine within a subtask is paid at its limit, and the fold of a lane as used.
    */
   readonly combine: bigint;
   readonly fold: bigint;

@@ -70,6 +70,13 @@ export type MeasuredRender = {
   readonly said: string | null;
 };
 
+/** A combine that returned a value: its fuel, the bytes of both arguments, and those of the value. */
+export type CombineSample = {
+  readonly fuel: bigint;
+  readonly argumentBytes: number;
+  readonly valueBytes: number;
+};
+
 export type Measured = {
   /** The limits of the measurement. */
   readonly limits: FuelLimits;
@@ -77,6 +84,8 @@ export type Measured = {
   readonly items: readonly MeasuredItem[];
   /** Combines of the value so far with the next one; null if there was nothing to combine. */
   readonly combine: MeasuredCombines | null;
+  /** Each of them, in their order; absent if there was nothing to combine. */
+  readonly samples?: readonly CombineSample[];
   /** Milliseconds of the slowest combine, including a failed one; 0 if none ran. */
   readonly combineMs: number;
   /** The rendering of the folded value; null if there was nothing to render. */
@@ -287,13 +296,14 @@ async function measureValues(
   if (first === undefined) return {};
   let folded = first.value;
   const fuel = { combine: limits.combine, fold: limits.combine };
-  const used: bigint[] = [];
+  const samples: CombineSample[] = [];
   let combineMs = 0;
-  const told = (failed: Failed | null = null): Pick<Measured, 'combine' | 'combineMs'> => {
-    const sorted = used.toSorted(rising);
+  const told = (failed: Failed | null = null): Partial<Measured> => {
+    const sorted = samples.map((sample) => sample.fuel).sort(rising);
     if (sorted.length === 0 && failed === null) return { combine: null, combineMs };
     const [least = 0n, most = 0n] = [sorted[0], sorted.at(-1)];
-    return { combine: { count: used.length, least, most, ...(failed ?? unfailed) }, combineMs };
+    const combine = { count: samples.length, least, most, ...(failed ?? unfailed) };
+    return { combine, samples, combineMs };
   };
   for (const { index, value } of rest) {
     if (folded.length === 0 || value.length === 0) {
@@ -311,7 +321,8 @@ async function measureValues(
       const { class: failure, reason: said } = outcome;
       return told({ class: failure, said, index });
     }
-    used.push(outcome.fuel);
+    const argumentBytes = folded.length + value.length;
+    samples.push({ fuel: outcome.fuel, argumentBytes, valueBytes: outcome.value.length });
     folded = outcome.value;
   }
   const shown = await executor.render(programPath, parameters, folded, limits.render, signal);

@@ -1,4 +1,5 @@
 /** Executes one lane: fetches its items, runs them in the seat's own order, stores the results. */
+
 import { randomBytes } from 'node:crypto';
 import { foldPlanStretches, noiseSeed } from '../../protocol/algebra/execution-order.ts';
 import { type LaneLeaf, laneFoldFailure, subtaskLeaf } from '../../protocol/algebra/result.ts';
@@ -8,6 +9,7 @@ import { hex } from '../../protocol/brand.ts';
 import type { Digest } from '../../protocol/crypto/hash.ts';
 import { stream } from '../../protocol/crypto/stream.ts';
 import { itemCount } from '../../protocol/job/job.ts';
+import { foldFuelOf } from '../../protocol/job/paid-fuel.ts';
 import { laneSubtasks, subtaskItems } from '../../protocol/job/split.ts';
 import {
   listBlobBytesMax,
@@ -24,6 +26,7 @@ import { unhurried } from '../async.ts';
 import type { Executor, ItemSource, SubtaskRun } from '../ports.ts';
 import type { KeptOutputs } from '../storage/kept-outputs.ts';
 import type { DoneOutcome, LaneJournal } from '../storage/lane-journal.ts';
+import { laneFold } from './lane-fold.ts';
 import { laneOutputs } from './lane-outputs.ts';
 import { runLedgerTask } from './ledger-task.ts';
 import { mindsOrder, sampleValues } from './order-check.ts';
@@ -37,10 +40,6 @@ import {
   type SupplyParts,
   supplyItems,
 } from './supply.ts';
-
-/** Values of subtasks that a lane holds until it folds them: in number and bytes. */
-const heldValueCountMax = 256;
-const heldValueBytesMax = 32 * 1024 * 1024;
 
 /** What running a lane needs of its node. */
 export type LaneParts = SupplyParts & {
@@ -98,10 +97,10 @@ async function execute(
   const cids = await itemCids(duty, parts, supply, signal);
   const items = itemCount(job);
   const turn = hex(duty.job);
-  const fuel = { item: job.fuelItem, combine: job.fuelCombine };
-  let mapFuel = 0n;
+  const rationed = duty.isRationed ? { isRationed: duty.isRationed } : {};
+  const fuel = { item: job.fuelItem, combine: job.fuelCombine, ...rationed };
   const works: SubtaskWork[] = [];
-  const fold = laneFold(programPath, duty, parts, signal);
+  const fold = laneFold(programPath, duty, parts.executor, signal);
   const keepOutput = parts.outputs && (await laneOutputs(programPath, duty.job, parts.outputs));
   const leaves: LaneLeaf[] = [];
   // Nobody knows before what is folded again, and how.
@@ -132,13 +131,12 @@ async function execute(
     const work = await calmly(subtaskWorkStretches(trace, duty.saltKey), signal);
     works.push(work);
     leaves.push({ subtask, result: work.result });
-    mapFuel += outcome.mapFuel;
     if (outcome.value !== null && work.result.ok) {
       if ((await keepOutput?.(work.result.valueHash, outcome.value)) === false)
         throw new Abstention('unavailable');
       sample.add(outcome.value);
-      await fold.add(outcome.value);
     }
+    await fold.add(outcome);
     const used = outcome.spent.used ?? outcome.mapFuel;
     parts.progress(duty.key, end - first, used);
   };
@@ -151,10 +149,11 @@ async function execute(
     await parts.journal?.add(outcome);
     await take(at, plan, outcome);
   }
-  const value = await fold.end(leaves);
+  const { value, mapFuel, hasFailed } = await fold.end();
+  if (hasFailed) leaves.push(laneFoldFailure(duty.lanes));
   if (value !== null && parts.refused !== null) {
     const again = (values: readonly Uint8Array[], most: bigint) => {
-      const limits = { combine: job.fuelCombine, fold: most < job.fuelFold ? most : job.fuelFold };
+      const limits = { ...foldFuelOf(job), fold: most < job.fuelFold ? most : job.fuelFold };
       return parts.executor.fold(programPath, values, limits, signal, turn);
     };
     if (await mindsOrder({ sample, value, fuel: mapFuel }, again, chance)) {
@@ -199,54 +198,6 @@ function* generatedSources({ first, end }: ItemRange): Resumable<readonly ItemSo
     if (sources.length % stretchHashCount === 0) yield;
   }
   return sources;
-}
-
-/** The left fold of the subtasks' values, as they come. */
-type LaneFold = {
-  readonly add: (value: Uint8Array) => Promise<void>;
-  /** The lane's value; null when an item or a combine failed. */
-  readonly end: (leaves: LaneLeaf[]) => Promise<Uint8Array | null>;
-};
-
-/**
- * Folds now and then instead of at the end: a lane may have 65,536 values of 16 MiB. A left fold
- * may be broken off and taken up again anywhere, with the fuel that is left of it.
- */
-function laneFold(
-  programPath: string,
-  duty: Duty,
-  { executor }: LaneParts,
-  signal: AbortSignal,
-): LaneFold {
-  let held: Uint8Array[] = [];
-  let failed = false;
-  const { fuelCombine: combine, fuelFold } = duty.signed.job;
-  let left = fuelFold;
-  const fold = async (): Promise<void> => {
-    // One value is its own fold, and needs no sandbox.
-    if (failed || held.length === 1) return;
-    const fuel = { combine, fold: left };
-    const folded = await executor.fold(programPath, held, fuel, signal, hex(duty.job));
-    if (folded.kind === 'local') throw new Abstention(folded.class);
-    failed = folded.kind === 'failed';
-    left -= folded.fuel;
-    held = folded.kind === 'failed' ? [] : [folded.value];
-  };
-  return {
-    add: async (value) => {
-      if (failed) return;
-      held.push(value);
-      const bytes = held.reduce((sum, { length }) => sum + length, 0);
-      if (held.length >= heldValueCountMax || bytes >= heldValueBytesMax) await fold();
-    },
-    end: async (leaves) => {
-      if (leaves.some(({ result }) => !result.ok)) return null;
-      await fold();
-      if (!failed) return held[0]!;
-      leaves.push(laneFoldFailure(duty.lanes));
-      return null;
-    },
-  };
 }
 
 async function finish(

@@ -1,6 +1,8 @@
 /** Executes a job whose value the ledger reads: the turn of a machine, or the end of a computation. */
+
 import { hex } from '../../protocol/brand.ts';
 import { zeroDigest } from '../../protocol/crypto/hash.ts';
+import { foldFuelOf } from '../../protocol/job/paid-fuel.ts';
 import { type LedgerTask, machineStore } from '../../protocol/ledger/machines/store.ts';
 import { turnInput } from '../../protocol/ledger/machines/turns.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
@@ -72,7 +74,7 @@ async function finish(
     await bring(cid, valueBytesMax);
     const value = await blobs.read(cid);
     if (value === null) return { kind: 'local', class: 'unavailable' };
-    const limits = { combine: job.fuelCombine, fold: job.fuelFold - used };
+    const limits = { ...foldFuelOf(job), fold: job.fuelFold - used };
     const outcome = await executor.fold(programPath, [folded, value], limits, signal);
     if (outcome.kind !== 'ok')
       return outcome.kind === 'local' ? outcome : taskOutcome(null, job.fuelItem);

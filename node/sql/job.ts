@@ -41,8 +41,8 @@ export type SqlJob = {
 type SmallTable = LinkedTable & Partial<{ readonly read: ReadTable }>;
 
 /**
- * The few items that are tried say little about how many groups all of them have. These limits cost
- * nothing, and the engine's merge always ends.
+ * The few items that are tried say little about how many groups all of them have. The engine's merge
+ * always ends, so it gets these limits wherever they cost nothing.
  */
 export const sqlFuel = { combine: fuelCallMax, fold: fuelFoldMax, render: fuelCallMax } as const;
 

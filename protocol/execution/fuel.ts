@@ -1,6 +1,6 @@
 /** The fuel that a call costs before it runs, and the wall-clock time allowed for an amount of fuel. */
 import { assert, mark } from '../assert.ts';
-import { guardBaseMs, guardPicosecondsPerFuel } from '../params.ts';
+import { fuelCallMax, guardBaseMs, guardPicosecondsPerFuel } from '../params.ts';
 
 /** The basic fuel cost of a new instance. */
 export const instanceFuel = 16_384n;
@@ -40,4 +40,20 @@ export function wallGuardMs(fuel: bigint): number {
   assert(fuel >= 0n, 'a limit is not negative');
   const picoseconds = fuel * guardPicosecondsPerFuel;
   return guardBaseMs + Number((picoseconds + picosecondsPerMs - 1n) / picosecondsPerMs);
+}
+
+/**
+ * Unpaid fuel that a seat gives to any lane: the most of one call. Released clients choose their
+ * subtasks as if combines were free, and the values of an honest job can be large.
+ */
+const unpaidFuelMin = fuelCallMax;
+const unpaidFactor = 8n;
+
+/**
+ * The fuel that a seat gives to combines that nobody pays for, beside so much that is paid.
+ * @see spec/protocol/four.md F45
+ */
+export function unpaidFuelMax(paid: bigint): bigint {
+  mark('F45');
+  return unpaidFuelMin + unpaidFactor * paid;
 }

@@ -1,6 +1,7 @@
 /** The fuel that a job of version 2 pays for beside that of its items. */
 import { mark } from '../assert.ts';
-import { paidJobVersion, programByteFuel } from '../params.ts';
+import type { FoldFuel } from '../execution/evaluate.ts';
+import { fuelCallMax, paidJobVersion, programByteFuel } from '../params.ts';
 import type { Job } from './job.ts';
 
 /** All are 0 for a job of version 1. */
@@ -13,23 +14,49 @@ export type PaidFuel = {
   readonly fuelProgram: bigint;
 };
 
-export function paidFuelOf({ version, fuelCombine, fuelFold, programBytes = 0 }: Job): PaidFuel {
+/** What the escrow of a job depends on. */
+export type FuelTerms = Pick<
+  Job,
+  'version' | 'subtasks' | 'fuelItem' | 'fuelCombine' | 'fuelFold' | 'programBytes'
+> & { readonly input: { readonly items: number } };
+
+export function paysCombines({ version }: Pick<Job, 'version'>): boolean {
+  return version === paidJobVersion;
+}
+
+/**
+ * The limits of a job's folds. Where fuelCombine is paid in full it is tight, and says nothing about
+ * the larger values of a fold.
+ * @see spec/protocol/four.md F17
+ */
+export function foldFuelOf(job: Pick<Job, 'version' | 'fuelCombine' | 'fuelFold'>): FoldFuel {
+  if (!paysCombines(job)) return { combine: job.fuelCombine, fold: job.fuelFold };
+  mark('F17');
+  return { combine: fuelCallMax, fold: job.fuelFold };
+}
+
+export function paidFuelOf(job: FuelTerms): PaidFuel {
+  const { version, fuelCombine, fuelFold, programBytes = 0 } = job;
   if (version !== paidJobVersion) return { fuelCombine: 0n, fuelFold: 0n, fuelProgram: 0n };
   return { fuelCombine, fuelFold, fuelProgram: BigInt(programBytes) * programByteFuel };
+}
+
+/** The most lanes with a fold: only a lane of two subtasks or more has one. */
+export function foldCountMax(subtasks: number, seats: number): number {
+  return Math.min(Math.floor(subtasks / 2), seats);
 }
 
 /**
  * The most fuel that one seat can be paid for if it is in all lanes, spread over the items.
  * @see spec/protocol/four.md F16
  */
-export function escrowFuel(job: Job, seats: number): bigint {
+export function escrowFuel(job: FuelTerms, seats: number): bigint {
   if (job.version !== paidJobVersion) return job.fuelItem;
   mark('F16');
   const { fuelCombine, fuelFold, fuelProgram } = paidFuelOf(job);
   const [items, subtasks] = [BigInt(job.input.items), BigInt(job.subtasks)];
   const lanes = BigInt(Math.min(job.subtasks, seats));
-  // Only a lane of two subtasks or more has a fold.
-  const folds = BigInt(Math.min(Math.floor(job.subtasks / 2), seats));
+  const folds = BigInt(foldCountMax(job.subtasks, seats));
   const more = (items - subtasks) * fuelCombine + folds * fuelFold + lanes * fuelProgram;
   return job.fuelItem + (more + items - 1n) / items;
 }

@@ -21,6 +21,7 @@
  *
  * The rules are in spec/protocol/receipt.md.
  */
+
 import type { FailureClass } from '../algebra/result.ts';
 import { mark } from '../assert.ts';
 import { sameBytes } from '../brand.ts';
@@ -29,6 +30,7 @@ import { portableSuite } from '../crypto/signature.ts';
 import type { CryptoSuite } from '../crypto/suite.ts';
 import type { FoldFuel } from '../execution/evaluate.ts';
 import type { Job } from '../job/job.ts';
+import { foldFuelOf } from '../job/paid-fuel.ts';
 import { laneSubtasks } from '../job/split.ts';
 import type { JobPlan, JobRecord } from '../ledger/jobs/record.ts';
 import { blobCid } from '../merkle/blob.ts';
@@ -307,7 +309,7 @@ function concludeLanes(
   tell('policy', checkPolicy(assurance, trust.policy));
   const failure = failureOf(job, lanes);
   const values = lanes.flatMap(({ value }) => (value === null ? [] : [value]));
-  const fuel = { combine: job.fuelCombine, fold: job.fuelFold, render: job.fuelRender };
+  const fuel = { ...foldFuelOf(job), render: job.fuelRender };
   const { parameters } = job;
   const work = failure === null ? { program: receipt.program, parameters, values, fuel } : null;
   const reexecution = reexecute === undefined ? null : reexecutionPlan(job, lanes, reexecute);

@@ -223,7 +223,7 @@ export function checkRecord(receipt: Receipt, final: Header): CheckOutcome<Prove
   const fuel = lanes.reduce((sum, { claim }) => sum + claim!.mapFuel, 0n);
   const because =
     `job ${short(id)} is ${state} since height ${ended}, by the final state root; ` +
-    `one execution of its items took ${fuel} units of fuel`;
+    `one execution of its items${record.fuelFold ? ' and folds' : ''} took ${fuel} units of fuel`;
   return holds(because, { id, record, plan, ended });
 }
 

@@ -1,9 +1,11 @@
 /** Draws subtasks for a reader to execute again, and compares the results. */
+
 import type { LaneLeaf, SubtaskResult } from '../algebra/result.ts';
 import { assert, mark } from '../assert.ts';
 import { sameBytes } from '../brand.ts';
 import { stream } from '../crypto/stream.ts';
 import type { Job } from '../job/job.ts';
+import { paysCombines } from '../job/paid-fuel.ts';
 import { laneSubtasks, subtaskItems } from '../job/split.ts';
 import type { LaneClaim } from '../job/statement.ts';
 import { type CheckOutcome, fails, holds, skips } from './finding.ts';
@@ -33,7 +35,13 @@ export type ReexecutionTask = {
   /** The accepted result. */
   readonly expected: SubtaskResult;
   /** The lane of the subtask, and the fuel that the lane claims for all its subtasks. */
-  readonly lane: { readonly number: number; readonly subtasks: number; readonly mapFuel: bigint };
+  readonly lane: {
+    readonly number: number;
+    readonly subtasks: number;
+    readonly mapFuel: bigint;
+    /** So much of that can be the fuel of its fold, which is not run again; absent if none. */
+    readonly foldFuel?: bigint;
+  };
 };
 
 /** The outcome of a task on the reader's machine. */
@@ -62,7 +70,8 @@ export function reexecutionPlan(
   for (const [number, { leaves, claim }] of lanes.entries()) {
     // A leaf after those of the subtasks is for the lane's fold.
     const own = laneSubtasks(subtasks, lanes.length, number).length;
-    const lane = { number, subtasks: own, mapFuel: claim.mapFuel };
+    const fold = paysCombines(job) && own > 1 ? { foldFuel: job.fuelFold } : {};
+    const lane = { number, subtasks: own, mapFuel: claim.mapFuel, ...fold };
     for (const { subtask, result } of leaves.slice(0, own))
       told.set(subtask, { expected: result, lane });
   }
@@ -128,7 +137,9 @@ export function checkReexecution(
 }
 
 /**
- * If all subtasks of a lane were executed, the fuel must be equal; otherwise it must not be more.
+ * If all subtasks of a lane were executed, the fuel must be equal but for that of a paid fold;
+ * otherwise it must not be more.
+ * @see spec/protocol/four.md F19
  */
 function fuelFits(
   lane: ReexecutionTask['lane'],
@@ -139,7 +150,9 @@ function fuelFits(
     task.lane.number === lane.number ? (outcomes[at] ?? []) : [],
   );
   const fuel = run.reduce((sum, { mapFuel }) => sum + mapFuel, 0n);
-  return run.length === lane.subtasks ? fuel === lane.mapFuel : fuel <= lane.mapFuel;
+  if (lane.foldFuel !== undefined) mark('F19');
+  const rest = lane.mapFuel - fuel;
+  return rest >= 0n && (run.length < lane.subtasks || rest <= (lane.foldFuel ?? 0n));
 }
 
 function sameResult(a: SubtaskResult, b: SubtaskResult): boolean {

@@ -3,12 +3,13 @@
 import { saltInput } from '../algebra/execution-order.ts';
 import { mark } from '../assert.ts';
 import { hex, sameBytes } from '../brand.ts';
+import { paysCombines } from '../job/paid-fuel.ts';
 import { statementKinds } from '../job/statement.ts';
 import { lastWave } from '../lane/hidden/lane.ts';
 import { currentWave } from '../lane/revealed/lane.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
 import { seatsOf } from '../ledger/epochs/epoch-change.ts';
-import { hidesClaims, type JobRecord } from '../ledger/jobs/record.ts';
+import { featuresOfJob, hidesClaims, type JobRecord } from '../ledger/jobs/record.ts';
 import { machinePrice } from '../ledger/pricing.ts';
 import { type LaneRef, StateCursor } from '../ledger/state.ts';
 import { openJobs } from './block-content.ts';
@@ -130,6 +131,9 @@ export function startDuties(
       beacon,
       saltKey: keys.keyedHash(saltInput(drawId, job, lane)),
       patienceMs: Math.min(patience, patienceMs.max),
+      ...(featuresOfJob(record).paidCombines && !paysCombines(signed.job)
+        ? { isRationed: true as const }
+        : {}),
       ...(record.tier === 'ledger'
         ? { task: { map: chain.map, price: machinePrice(ledger) } }
         : {}),

@@ -26,6 +26,8 @@ export type Duty = {
   readonly saltKey: Uint8Array;
   /** Milliseconds after which a blob that nobody gave counts as unavailable. */
   readonly patienceMs: number;
+  /** The job could have paid for its combines, and does not: the seat gives them only so much. */
+  readonly isRationed?: true;
   /** Of a job whose value the ledger reads: a state that has its task, and the network's price. */
   readonly task?: { readonly map: StateMap; readonly price: bigint };
 };

@@ -11,6 +11,7 @@ import {
   defaultAdversary,
   drawPlan,
 } from '../../../protocol/sampling/plan.ts';
+import { isKnownVersion, rulesVersions, usualRules } from '../../../protocol/versions.ts';
 import type { Estimate } from '../../authoring/workspace.ts';
 import { formatFuel, usualFee } from '../../program/fuel.ts';
 import { type Context, defineCommand, flagOf } from '../frame/command.ts';
@@ -92,6 +93,13 @@ export const quote = defineCommand({
         'Assumed share of adversarial seats: 0.05, 0.1, 0.2, max ' +
         '(default: 0.2 if the network tolerates it, else max).',
     },
+    rules: {
+      kind: 'integer',
+      placeholder: 'N',
+      describe: `Version of the rules by which the job is priced (default: ${usualRules}).`,
+      min: 1,
+      max: 255,
+    },
     ...fuelOptions,
   },
   run: async (context, values) => {
@@ -104,7 +112,7 @@ export const quote = defineCommand({
         ? seatCounts.map((count) => quoteOrRefusal(count, share, lossExponent))
         : [quoteOf(seats, share, lossExponent)];
     const asked = `1e-${lossExponent}`;
-    const found = await estimateOf(values, context);
+    const found = await estimateOf(values, seats === undefined ? null : quotes[0]!.plan, context);
     const estimate = found?.estimate ?? null;
     const priced = quotes.map((each) => ({ ...each, price: priceOf(each, estimate) }));
     const job = estimate === null ? {} : { job: measuredJob(estimate) };
@@ -120,13 +128,20 @@ type QuoteValues = FuelValues & {
   readonly program: string | undefined;
   readonly input: readonly string[];
   readonly params: string | undefined;
+  readonly rules: number | undefined;
 };
 
 type FoundEstimate = { readonly estimate: Estimate; readonly failures: readonly string[] };
 
 /** Runs a few items of the job; null if none was given. */
-async function estimateOf(values: QuoteValues, context: Context): Promise<FoundEstimate | null> {
-  const { program, input, params } = values;
+async function estimateOf(
+  values: QuoteValues,
+  plan: DrawPlan | null,
+  context: Context,
+): Promise<FoundEstimate | null> {
+  const { program, input, params, rules = usualRules } = values;
+  if (!isKnownVersion(rules))
+    throw usageError(`there are no rules ${rules}`, `Expected ${rulesVersions.join(', ')}.`);
   const wished = fuelWish(values);
   if (program === undefined) {
     const given = jobOnly.filter((name) => [values[name] ?? []].flat().length > 0);
@@ -137,10 +152,10 @@ async function estimateOf(values: QuoteValues, context: Context): Promise<FoundE
     );
   }
   // Loaded on demand, so that the table alone is fast.
-  const { sandboxProgram } = await import('../../authoring/workspace.ts');
-  const { estimateJob } = await import('../../authoring/workspace.ts');
+  const { sandboxProgram, estimateJob, underRules } = await import('../../authoring/workspace.ts');
   const sandboxed = await sandboxProgram(context, program, params ?? '');
-  const estimate = await estimateJob(sandboxed, input, wished);
+  const measured = await estimateJob(sandboxed, input, wished);
+  const estimate = underRules(measured, wished, rules, plan ?? undefined);
   if (estimate.reading != null) context.output.note(estimate.reading);
   for (const note of estimate.notes) context.output.warn(note);
   const failures = failureLines(estimate, sandboxed.program, { program, input, params });
@@ -151,14 +166,15 @@ async function estimateOf(values: QuoteValues, context: Context): Promise<FoundE
 const jobOnly = [
   'input',
   'params',
+  'rules',
   'fuel',
   'fuelCombine',
   'fuelFold',
   'fuelRender',
 ] as const satisfies readonly (keyof QuoteValues)[];
 
-function priceOf({ seats, plan }: Quote, estimate: Estimate | null): JobPrice | null {
-  return plan === null || estimate === null ? null : jobPrice(estimate, seats, plan.perLane);
+function priceOf({ plan }: Quote, estimate: Estimate | null): JobPrice | null {
+  return plan === null || estimate === null ? null : jobPrice(estimate, plan);
 }
 
 function quoteOf(seats: number, share: AdversaryDenominator | null, lossExponent: number): Quote {

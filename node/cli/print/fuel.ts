@@ -2,11 +2,16 @@
 
 import { fees } from '../../../contracts-sim/fees.ts';
 import { prices } from '../../../contracts-sim/prices.ts';
+import { zeroDigest } from '../../../protocol/crypto/hash.ts';
 import { instanceFuel } from '../../../protocol/execution/fuel.ts';
 import { itemCount, type Job } from '../../../protocol/job/job.ts';
+import { escrowFuel, foldFuelOf, paysCombines } from '../../../protocol/job/paid-fuel.ts';
+import { claimFuel } from '../../../protocol/lane/lane.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
-import type { JobRecord } from '../../../protocol/ledger/jobs/record.ts';
+import { hiddenRules, type JobRecord } from '../../../protocol/ledger/jobs/record.ts';
 import { contractsOf } from '../../../protocol/ledger/pricing.ts';
+import { total } from '../../../protocol/machine/value.ts';
+import { subtaskCountMax } from '../../../protocol/params.ts';
 import {
   type Audit,
   type FoldOutcome,
@@ -14,6 +19,7 @@ import {
   type JobFailure,
 } from '../../../protocol/receipt/audit.ts';
 import type { LaneReport } from '../../../protocol/receipt/lane.ts';
+import type { DrawPlan } from '../../../protocol/sampling/plan.ts';
 import type { Estimate } from '../../authoring/workspace.ts';
 import type { PredictedFailure } from '../../program/failure.ts';
 import { foreseenFailures, foreseenSentence, openEnds } from '../../program/forecast.ts';
@@ -28,6 +34,7 @@ import {
   usualFee,
 } from '../../program/fuel.ts';
 import type { Measured } from '../../program/measure.ts';
+import { type PaidTerms, paidFields } from '../../program/paid-combines.ts';
 import type { Program } from '../../program/program.ts';
 import { CliError, type ExitCode, exitCodes } from '../frame/error.ts';
 import {
@@ -110,7 +117,7 @@ export function failureWords(
         message: sentence,
         hint:
           `${agreed}\n${closer}\n` +
-          `Why it failed depends on the seat. ${combineText(limits, failure.subtask === null)}`,
+          `Why it failed depends on the seat. ${failedCombineText(job, failure.subtask === null)}`,
       };
     default:
       return {
@@ -157,15 +164,24 @@ export function unrenderableWords(fold: FoldOutcome, job: Job | null): FailureWo
     };
   if (fold.class !== 'out-of-fuel' || job === null)
     return { message: `${start}: ${outcome} of the lanes' values`, hint: same };
-  const { combine } = limitsOf(job);
+  const { combine } = foldFuelOf(job);
   // The remaining fuel of the fold may have been less than the limit of a combine.
   const name = fold.step === 'fold' && fold.limit === combine ? 'combine' : fold.step;
-  const limit = limitsOf(job)[name];
+  const limits = { ...limitsOf(job), combine };
+  const limit = limits[name];
   const who = { combine: 'a combine', fold: 'all combines together', render: 'it' }[name];
   return {
     message: `${start}: ${outcome}, where ${who} used up the ${limitText(limit)}`,
-    hint: name === 'combine' ? combineText(limitsOf(job), false) : raiseText(name, limit),
+    hint: name === 'combine' ? combineText(limits, false) : raiseText(name, limit),
   };
+}
+
+function failedCombineText(job: Job, inFold: boolean): string {
+  if (inFold) return combineText({ ...limitsOf(job), ...foldFuelOf(job) }, true);
+  const text = combineText(limitsOf(job), false);
+  const most = Math.min(itemCount(job), subtaskCountMax);
+  if (!paysCombines(job) || job.subtasks === most) return text;
+  return `${text}\nEach combine within a subtask is paid at that limit; --subtasks ${most} leaves the fewest of them.`;
 }
 
 /**
@@ -211,6 +227,8 @@ function measuredText(measured: Measured | null): string {
 /** The bill of a job's accepted lanes: fuel of one execution of all items, and paid tokens. */
 export type Bill = {
   readonly mapFuel: bigint;
+  /** If the job pays for its combines: all fuel that one execution is paid for. Else absent. */
+  readonly paidFuel?: bigint;
   /** Tokens paid to all seats together. */
   readonly paid: bigint;
   /** What it cost to have the job ordered; see {@link entryFeeOf}. */
@@ -234,26 +252,32 @@ export function entryFeeOf(items: number, fee: bigint, leastFee: bigint): bigint
 /** Null if an audit did not reach the lanes. */
 export function billOf(
   { lanes, record }: Pick<Audit, 'lanes' | 'record'>,
-  { contracts, leastFee = 0n }: Genesis,
+  { contracts, parameters, leastFee = 0n }: Genesis,
 ): Bill | null {
   if (lanes === null || record === null) return null;
   const mapFuel = lanes.reduce((sum, { claim }) => sum + claim.mapFuel, 0n);
-  const each = lanes.map((lane) => lanePrice(lane, record));
+  const fuels = lanes.map(({ claim, lane }) =>
+    claimFuel(claim, hiddenRules(zeroDigest, record, parameters, lane)),
+  );
+  const each = lanes.map((lane, at) => lanePrice(lane, fuels[at]!, record));
+  const all = (record.fuelFold ?? 0n) > 0n ? { paidFuel: total(fuels) } : {};
   const paid = contracts === 'none' ? 0n : each.reduce((sum, tokens) => sum + tokens, 0n);
   const entryFee = entryFeeOf(record.items, record.fee, leastFee);
   const isExact = entryFee === entryFeeOf(record.items, leastFee, leastFee);
-  return { mapFuel, paid, entryFee, total: paid + entryFee, isExact };
+  return { mapFuel, ...all, paid, entryFee, total: paid + entryFee, isExact };
 }
 
 /** A seat is paid once for a lane, even if several waves drew it. */
-function lanePrice({ claim, seats }: LaneReport, { fee }: JobRecord): bigint {
+function lanePrice({ seats }: LaneReport, fuel: bigint, { fee }: JobRecord): bigint {
   const paid = new Set(seats.filter(({ verdict }) => verdict === 'agreed').map(({ seat }) => seat));
-  return BigInt(paid.size) * priceOf(claim.mapFuel, fee);
+  return BigInt(paid.size) * priceOf(fuel, fee);
 }
 
 /** A bill in one line. */
-export function billText({ mapFuel, paid, entryFee, total, isExact }: Bill): string {
-  const used = `fuel: one execution of all items used ${formatFuel(mapFuel)} units`;
+export function billText({ mapFuel, paidFuel, paid, entryFee, total, isExact }: Bill): string {
+  const what = paidFuel === undefined ? 'all items' : 'all items and folds';
+  const more = (paidFuel ?? mapFuel) > mapFuel ? `, and is paid for ${formatFuel(paidFuel!)}` : '';
+  const used = `fuel: one execution of ${what} used ${formatFuel(mapFuel)} units${more}`;
   if (entryFee === 0n) return `${used}; paid: ${paid} tokens for all executions`;
   const tokens = `${isExact ? '' : 'at most '}${total} ${total === 1n ? 'token' : 'tokens'}`;
   return `${used}; paid: ${tokens} (${paid} for all executions, ${entryFee} as entry fee)`;
@@ -264,7 +288,7 @@ export function billText({ mapFuel, paid, entryFee, total, isExact }: Bill): str
  * @param seats - The number of seats when it was ordered.
  */
 export function escrowOf(job: Job, genesis: Genesis, seats = genesis.seats.length): bigint {
-  const { fuelItem, fee } = job;
+  const [fuelItem, { fee }] = [escrowFuel(job, seats), job];
   return contractsOf(genesis).escrow({ items: itemCount(job), fuelItem, fee, seats });
 }
 
@@ -318,15 +342,18 @@ export type JobPrice = {
   readonly escrow: bigint;
 };
 
-/** The price on a network of so many seats, of which so many execute each item. */
-export function jobPrice(estimate: Estimate, seats: number, perLane: number): JobPrice {
+/** The price on a network whose plan this is. */
+export function jobPrice(estimate: Estimate, plan: DrawPlan): JobPrice {
   const { items, limits, fuel } = estimate;
-  const terms = { items: items.count, fuelItem: limits.item, fee: usualFee, seats };
+  const { seats, perLane } = plan;
+  const paid = estimate.paidOn?.(plan);
+  const fuelItem = paid ? escrowFuel(paidFields(paid, items.count), seats) : limits.item;
+  const terms = { items: items.count, fuelItem, fee: usualFee, seats };
   return {
     price:
       fuel === null || foreseenOf(estimate).length > 0
         ? null
-        : BigInt(perLane) * priceOf(fuel, usualFee),
+        : BigInt(perLane) * priceOf(fuel + (paid?.combineFuel ?? 0n), usualFee),
     escrow: fees.escrow(terms),
   };
 }
@@ -384,7 +411,7 @@ export function estimateWarnings({ measured, limits }: Estimate): readonly strin
 
 /** The measurement as text. */
 export function jobLines(estimate: Estimate): readonly string[] {
-  const { items, measured, limits, fuel } = estimate;
+  const { items, measured, limits, fuel, paid } = estimate;
   const sizes = items.bytes === null ? '' : `, ${items.bytes} bytes`;
   const { combine, render } = measured;
   const document = measuredDocument(measured);
@@ -405,9 +432,16 @@ export function jobLines(estimate: Estimate): readonly string[] {
     ...(render === null || render.class !== null
       ? []
       : [line('rendering', `${formatFuel(render.fuel)} ${units}`)]),
+    ...(paid === undefined ? [] : [line('combines', paidText(paid, items.count))]),
     line('limits', limitWords(limits)),
     ...estimateWarnings(estimate).map((warning) => line('warning', warning)),
   ];
+}
+
+function paidText({ subtasks, combineFuel }: PaidTerms, items: number): string {
+  const within = `${items - subtasks} within ${subtasks} subtasks at their limit`;
+  const how = subtasks === items ? 'as used' : `${within}, the others as used`;
+  return `about ${formatFuel(combineFuel)} units of fuel are paid in one execution: ${how}`;
 }
 
 /** The same as a document. */
@@ -417,6 +451,7 @@ export function measuredJob(estimate: Estimate) {
     items: items.count,
     bytes: items.bytes,
     fuel,
+    ...(estimate.paid && { subtasks: estimate.paid.subtasks, combines: estimate.paid.combineFuel }),
     measured: measuredDocument(measured),
     limits,
     failures: foreseenOf(estimate).map(foreseenDocument),

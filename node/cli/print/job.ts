@@ -154,7 +154,12 @@ function getLine(cid: string, url: string): string {
 }
 
 /** The fuel that all items used, or otherwise the limit of each. */
-function fuelText({ fuelItem, mapFuel }: JobView): string | null {
+function fuelText({ fuelItem, mapFuel, fuelCombine, items, subtasks }: JobView): string | null {
+  if (mapFuel !== null && fuelCombine !== undefined) {
+    const count = items! - subtasks!;
+    const combines = `, and ${count} combines paid at ${formatFuel(BigInt(fuelCombine))} each`;
+    return `${formatFuel(BigInt(mapFuel))} units in one execution of all items and folds${count > 0 ? combines : ''}`;
+  }
   if (mapFuel !== null) return `${formatFuel(BigInt(mapFuel))} units in one execution of all items`;
   return fuelItem === null ? null : `at most ${formatFuel(BigInt(fuelItem))} units an item`;
 }

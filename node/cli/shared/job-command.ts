@@ -72,7 +72,7 @@ export const jobOptions = {
   subtasks: {
     kind: 'integer',
     placeholder: 'M',
-    describe: 'Number of subtasks. Default: one per item, at most 256.',
+    describe: 'Number of subtasks. Default: one per item, at most 256; more if that is cheaper.',
     min: 1,
     max: 65_536,
   },
@@ -189,7 +189,10 @@ type Start = (request: EmbeddedJobOptions, context: Context) => Promise<Embedded
 type Find = (values: NodeValues, context: Context, patient: boolean) => Promise<Client | null>;
 
 /** What a command has computed, and how its result is shown. */
-export type JobWork = Pick<JobOptions, 'program' | 'parameters' | 'input' | 'isLawful' | 'fuel'> & {
+export type JobWork = Pick<
+  JobOptions,
+  'program' | 'parameters' | 'input' | 'isLawful' | 'freeFuel' | 'usualSubtasks'
+> & {
   /** The job as `program check` and `program bench` would be given it, for hints. */
   readonly named: NamedJob;
   /** Makes the verified result into what is printed, or written to `--out`. */
@@ -349,7 +352,7 @@ async function requestOf(
     expectWorkers: values.expectWorkers,
     fee: usualFee,
     feeMax: values.feeMax === undefined ? undefined : BigInt(values.feeMax),
-    fuel: { ...work.fuel, ...fuelWish(values) },
+    fuel: fuelWish(values),
     unchecked: values.unchecked,
   };
   checkParameters(request.parameters);

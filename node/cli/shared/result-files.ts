@@ -18,7 +18,14 @@ import type { Present } from '../print/run.ts';
 import { shownCount } from '../print/work.ts';
 import { checkFolder, filesFor, folderSink, isPrefix, unwritten } from './result-folder.ts';
 
-type OutValues = { readonly out: string | undefined; readonly subtasks: number | undefined };
+type OutValues = { readonly out: string | undefined };
+
+type PreparedOutputs = {
+  readonly values: OutValues;
+  readonly program: Program;
+  readonly usualSubtasks: number | undefined;
+  readonly present?: Present;
+};
 
 /** @throws CliError USAGE if a result that is not files is to go to a store */
 export function refusePrefix(out: string | undefined): void {
@@ -33,22 +40,22 @@ export function refusePrefix(out: string | undefined): void {
  */
 export async function outputOptions(
   given: Program,
-  { out, subtasks, detach, since }: OutValues & { detach: boolean; since: string | undefined },
+  { out, detach, since }: OutValues & { detach: boolean; since: string | undefined },
   context: Context,
-): Promise<{ readonly values: OutValues; readonly program: Program; readonly present?: Present }> {
+): Promise<PreparedOutputs> {
   // Seats keep files for days, and a bundle is used for longer: it must hold them itself.
   const isKept = since === undefined && (out !== undefined || detach);
   const program = isKept ? await keeping(given) : given;
   const kind = programOutput(program.bytes);
   const isGrowing = kind === 'joined' || kind === 'files';
-  const values = { out, subtasks: subtasks ?? (isGrowing ? growingSubtasks : undefined) };
+  const made = { program, usualSubtasks: isGrowing ? growingSubtasks : undefined };
   if (!hasFiles(program.bytes)) refusePrefix(out);
-  if (!hasFiles(program.bytes) || out === undefined) return { values, program };
+  if (!hasFiles(program.bytes) || out === undefined) return { values: { out }, ...made };
   if (isPrefix(out)) await sinkOf(out, context);
   else await checkFolder(out);
   if (detach) context.output.note(`--out is not written now: use anwansi job result JOB --out`);
   const present: Present = (result, job) => writeFiles(out, result, job, context);
-  return { values: { ...values, out: undefined }, program, present };
+  return { values: { out: undefined }, ...made, present };
 }
 
 /** A program that has no room for the keeper stays as it is, and its files must fit into the result. */

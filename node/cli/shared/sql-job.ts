@@ -93,7 +93,7 @@ async function sqlWork(values: SqlValues, context: Context): Promise<SqlWork> {
     input,
     data,
     isLawful: true,
-    fuel: sqlFuel,
+    freeFuel: sqlFuel,
     named,
     present,
   };

@@ -1,7 +1,7 @@
 // Goal: --expect-workers shortens the deadlines of a job only as far as its subtasks can be shared.
 // Method: jobs of several sizes, with and without it.
 import { expect, test } from 'vitest';
-import { sharedAmongWorkers } from '../../../node/client/expected-workers.ts';
+import { sharedAmongWorkers } from '../../../node/program/expected-workers.ts';
 
 test.each([
   [{}, 256, 640],
