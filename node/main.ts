@@ -27,6 +27,8 @@ import { machineCommands } from './cli/commands/machine.ts';
 import { nodeDoctor, nodeDuties, nodeInit, nodePeers, nodeStatus } from './cli/commands/node.ts';
 import { nodeRules } from './cli/commands/node-rules.ts';
 import {
+  nodeAccuse,
+  nodeAdmit,
   nodeEntrust,
   nodeJoin,
   nodeLeave,
@@ -96,6 +98,8 @@ const commands = [
   nodeLeave,
   nodeRekey,
   nodeEntrust,
+  nodeAdmit,
+  nodeAccuse,
   nodeRules,
   ...fleetCommands,
 ];

@@ -158,6 +158,13 @@ export const epochSchema = z
     /** One seat more than consensus bears, and what the cheapest so many have at stake together. */
     stake: z.object({ seats: z.number().int(), tokens: bigText }),
     seats: z.array(epochSeatSchema),
+    /** Only where newcomers must be admitted: by how many seats, and by how many each key is. */
+    admissions: z
+      .object({
+        needed: z.number().int(),
+        keys: z.array(z.object({ key: digestText, seats: z.number().int() })),
+      })
+      .optional(),
     /** The key with which this node signs; null for one that only observes. */
     own: digestText.nullable(),
     /** Missing where there are no epochs, and in older nodes. */

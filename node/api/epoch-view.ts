@@ -2,6 +2,7 @@
 
 import { type Hex, hex, sameBytes } from '../../protocol/brand.ts';
 import { faultyMax } from '../../protocol/consensus/seats.ts';
+import { admittedKeys } from '../../protocol/ledger/epochs/admission.ts';
 import {
   type Epoch,
   heldEpochCount,
@@ -45,7 +46,14 @@ export function epochOf(node: AnwansiNode): EpochView {
   const turn = (ahead: number) => turnOf(number + ahead, epoch, epochMs);
   const seats = seatViews([holders, ...later], left, turn);
   const ends = new Date(endMs).toISOString();
-  return { number, ends, stake: stakeOf(holders), seats, rules: readinessOf(node), ...common };
+  const admitted = rules.genesis.admits ? { admissions: admissionsOf(cursor) } : {};
+  const stake = stakeOf(holders);
+  return { number, ends, stake, seats, rules: readinessOf(node), ...admitted, ...common };
+}
+
+function admissionsOf(cursor: StateCursor): NonNullable<EpochView['admissions']> {
+  const { keys, needed } = admittedKeys(cursor);
+  return { needed, keys: [...keys].map(([key, seats]) => ({ key, seats })) };
 }
 
 /** About when a later epoch begins. */

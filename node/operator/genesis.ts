@@ -60,6 +60,8 @@ export type GenesisOptions = {
   readonly epochMs?: number;
   /** Tokens that a newcomer has to stake at least. */
   readonly leastBond?: bigint;
+  /** From version 4 on: a quorum of the seats must admit each newcomer. */
+  readonly admits?: boolean;
 };
 
 /**
@@ -93,6 +95,7 @@ export function makeGenesis(wish: GenesisOptions): Genesis {
           epochMs,
           leastBond: wish.leastBond ?? (epochMs === 0 ? 0n : safeBond(accounts, seats.length)),
         }),
+    ...(wish.admits ? { admits: true } : {}),
   };
   // Verifies that the result can be read again before it is written.
   genesisCodec.decode(genesisCodec.encode(genesis));

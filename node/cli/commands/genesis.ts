@@ -3,7 +3,13 @@
 import { randomBytes } from 'node:crypto';
 import { basename } from 'node:path';
 import { hex } from '../../../protocol/brand.ts';
-import { contractNames, genesisCodec, networkId } from '../../../protocol/ledger/genesis.ts';
+import { quorum } from '../../../protocol/consensus/seats.ts';
+import {
+  contractNames,
+  type Genesis,
+  genesisCodec,
+  networkId,
+} from '../../../protocol/ledger/genesis.ts';
 import { featuresOf, latestRules, usualRules } from '../../../protocol/versions.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
@@ -70,6 +76,10 @@ export const genesisNew = defineCommand({
       describe:
         'Tokens that whoever joins has to stake at least (default: so many that all tokens together buy less than a third of the seats).',
     },
+    admit: {
+      kind: 'flag',
+      describe: 'A newcomer can join only once a quorum of the seats has admitted it (rules 4).',
+    },
     parameters: {
       kind: 'source',
       placeholder: 'FILE',
@@ -102,6 +112,7 @@ export const genesisNew = defineCommand({
     const rules = values.rules ?? (isFree ? 1 : usualRules);
     const leastFee = readLeastFee(values.leastFee, rules);
     const epochs = readEpochs({ ...values, rules });
+    if (values.admit) checkAdmits(rules, 'epochMs' in epochs);
     const out = values.out ?? resolvePath('genesis.cbor');
     const trust = values.trust ?? resolvePath('trust.json');
     if (out === trust)
@@ -125,6 +136,7 @@ export const genesisNew = defineCommand({
       version: rules,
       ...(leastFee === undefined ? {} : { leastFee }),
       ...epochs,
+      admits: values.admit,
       nonce: new Uint8Array(randomBytes(32)),
       timeMs: readTime(values.begin),
     });
@@ -145,12 +157,13 @@ export const genesisNew = defineCommand({
     if (values.contracts === 'fees' && !isFunded)
       output.note('no account has tokens to pay for jobs: name one with --account KEY=TOKENS');
     if (isFree) output.note('anybody may submit jobs for nothing, by rules of version 1');
-    if ('epochMs' in epochs)
+    if (values.admit) for (const note of admissionNotes(genesis)) output.note(note);
+    else if ('epochMs' in epochs)
       output.note(
         `any account that stakes ${genesis.leastBond} tokens can add a validator; --least-bond sets that price, --epoch none forbids it`,
       );
     const safe = safeBond(genesis.accounts, seats.length);
-    if ('epochMs' in epochs && isFunded && genesis.leastBond! < safe)
+    if ('epochMs' in epochs && !values.admit && isFunded && genesis.leastBond! < safe)
       output.warn(
         `the tokens of this genesis can buy more seats than may be faulty, and with these the whole network; --least-bond ${safe} prevents that`,
       );
@@ -165,6 +178,30 @@ export const genesisNew = defineCommand({
     );
   },
 });
+
+/** @throws CliError USAGE */
+function checkAdmits(rules: number, hasEpochs: boolean): void {
+  if (!featuresOf(rules).guardedSeats)
+    throw usageError(
+      `--admit is not possible with rules ${rules}`,
+      'It needs rules 4. With earlier ones, --epoch none or a high --least-bond keeps strangers out.',
+    );
+  if (!hasEpochs)
+    throw usageError(
+      '--admit needs validators that can change',
+      'Leave it out, or leave out --epoch none and --contracts none.',
+    );
+}
+
+function admissionNotes({ seats, accounts, leastBond }: Genesis): readonly string[] {
+  const funded = new Set(accounts.filter(({ tokens }) => tokens > 0n).map(({ key }) => hex(key)));
+  const poor =
+    '`node admit` costs a validator a few tokens, and some have none: add --account FILE=TOKENS for them, or send them some later';
+  return [
+    `a newcomer can join once ${quorum(seats.length)} seats have admitted it, and stakes ${leastBond} tokens; --least-bond sets that`,
+    ...(seats.every(({ publicKey }) => funded.has(hex(publicKey))) ? [] : [poor]),
+  ];
+}
 
 /** @throws CliError for an invalid time */
 function readTime(text: string | undefined): number {

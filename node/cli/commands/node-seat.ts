@@ -1,4 +1,4 @@
-/** The commands with which owners change seats: `node offer`, `join`, `leave`, `rekey`, `entrust`. */
+/** The commands with which owners change seats: `node offer`, `join`, `leave`, `rekey` and so on. */
 import { basename } from 'node:path';
 import type { Action } from '../../../protocol/account/transaction.ts';
 import { hex, unhex, utf8 } from '../../../protocol/brand.ts';
@@ -12,7 +12,7 @@ import { shellWord } from '../../text.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { writeTarget } from '../frame/options.ts';
-import { returnText, turnText } from '../print/seats.ts';
+import { admissionOf, returnText, turnText } from '../print/seats.ts';
 import {
   askNode,
   dataDirectory,
@@ -258,6 +258,13 @@ async function askForSeat(ground: SeatGround, staked: string | undefined): Promi
     const short = `a bond of ${bond} tokens is too low: this network asks for ${epoch.leastBond}`;
     throw catalogued('SEAT_BOND_TOO_LOW', short);
   }
+  const admission = admissionOf(epoch, key);
+  if (admission?.missing)
+    throw catalogued(
+      'SEAT_NOT_ADMITTED',
+      `the key ${shortened(key)} is ${admission.text}`,
+      `Ask the owners of ${admission.missing} more to run: anwansi node admit ${key}\nThen run this command again.`,
+    );
   const action = { kind: 'join', seat, consent, bond } as const;
   const otherwise = 'Or let another account own the seat: --key-file FILE.';
   const { document, cost, epoch: after } = await order(ground, action, otherwise);
@@ -282,6 +289,75 @@ function tellKey({ own }: EpochView, key: string, { context, values }: SeatGroun
       'start one with the key of this seat before it votes (`anwansi node start`, without --observer)',
   );
 }
+
+export const nodeAdmit = defineCommand({
+  name: 'node admit',
+  summary: 'Agree that a newcomer joins, in a network whose genesis asks for that.',
+  examples: [
+    ['anwansi node admit 2f… --key-file owner.key', 'For all seats of this owner.'],
+    ['anwansi node admit validator.json', 'For the seat of this node, which owns itself.'],
+  ],
+  arguments: {
+    key: { kind: 'text', describe: 'Public key of the newcomer’s seat, or its validator.json.' },
+  },
+  options: seatOptions,
+  run: (context, values) =>
+    withSeats(values, context, async (ground) => {
+      const { epoch, owner } = ground;
+      if (epoch.admissions === undefined)
+        throw catalogued('SEATS_OPEN', 'in this network whoever stakes a bond can join');
+      const bytes = await newcomerKey(values.key, ground);
+      const key = hex(bytes);
+      const known = seatWith(epoch, key);
+      if (known !== undefined) throw catalogued('SEAT_KEY_USED', seatedText(known));
+      if (!epoch.seats.some((one) => one.owner === hex(owner.publicKey)))
+        throw catalogued(
+          'SEAT_UNKNOWN',
+          `account ${hex(owner.publicKey)} owns no seat`,
+          'Only owners admit newcomers: name the key of one with --key-file FILE.',
+        );
+      const { document, cost, epoch: after } = await order(ground, { kind: 'admit', key: bytes });
+      const { seats, needed, missing, text } = admissionOf(after, key)!;
+      const next = missing === 0 ? ': it can run `anwansi node join`' : '';
+      // A newcomer that has joined at once has used its admission up.
+      const now = seatWith(after, key) === undefined ? `is ${text}${next}` : 'has joined';
+      context.output.result(
+        { ...document, key, seats, needed },
+        `the key ${shortened(key)} ${now}; ${cost}`,
+      );
+    }),
+});
+
+async function newcomerKey(named: string, { context, genesis }: SeatGround): Promise<Uint8Array> {
+  if (!/\.json$/i.test(named)) return accountKey(named, genesis);
+  const { readValidator } = await import('../../operator/genesis.ts');
+  return (await readValidator(context.resolvePath(named))).seat.publicKey;
+}
+
+export const nodeAccuse = defineCommand({
+  name: 'node accuse',
+  summary:
+    'Bring a receipt or proof of an epoch that has not begun as evidence against its signers.',
+  examples: [
+    [
+      'anwansi node accuse forged.receipt --key-file owner.key',
+      'Each signer loses its bond and its seat; the account gets a tenth.',
+    ],
+  ],
+  arguments: { file: { kind: 'source', describe: 'A receipt or a state proof.' } },
+  options: {
+    ...seatOptions,
+    keyFile: {
+      ...seatOptions.keyFile,
+      describe: 'Key of any account, which gets the reward. Default: the key of this node’s seat.',
+    },
+  },
+  run: (context, values) =>
+    withSeats(values, context, async (ground) => {
+      const { accuseSigners } = await import('../shared/accuse.ts');
+      await accuseSigners(values.file, ground);
+    }),
+});
 
 export const nodeLeave = defineCommand({
   name: 'node leave',

@@ -66,18 +66,45 @@ export function epochLines(view: EpochView): readonly string[] {
     ...readinessTexts(view).map((line) => `ready     ${line}`),
     `this node ${text}`,
     `stake     the cheapest ${stake.seats} seats, one more than may be faulty, have ${tokens}`,
+    ...admissionLines(view),
     '',
     table([['seat', 'key', 'owner', 'bond', 'changes'], ...rows]),
   ];
 }
 
+/** How many seats admit a key, and how many more have to; null where anybody may join. */
+export function admissionOf({ admissions }: EpochView, key: string) {
+  if (admissions === undefined) return null;
+  const { needed, keys } = admissions;
+  const seats = keys.find((one) => one.key === key)?.seats ?? 0;
+  const text = `admitted by ${seats} of the ${needed} seats that it needs`;
+  return { seats, needed, missing: Math.max(0, needed - seats), text };
+}
+
+function admissionLines(view: EpochView): readonly string[] {
+  if (view.admissions === undefined) return [];
+  const { needed, keys } = view.admissions;
+  const listed = keys.toSorted((a, b) => b.seats - a.seats).slice(0, listedCountMax);
+  return [
+    `newcomers join once ${needed} seats have admitted them, by \`anwansi node admit KEY\``,
+    ...listed.map(({ key, seats }) => `          ${key} is admitted by ${seats}`),
+  ];
+}
+
 /** What the key of a node has now, and will have. */
-export function ownState({ seats, own }: EpochView): {
+export function ownState(view: EpochView): {
   readonly state: 'observer' | 'unseated' | 'joining' | 'voting' | 'leaving';
   readonly text: string;
 } {
+  const { seats, own } = view;
   if (own === null) return { state: 'observer', text: 'observes, and runs without a key' };
   const mine = seats.find(({ key }) => key === own);
+  const admission = admissionOf(view, own);
+  if (mine === undefined && admission?.missing)
+    return {
+      state: 'unseated',
+      text: `observes: its key is ${admission.text}. Ask their owners for: anwansi node admit ${own}`,
+    };
   if (mine === undefined)
     return {
       state: 'unseated',

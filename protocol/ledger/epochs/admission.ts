@@ -1,7 +1,7 @@
 /** Networks in which a quorum of the members must admit each newcomer. */
 import type { ActionOf } from '../../account/transaction.ts';
 import { code, mark } from '../../assert.ts';
-import { hex, sameBytes, utf8 } from '../../brand.ts';
+import { type Hex, hex, sameBytes, utf8 } from '../../brand.ts';
 import { codec } from '../../codec/codec.ts';
 import { fixedBytes, list, struct } from '../../codec/schema.ts';
 import { quorum } from '../../consensus/seats.ts';
@@ -20,7 +20,7 @@ const admissionsCodec = codec(
 );
 
 /** By owner, the keys of the seats that it admits. */
-export function admissions(cursor: StateCursor) {
+function admissions(cursor: StateCursor) {
   return cursor.place(admissionsCodec, utf8('admissions'));
 }
 
@@ -45,24 +45,27 @@ export function admitSeat(
   return null;
 }
 
-/** How many members admit the seat with a key, and how many must. */
-export function admittedBy(
-  cursor: StateCursor,
-  key: Uint8Array,
-): { readonly members: number; readonly needed: number } {
-  const admitting = (admissions(cursor).get() ?? []).filter(({ keys }) =>
-    keys.some((one) => sameBytes(one, key)),
-  );
-  const owners = new Set(admitting.map(({ owner }) => hex(owner)));
-  const all = cursor.members();
-  const members = all.filter(({ owner }) => owners.has(hex(owner))).length;
-  return { members, needed: quorum(all.length) };
+/** By the key of a newcomer, how many members admit it; and how many must. */
+export function admittedKeys(cursor: StateCursor): {
+  readonly keys: ReadonlyMap<Hex, number>;
+  readonly needed: number;
+} {
+  const members = cursor.members();
+  const [owned, keys] = [new Map<Hex, number>(), new Map<Hex, number>()];
+  const count = (counts: Map<Hex, number>, key: Uint8Array, more: number): void =>
+    void counts.set(hex(key), (counts.get(hex(key)) ?? 0) + more);
+  for (const { owner } of members) count(owned, owner, 1);
+  for (const list of admissions(cursor).get() ?? []) {
+    const seats = owned.get(hex(list.owner));
+    if (seats !== undefined) for (const key of list.keys) count(keys, key, seats);
+  }
+  return { keys, needed: quorum(members.length) };
 }
 
 /** Uses up the admission of a newcomer. Returns null, or why it has none. @see spec/protocol/four.md F11 */
 export function takeAdmission(cursor: StateCursor, key: Uint8Array): string | null {
-  const { members, needed } = admittedBy(cursor, key);
-  if (members < needed) return code('F11', 'SEAT_NOT_ADMITTED');
+  const { keys, needed } = admittedKeys(cursor);
+  if ((keys.get(hex(key)) ?? 0) < needed) return code('F11', 'SEAT_NOT_ADMITTED');
   const left = admissions(cursor)
     .get()!
     .map(({ owner, keys }) => ({ owner, keys: keys.filter((one) => !sameBytes(one, key)) }))
