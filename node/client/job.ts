@@ -257,13 +257,15 @@ export function underLoad(
 
 /**
  * One where a lane has no more than K seats: there a further draw, which one silent seat would cause,
- * weakens the bound of the receipt (V81). Version 1 has no spare seats, and needs none.
+ * weakens the bound of the receipt (V81). Version 1 has no spare seats, and needs none; nor do rules
+ * whose waves walk one order.
  */
 export function usualSpare(
   { tier, lossExponent, adversary }: Pick<JobOptions, 'tier' | 'lossExponent' | 'adversary'>,
   { rules, seats }: Pick<Gateway, 'rules' | 'seats'>,
 ): number {
-  if (!featuresOf(rules).tiers || tier === 'none') return 0;
+  const { tiers, fixedOrder } = featuresOf(rules);
+  if (!tiers || fixedOrder || tier === 'none') return 0;
   const adversarial = tolerableSeats(seats, adversaryDenominator(adversary));
   return planFor({ seats, adversarial, lossExponent, skippedViews: 0 }).certain ? 0 : 1;
 }

@@ -71,6 +71,8 @@ export function assuranceOf(
   const isRedrawn = lanes.some((lane) => isTimed(lane) && voters(lane).length <= adversarial);
   const worst = (bad: number): Ratio =>
     lanes.reduce((most, state, lane) => {
+      // One of so many voters is honest.
+      if (fixedOrder && voters(state).length > bad) return most;
       if (isTimed(state)) return larger(most, firstWaveBound(state, plan, bad));
       const rules = hidesClaims(record)
         ? hiddenRules(id, record, genesis.parameters, lane)

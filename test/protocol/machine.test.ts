@@ -311,6 +311,19 @@ test('clock, random and compute answer', () => {
   expect(world.call(builtIn('compute'), 'run', job, { budget: 100n })).toBe('MESSAGE_BUDGET');
 });
 
+test('under rules 4 the jobs of a computation take their loss by their height', () => {
+  const jobsOf = (version: number) => {
+    const world = new MachineWorld(4, 1, { version });
+    for (let blocks = 0; blocks < 16; blocks++) world.step();
+    const job = { program: world.program(logging), items: 4, parameters: '42', lossExponent: 5 };
+    expect(world.call(builtIn('compute'), 'run', job)).toBe(42);
+    return world.ended.flat().map(({ record }) => record.lossExponent);
+  };
+  // Heights 15 to 30 each have a share of 1 / (16 x 5 x 6).
+  expect(jobsOf(4)).toEqual([8, 8]);
+  expect(jobsOf(3)).toEqual([6, 6]);
+});
+
 test('the losses of turns at all heights sum to less than that of the machine', () => {
   const machine = { lossExponent: 15, createdHeight: 0 };
   const exponents = Array.from({ length: 49 }, (_, k) => turnLossExponent(machine, 2 ** k - 1));

@@ -63,7 +63,7 @@ test('votes of later draws alone prove nothing, unless they are more than K', ()
 test('the spare seat that clients draw in large networks rides out a silent one', () => {
   const spareOf = (seats: number, version: number): number =>
     usualSpare({ lossExponent: 9, adversary: '1/5' }, { seats, rules: version });
-  expect([spareOf(7, 2), spareOf(41, 2), spareOf(64, 1)]).toEqual([0, 0, 0]);
+  expect([spareOf(7, 2), spareOf(41, 2), spareOf(64, 1), spareOf(64, 4)]).toEqual([0, 0, 0, 0]);
   const spared = redrawnScene({ silent: 1, spare: spareOf(64, 2) });
   expect(spared.audit('1e-9').assurance!.waves).toEqual([1]);
   expect(codeAt(spared, '1e-9')).toBeNull();

@@ -242,7 +242,7 @@ function legend(asked: string, estimate: Estimate | null): readonly string[] {
     'lanes      parts of the network that can share a job out between them',
     ...(estimate === null ? [] : prices),
     'No view is skipped and no seat is silent here; a receipt states the bound of its own draw.',
-    'Where executions are not more than liars, `run` draws and pays a spare seat beside them.',
+    'Under rules 2 and 3, `run` also draws and pays a spare seat where executions are not more than liars.',
   ];
 }
 

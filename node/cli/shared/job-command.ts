@@ -91,7 +91,7 @@ export const jobOptions = {
     kind: 'integer',
     placeholder: 'N',
     describe:
-      'Seats of a lane that may be silent without a further draw; those that work are paid. Default: 0, or 1 where a lane has no more than K seats.',
+      'Seats of a lane that may be silent without a further draw; those that work are paid. Default: 0; under rules 2 and 3, 1 where a lane has no more than K seats.',
     min: 0,
     max: spareCountMax,
   },

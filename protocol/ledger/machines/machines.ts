@@ -46,7 +46,7 @@ import {
   type TurnTask,
   takeBatch,
 } from './store.ts';
-import { finishing, taskJob, turnLossExponent } from './task.ts';
+import { computeLossExponent, finishing, taskJob, turnLossExponent } from './task.ts';
 import { closeTurn, openTurn } from './turns.ts';
 
 /** Turns that may run at once. With the computations they stay below what raises the fee of jobs. */
@@ -152,8 +152,7 @@ function orderComputation(ledger: MachineLedger, block: BlockContext, task: Comp
   held.set({ ...batch, budget: batch.budget - escrow });
   openJob(ledger.cursor, job, block, block.parent, {
     ...{ tier: kind === 'finish' ? 'ledger' : 'exact', spare: 0, escrow, submitter: batch.payer },
-    // Two jobs share the loss.
-    lossExponent: job.lossExponent + 1,
+    lossExponent: computeLossExponent(job, block),
   });
 }
 

@@ -5,6 +5,8 @@ import type { Job } from '../../job/job.ts';
 import { builtInAddress } from '../../machine/capability.ts';
 import { batchFuelMax } from '../../machine/turn.ts';
 import { costTableVersion, protocolVersion, rewriterVersion, waveCountMin } from '../../params.ts';
+import { featuresOf } from '../../versions.ts';
+import type { BlockContext } from '../context.ts';
 import type { MachineLedger, MachineRecord } from './store.ts';
 
 /** Milliseconds that deadlines allow for a batch with all its fuel. */
@@ -51,4 +53,18 @@ export function turnLossExponent(
   mark('U20');
   const k = BigInt((height - createdHeight + 1).toString(2).length - 1);
   return lossExponent + `${2n ** k * (k + 1n) * (k + 2n) - 1n}`.length;
+}
+
+/**
+ * The loss of each of the two jobs of a computation, as an exponent. Liars can choose when it is
+ * asked for, so from rules 4 on it is one height's share, counted from the genesis.
+ * @see spec/protocol/machine.md U26; four.md F14
+ */
+export function computeLossExponent(
+  { lossExponent }: Pick<Job, 'lossExponent'>,
+  { version, height }: Pick<BlockContext, 'version' | 'height'>,
+): number {
+  if (!featuresOf(version).fixedOrder) return lossExponent + 1;
+  mark('F14');
+  return turnLossExponent({ lossExponent, createdHeight: 0 }, height);
 }
