@@ -251,7 +251,7 @@ export type CheckQuestion = {
 
 /** The turn of a machine. Its entries may be read without need, and more than once. */
 export type TurnRun = Pick<SubtaskRun, 'programPath' | 'turn'> & {
-  readonly input: TurnInput;
+  readonly input: TurnInput & { readonly hints?: readonly string[] };
   /** Keys of entries that go with the request, because it will likely read them. */
   readonly ahead: readonly string[];
 };
@@ -318,6 +318,8 @@ export type Executor = {
    * comes to `failed`, and to `unavailable` if the sandbox can only run single steps.
    */
   readonly runTurn?: (run: TurnRun, signal: AbortSignal) => Promise<CallOutcome>;
+  /** The same for the turns of a shared lane. */
+  readonly runSharedLane?: (runs: readonly TurnRun[], signal: AbortSignal) => Promise<CallOutcome>;
   readonly close: () => Promise<void>;
 };
 

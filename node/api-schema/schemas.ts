@@ -79,6 +79,8 @@ export const statusSchema = z
     network: digestText,
     /** Version of the rules of the last final block. Older nodes lack it: theirs is the genesis's. */
     rules: z.number().int().optional(),
+    /** The least price of a transaction now; from rules 4 on, of each part of its weight. */
+    transactionPrice: bigText.optional(),
     seats: z.number().int(),
     /** The seat of this node; null for an observer. */
     seat: z.number().int().nullable(),
@@ -282,7 +284,7 @@ export const transactionSchema = z
   .object({
     id: digestText,
     account: digestText,
-    /** `gone`: no block can order it any more, and it has changed nothing. */
+    /** `gone`: none of its actions counts, or ever will. If it has a height, it failed there and paid. */
     state: z.enum(['pending', 'ordered', 'gone']),
     /** Height of the block that ordered it. */
     height: z.number().int().nullable(),
@@ -458,6 +460,9 @@ export const machineSchema = z
     address: digestText,
     program: z.string(),
     suspended: z.boolean(),
+    /** Whether its turns share no lane by its administrator's wish. Older nodes lack these two. */
+    alone: z.boolean().optional(),
+    deleted: z.boolean().optional(),
     published: z.array(z.string()),
     loss: z.string(),
     tokens: bigText,

@@ -104,7 +104,7 @@ function transactionView(node: AnwansiNode, id: Uint8Array): TransactionView {
   const fate = node.transaction(id);
   if (fate === null)
     throw new ApiServerError({ code: 'API_TRANSACTION_UNKNOWN', transaction: hex(id) });
-  const { signed, state, height, reason } = fate;
+  const { signed, state, height, reason, paid } = fate;
   const { account, price, latestMs } = signed.transaction;
   return {
     id: hex(id),
@@ -112,7 +112,7 @@ function transactionView(node: AnwansiNode, id: Uint8Array): TransactionView {
     state,
     height,
     reason: reason === null ? null : reasonOf(reason),
-    price: String(price),
+    price: String(paid ?? price),
     latest: new Date(latestMs).toISOString(),
   };
 }

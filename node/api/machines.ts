@@ -2,7 +2,14 @@
 import { z } from '@hono/zod-openapi';
 import { hex, unhex } from '../../protocol/brand.ts';
 import { isRevoked } from '../../protocol/ledger/machines/delivery.ts';
-import type { MachineRecord, MachineStore } from '../../protocol/ledger/machines/store.ts';
+import { waitingAt, waitingCount } from '../../protocol/ledger/machines/inbox.ts';
+import { turnsOf } from '../../protocol/ledger/machines/shared-turns.ts';
+import type {
+  MachineRecord,
+  MachineStore,
+  SharedTask,
+  TurnTask,
+} from '../../protocol/ledger/machines/store.ts';
 import { type Capability, heldIn, ownedEntryCodec } from '../../protocol/machine/value.ts';
 import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
 import { heightMax } from '../../protocol/params.ts';
@@ -92,14 +99,15 @@ export function machineRoutes({ node }: ApiParts): readonly Route[] {
       problems: [404],
       handle: ({ params: { address }, query }) => {
         const store = machines.store();
-        const { inbox, turn } = machineAt(store, address);
-        const task = turn && store.task(turn).get();
+        const { turn } = machineAt(store, address);
+        const task = turn && (store.task(turn).get() as SharedTask | TurnTask);
+        const begun = new Set(task ? turnsOf(task).flatMap(({ batches }) => batches) : []);
         return pageFrom(
-          inbox.map(({ batch }) => sortable(batch)),
+          waitingAt(store, unhex(address)!).map(({ batch }) => sortable(batch)),
           query,
           (number): WaitingView => {
             const { from, messages, budget } = store.batch(Number(number)).get()!;
-            const running = task?.kind === 'turn' && task.batches.includes(Number(number));
+            const running = begun.has(Number(number));
             return {
               from: hex(from),
               methods: messages.map(({ method }) => method),
@@ -234,12 +242,13 @@ function machineAt(store: MachineStore, address: string): MachineRecord {
 }
 
 function machineView(store: MachineStore, address: string): MachineView {
-  const { program, suspended, published, lossExponent, revision, inbox, turn, lastFailure } =
-    machineAt(store, address);
+  const machine = machineAt(store, address);
+  const { program, suspended, published, lossExponent, revision, turn, lastFailure } = machine;
   return {
     ...{ address, program: formatCid(program as Cid), suspended, published: [...published] },
     ...{ loss: `1e-${lossExponent}`, tokens: `${store.cursor.tokens(unhex(address)!)}` },
-    ...{ revision, waiting: inbox.length, turn: turn && hex(turn) },
+    ...{ revision, waiting: waitingCount(machine), turn: turn && hex(turn) },
+    ...{ alone: machine.isAlone ?? false, deleted: machine.isDeleted ?? false },
     lastFailure: lastFailure && { code: lastFailure.code, detail: lastFailure.detail },
   };
 }

@@ -3,6 +3,7 @@
 import { assert } from '../../protocol/assert.ts';
 import { hex } from '../../protocol/brand.ts';
 import { leaderOf, quorum } from '../../protocol/consensus/seats.ts';
+import { presentPrice } from '../../protocol/ledger/accounts/price.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
 import {
@@ -60,6 +61,7 @@ export function statusOf(
     software,
     network: hex(rules.network),
     rules: rules.version,
+    transactionPrice: `${presentPrice(new StateCursor(node.state().final.map), rules)}`,
     seats: rules.seats.length,
     seat,
     final: { height, hash: hex(hash), time: new Date(timeMs).toISOString(), timeMs },

@@ -134,7 +134,7 @@ async function openWorld(sandboxed: SandboxedProgram) {
       const name = dequeue(ledger);
       if (name === null) return;
       const task = ledger.task(name).get();
-      if (task !== null && task.kind !== 'turn') failComputation(ledger, task, 'tests run no jobs');
+      if (task?.kind === 'compute') failComputation(ledger, task, 'tests run no jobs');
       const turn = task === null ? openTurn(ledger, name, ledger.price) : null;
       if (turn === null) continue;
       const outcomes = await driveTurn(sandboxed, turnInput(ledger, turn, ledger.price));

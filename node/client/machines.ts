@@ -45,6 +45,7 @@ import {
 } from '../program/machine.ts';
 import { openAnswers, type ReceivedEntry } from './answers.ts';
 import { type AskedAnswer, askMachine } from './ask.ts';
+import { emptyMachine } from './empty-machine.ts';
 import { rulesOf } from './gateway.ts';
 import { freshNonce } from './job.ts';
 import { type ListenOptions, listenTo, nextMessage } from './listen.ts';
@@ -107,6 +108,11 @@ export type MachineAccount = {
     options?: { readonly lossExponent?: number; readonly tokens?: bigint | undefined },
   ) => Promise<string>;
   readonly upgrade: (name: string, program: Uint8Array) => Promise<void>;
+  /**
+   * Ends a machine for good, by NAME.admin: its tokens and deposits come to this account. Returns the
+   * names of the capabilities without copies that it held. If it is interrupted, call it again.
+   */
+  readonly delete: (name: string) => Promise<readonly string[]>;
   /**
    * Sends a message, and returns the answer once it is final. Messages that are sent at the same time
    * share transactions; each succeeds or fails by itself, and they arrive in any order.
@@ -340,6 +346,15 @@ export async function openAccount(
         adapter,
         options,
       );
+    },
+    delete: async (name) => {
+      const admin = `${name}.admin`;
+      const machine = machineOf(await draftUpdate(entry).take(admin));
+      const kept = await emptyMachine({ node, signal }, machine, (keys) =>
+        send(admin, 'delete', { keys }),
+      );
+      await update({ ...emptyUpdate, writes: [name, admin].map((key) => ({ key, value: null })) });
+      return kept;
     },
     ask: async (
       name,

@@ -8,10 +8,12 @@ import {
 } from '../../protocol/account/transaction.ts';
 import { hex } from '../../protocol/brand.ts';
 import type { SeatKeys } from '../../protocol/crypto/suite.ts';
+import { priceCount } from '../../protocol/ledger/accounts/price.ts';
 import { type Genesis, networkId } from '../../protocol/ledger/genesis.ts';
 import { leastPrice } from '../../protocol/ledger/pricing.ts';
 import { devAccount } from '../../protocol/receipt/dev.ts';
 import { isDevGenesis } from '../../protocol/receipt/trust.ts';
+import { featuresOf } from '../../protocol/versions.ts';
 import { awakeTimer, wait } from '../async.ts';
 import { ApiError, ClientError } from '../program/error.ts';
 import type { Client, Status } from './http.ts';
@@ -26,6 +28,8 @@ const pauseMs = { first: 100, most: 1_000 } as const;
 const waitMsMax = 120_000;
 /** Times that it is signed again because an overloaded node let its time run out: five minutes. */
 const renewalCountMax = 10;
+/** How far the price may rise while a transaction waits. */
+const priceFactor = 8n;
 const lateCode = 'TRANSACTION_NOT_INCLUDED_IN_TIME';
 
 export type TransactionRequest = {
@@ -49,7 +53,8 @@ export type TransactionRequest = {
 export type TransactionOutcome = {
   readonly id: string;
   /**
-   * `ordered`: it is final. `gone`: its time is over, it has changed nothing and never will.
+   * `ordered`: it is final. `gone`: none of its actions counts, or ever will. Its time is over, or
+   * from rules 4 on it has a height, where it failed and paid its price.
    * `unknown`: the network did not move, or the node was away for too long. The balance tells.
    */
   readonly state: 'ordered' | 'gone' | 'unknown';
@@ -119,10 +124,17 @@ async function follow(
   try {
     for (;;) {
       try {
-        const { state, height, reason } = await outlast(ask, { ...patience, signal });
+        const { state, height, reason, price: paid } = await outlast(ask, { ...patience, signal });
         if (!isKnown && submissions === 1)
           outcome.isHeldUp = performance.now() - signedAt > lifeMs / 2;
-        if (state !== 'pending') return { ...outcome, state, height, reason: reason?.code ?? null };
+        if (state !== 'pending')
+          return {
+            ...outcome,
+            state,
+            height,
+            reason: reason?.code ?? null,
+            price: BigInt(paid),
+          };
         isKnown = true;
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
@@ -160,12 +172,15 @@ function sign(
   if (keys === undefined && !isDevGenesis(genesis))
     throw new ClientError({ code: 'ACCOUNT_KEY_NEEDED' });
   const account = keys ?? devAccount(0);
+  const least = BigInt(status.transactionPrice ?? leastPrice({ genesis }, status.openJobs));
+  const price = priceCount({ actions }) * least;
+  const isWeighed = featuresOf(status.rules ?? genesis.version).weights;
   const transaction: Transaction = {
     network: networkId(genesis),
     account: account.publicKey,
     nonce: freshNonce(),
     latestMs: status.final.timeMs + lifeMs,
-    price: leastPrice({ genesis }, status.openJobs),
+    ...(isWeighed ? { price, priceMax: priceFactor * price } : { price: least }),
     actions,
   };
   return { transaction, signature: account.sign(transactionMessage(transaction)) };

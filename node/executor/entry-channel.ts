@@ -1,7 +1,8 @@
 /**
  * How a sandbox process gets the entries of a machine amid a turn, without returning to its event loop.
  *
- * It writes keys to its standard output, as a line of JSON, and blocks on its standard input. The
+ * It writes the place of its turn and keys to its standard output, as a line of JSON, and
+ * blocks on its standard input. The
  * parent answers with a length of 4 bytes and the serialized entries.
  */
 import { readSync, writeSync } from 'node:fs';
@@ -14,7 +15,7 @@ export const askedKeyCountMax = 64;
 /** `entryKeyBytesMax`, whose file needs packages that a child loads only for turns. */
 const keyBytesMax = 80;
 /** JSON has at most six letters for a byte. */
-const questionLengthMax = askedKeyCountMax * (6 * keyBytesMax + 4);
+const questionLengthMax = askedKeyCountMax * (6 * keyBytesMax + 4) + 8;
 /** Bytes of answers that a child has not read: above the largest one. */
 const unreadBytesMax = 32 * 1024 * 1024;
 
@@ -24,8 +25,8 @@ export function isEntryKey(key: unknown): key is string {
 }
 
 /** In the child. */
-export function askEntries(keys: readonly string[]): readonly (OwnedEntry | null)[] {
-  const question = Buffer.from(`${JSON.stringify(keys)}\n`);
+export function askEntries(turn: number, keys: readonly string[]): readonly (OwnedEntry | null)[] {
+  const question = Buffer.from(`${JSON.stringify([turn, ...keys])}\n`);
   for (let at = 0; at < question.length; ) at += writeSync(1, question, at);
   return deserialize(readAnswer(readAnswer(4).readUint32BE()));
 }
@@ -47,7 +48,7 @@ function readAnswer(length: number): Buffer {
 export function serveEntries(
   questions: Readable,
   answers: Writable,
-  entryAt: (key: string) => OwnedEntry | null,
+  entryAt: (turn: number, key: string) => OwnedEntry | null,
   refused: () => void,
 ): void {
   let line = '';
@@ -59,11 +60,11 @@ export function serveEntries(
     const question = line;
     line = '';
     try {
-      const keys: unknown = JSON.parse(question);
+      const [turn, ...keys] = JSON.parse(question);
       const isSound =
-        Array.isArray(keys) && keys.length <= askedKeyCountMax && keys.every(isEntryKey);
+        Number.isInteger(turn) && keys.length <= askedKeyCountMax && keys.every(isEntryKey);
       if (!isSound || answers.writableLength > unreadBytesMax) throw new Error('no question');
-      const body = serialize(keys.map(entryAt));
+      const body = serialize(keys.map((key: string) => entryAt(turn, key)));
       const length = Buffer.alloc(4);
       length.writeUint32BE(body.length);
       answers.write(Buffer.concat([length, body]));

@@ -20,9 +20,10 @@
 import { availableParallelism, totalmem } from 'node:os';
 import { resolve as absolute } from 'node:path';
 import { wallGuardMs } from '../../protocol/execution/fuel.ts';
+import { laneFuelUsedMax } from '../../protocol/machine/shared-lane.ts';
 import { batchFuelMax } from '../../protocol/machine/turn.ts';
 import { rotation } from '../fair-queue.ts';
-import type { Executor } from '../ports.ts';
+import type { Executor, TurnRun } from '../ports.ts';
 import { callOutcome, executorCalls, subtaskOutcomes, subtaskTask } from './outcome.ts';
 import { type SandboxProcess, startError, startProcess } from './process.ts';
 import { type ChildCommand, childCommand, type Hardening, probeHardening } from './sandbox.ts';
@@ -132,20 +133,29 @@ export async function createExecutor(options: ExecutorOptions): Promise<ChildPoo
     const turn = runs[0]!.turn ?? task.programPath;
     return subtaskOutcomes(await submit(task, { wallMs, each: 'step' }, signal, turn));
   };
-  const runTurn: ChildPool['runTurn'] = async ({ programPath, input, ahead, turn }, signal) => {
-    const { entry, ...owner } = input.owner;
+  const runTurns = async (runs: readonly TurnRun[], isShared: boolean, signal: AbortSignal) => {
+    const turns = runs.map(({ programPath, input, ahead }) => {
+      const { entry, ...owner } = input.owner;
+      const sent = ahead.map((key) => [key, entry(key)] as const);
+      return {
+        programPath: absolute(programPath),
+        input: { hints: [], ...input, owner },
+        ahead: sent,
+      };
+    });
     const task: Task = {
-      ...{ kind: 'machine', programPath: absolute(programPath), input: { ...input, owner }, entry },
-      ahead: ahead.map((key) => [key, entry(key)]),
-      // The last batch begins while less than the fuel of one is used.
-      fuel: 2n * batchFuelMax,
+      ...{ kind: 'machine', isShared, turns },
+      entry: (turn, key) => runs[turn]!.input.owner.entry(key),
+      // The last batch begins while less than the fuel of one is used, and so does the last turn.
+      fuel: 2n * batchFuelMax + (isShared ? laneFuelUsedMax : 0n),
     };
     const timeout: TaskTimeout = { wallMs: guard(batchFuelMax), each: 'step' };
-    return callOutcome(await submit(task, timeout, signal, turn ?? task.programPath));
+    return callOutcome(await submit(task, timeout, signal, runs[0]!.turn ?? turns[0]!.programPath));
   };
   return {
     width: () => places,
-    runTurn,
+    runTurn: (run, signal) => runTurns([run], false, signal),
+    runSharedLane: (runs, signal) => runTurns(runs, true, signal),
     runSubtasks,
     runSubtask: async (run, signal) => (await runSubtasks([run], signal))[0]!,
     ...executorCalls(call, absolute),

@@ -156,9 +156,9 @@ export function startProcess({ command, args }: ChildCommand): SandboxProcess {
   serveEntries(
     child.stdout!,
     child.stdin!,
-    (key) => {
+    (turn, key) => {
       if (pending?.task.kind !== 'machine') throw new Error('no turn is under way');
-      return pending.task.entry!(key);
+      return pending.task.entry!(turn, key);
     },
     () => {
       child.kill('SIGKILL');

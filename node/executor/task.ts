@@ -1,7 +1,7 @@
 /** The tasks and messages between the executor and its sandbox processes. */
 import { assert } from '../../protocol/assert.ts';
 import { combineLimit, type FoldFuel } from '../../protocol/execution/evaluate.ts';
-import type { TurnInput } from '../../protocol/machine/turn.ts';
+import type { SharedTurn } from '../../protocol/machine/shared-lane.ts';
 import type { Owner } from '../../protocol/machine/update.ts';
 import type { OwnedEntry } from '../../protocol/machine/value.ts';
 import type { FailureClass, ItemSource, LocalFailureClass } from '../ports.ts';
@@ -27,16 +27,19 @@ export type Task =
   /** Shows whether the engine does what all engines do. */
   | { readonly kind: 'examine'; readonly vectors: EngineVectors };
 
-/** The turn of a machine. */
+/** The turn of a machine, or those of a shared lane. */
 export type MachineTask = {
   readonly kind: 'machine';
-  readonly programPath: string;
-  readonly input: Omit<TurnInput, 'owner'> & { readonly owner: Omit<Owner, 'entry'> };
-  readonly ahead: readonly (readonly [key: string, entry: OwnedEntry | null])[];
+  readonly isShared: boolean;
+  readonly turns: readonly {
+    readonly programPath: string;
+    readonly input: Omit<SharedTurn, 'owner'> & { readonly owner: Omit<Owner, 'entry'> };
+    readonly ahead: readonly (readonly [key: string, entry: OwnedEntry | null])[];
+  }[];
   /** Most fuel that all its batches can have used. */
   readonly fuel: bigint;
   /** Null for a child, which asks its parent (`entry-channel.ts`). */
-  readonly entry: Owner['entry'] | null;
+  readonly entry: ((turn: number, key: string) => OwnedEntry | null) | null;
 };
 
 /** A task that comes to one value. */

@@ -1,24 +1,26 @@
-/** Executes a job whose value the ledger reads: the turn of a machine, or the end of a computation. */
+/** Executes a job whose value the ledger reads: turns of machines, or the end of a computation. */
 
 import { hex } from '../../protocol/brand.ts';
 import { zeroDigest } from '../../protocol/crypto/hash.ts';
 import { foldFuelOf } from '../../protocol/job/paid-fuel.ts';
+import { laneInput } from '../../protocol/ledger/machines/shared-turns.ts';
 import { type LedgerTask, machineStore } from '../../protocol/ledger/machines/store.ts';
 import { turnInput } from '../../protocol/ledger/machines/turns.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { recent } from '../../protocol/lru.ts';
-import { type TurnInput, turnResultCodec } from '../../protocol/machine/turn.ts';
-import { textBytesMax, total } from '../../protocol/machine/value.ts';
+import { encodedTurns, type SharedTurn } from '../../protocol/machine/shared-lane.ts';
+import type { TurnInput } from '../../protocol/machine/turn.ts';
+import { textBytesMax } from '../../protocol/machine/value.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
-import { valueBytesMax } from '../../protocol/params.ts';
+import { programBytesMax, valueBytesMax } from '../../protocol/params.ts';
 import type { Duty } from '../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../protocol/replica/input.ts';
-import { driveTurn, type MachineSandbox } from '../program/machine.ts';
+import type { MachineSandbox } from '../program/machine.ts';
 import type { Blobs } from '../storage/blobs.ts';
 
 type TaskParts = MachineSandbox & {
   readonly blobs: Pick<Blobs, 'read'>;
-  readonly bring: (cid: Uint8Array, bytesMax: number) => Promise<unknown>;
+  readonly bring: (cid: Uint8Array, bytesMax: number) => Promise<string>;
   /** In a seat that plays a liar. */
   readonly lie: boolean;
 };
@@ -30,36 +32,80 @@ export async function runLedgerTask(
   if (parts.lie) return taskOutcome(Uint8Array.of(0), 0n);
   const store = machineStore(new StateCursor(state!.map));
   const task = store.task(job).get()!;
-  if (task.kind !== 'turn') return finish(task as FinishTask, parts);
-  return turnOutcome(turnInput(store, task, state!.price), hex(job), parts);
+  if (task.kind === 'turn')
+    return turnOutcome(turnInput(store, task, state!.price), hex(job), parts);
+  if (task.kind !== 'shared') return finish(task as FinishTask, parts);
+  const paths = new Map([[hex(task.job.program), parts.programPath]]);
+  for (const { program } of task.turns)
+    if (!paths.has(hex(program)))
+      paths.set(hex(program), await parts.bring(program, programBytesMax));
+  const turns = laneInput(store, task, state!.price).map((input, at) => ({
+    input,
+    programPath: paths.get(hex(task.turns[at]!.program))!,
+  }));
+  return turnsOutcome(turns, true, hex(job), parts);
 }
 
 /** By machine, the last keys that its turns have asked for: their entries are sent ahead. */
 const askedKeys = recent<readonly string[]>(4_096);
 const aheadCountMax = 8;
 
-/** In one request to the sandbox, if that can run whole turns. */
-export async function turnOutcome(
+export function turnOutcome(
   input: TurnInput,
   turn: string,
   sandbox: MachineSandbox,
 ): Promise<LaneOutcome> {
-  const { executor, programPath, signal } = sandbox;
-  const machine = hex(input.owner.address);
-  const ahead = askedKeys.get(machine) ?? [];
-  const asked = new Set(ahead);
-  const entry = (key: string) => {
-    asked.add(key);
-    return input.owner.entry(key);
-  };
-  const run = { programPath, input: { ...input, owner: { ...input.owner, entry } }, ahead, turn };
-  const whole = await executor.runTurn?.(run, signal);
-  askedKeys.set(machine, [...asked].slice(-aheadCountMax));
+  const { programPath } = sandbox;
+  return turnsOutcome([{ programPath, input: { ...input, hints: [] } }], false, turn, sandbox);
+}
+
+/** In one request to the sandbox, if that can run whole turns. */
+export async function turnsOutcome(
+  turns: readonly { readonly programPath: string; readonly input: SharedTurn }[],
+  isShared: boolean,
+  turn: string,
+  { executor, signal }: Omit<MachineSandbox, 'programPath'>,
+): Promise<LaneOutcome> {
+  const runs = turns.map(({ programPath, input }) => {
+    const machine = hex(input.owner.address);
+    const asked = new Set([...(askedKeys.get(machine) ?? []), ...input.hints]);
+    const entry = (key: string) => {
+      askedKeys.set(
+        machine,
+        [...(askedKeys.get(machine) ?? []).filter((one) => one !== key), key].slice(-aheadCountMax),
+      );
+      return input.owner.entry(key);
+    };
+    return {
+      programPath,
+      input: { ...input, owner: { ...input.owner, entry } },
+      ahead: [...asked],
+      turn,
+    };
+  });
+  const whole = await (isShared
+    ? executor.runSharedLane?.(runs, signal)
+    : executor.runTurn?.(runs[0]!, signal));
   if (whole?.kind === 'ok') return taskOutcome(whole.value, whole.fuel);
   if (whole?.kind === 'local' && whole.class !== 'unavailable') return whole;
-  const outcomes = await driveTurn(sandbox, input);
-  if ('kind' in outcomes) return outcomes;
-  return taskOutcome(turnResultCodec.encode(outcomes), total(outcomes.map(({ fuel }) => fuel)));
+  const steps = encodedTurns(
+    turns.map(({ input }) => input),
+    isShared,
+  );
+  let next = steps.next();
+  while (!next.done) {
+    const { turn: at, input, fuel } = next.value;
+    const outcome = await executor.render(
+      turns[at]!.programPath,
+      new Uint8Array(0),
+      input,
+      fuel,
+      signal,
+    );
+    if (outcome.kind === 'local') return outcome;
+    next = steps.next(outcome);
+  }
+  return taskOutcome(next.value.value, next.value.fuel);
 }
 
 type FinishTask = Extract<LedgerTask, { kind: 'finish' }>;

@@ -3,7 +3,7 @@
  *
  * The lists are in memory. A start decodes no value of the state for them: the names of entries are
  * in the keys that it reads anyway, and the rest is stored as *rows*. The row of a machine is its
- * program; of an entry, the machines for which it has capabilities; of a turn's job, its machine.
+ * program; of an entry, the machines for which it has capabilities; of a turn's job, its machines.
  * @see spec/protocol/storage.md B21, B22
  */
 import { mark } from '../../protocol/assert.ts';
@@ -55,14 +55,16 @@ export type MachineIndex = MachineLists & {
   readonly follow: (final: { readonly map: StateMap }) => void;
 };
 
-/** @param replaced - Hears of each machine that gets a program, with the one that it had. */
+/** @param replaced - Hears of each machine that gets a program or is deleted, with the one that it had. */
 export function createMachineIndex(
-  replaced: (before: Uint8Array | null, after: Uint8Array) => void,
+  replaced: (before: Uint8Array | null, after: Uint8Array | null) => void,
 ): MachineIndex {
   let map = emptyMap;
   const addresses = new Set<string>();
   const [keys, holders] = [new Map<string, Set<string>>(), new Map<string, Set<string>>()];
   const [received, turns] = [new Map<string, Set<number>>(), new Map<string, Set<string>>()];
+  /** The rows of jobs: the state forgets the machines of a shared lane when it ends. */
+  const lanes = new Map<string, Uint8Array>();
   /** What `changes` has found and `follow` has not yet taken, by the later state. */
   const ahead = new Map<StateMap, { readonly from: StateMap; readonly found: Differences }>();
   const ownerOf = ownerReader();
@@ -74,10 +76,14 @@ export function createMachineIndex(
   };
   const noteRow = (key: Uint8Array, before: Row, after: Row): void => {
     if (begins(key, fronts.machine)) {
-      addresses.add(hex(key.subarray(fronts.machine.length)));
-      replaced(before, after!);
+      addresses[after === null ? 'delete' : 'add'](hex(key.subarray(fronts.machine.length)));
+      replaced(before, after);
     } else if (begins(key, fronts.job)) {
-      note(turns, hex((before ?? after)!), hex(key.subarray(fronts.job.length)), after !== null);
+      const job = hex(key.subarray(fronts.job.length));
+      for (const machine of targetsIn(after ?? lanes.get(job) ?? null))
+        note(turns, machine, job, after !== null);
+      if (after === null) lanes.delete(job);
+      else lanes.set(job, after);
     } else {
       const place = ownerOf(key) + nameOf(key);
       for (const target of targetsIn(before)) note(holders, target, place, false);
@@ -143,7 +149,8 @@ function differences(from: StateMap, to: StateMap): Differences {
     const old = from === emptyMap ? null : mapGet(from, key);
     // The record of a job changes often, its row never.
     if (rowOf === jobRow && old !== null && value !== null) continue;
-    const [before, after] = [old && rowOf(old), value && rowOf(value)];
+    const shared = rowOf === jobRow && value !== null ? sharedRow(key, to) : null;
+    const [before, after] = [old && rowOf(old), shared ?? (value && rowOf(value))];
     const isSame = before === null || after === null ? before === after : sameBytes(before, after);
     if (!isSame) found.rows.push({ key, before, value: after });
   }
@@ -153,7 +160,17 @@ function differences(from: StateMap, to: StateMap): Differences {
 function rowReader(key: Uint8Array): ((value: Uint8Array) => Row) | null {
   if (begins(key, fronts.entry)) return entryRow;
   if (begins(key, fronts.job)) return jobRow;
-  return begins(key, fronts.machine) ? (value) => machineCodec.decode(value).program : null;
+  return begins(key, fronts.machine) ? machineRow : null;
+}
+
+function machineRow(value: Uint8Array): Row {
+  const { program, isDeleted } = machineCodec.decode(value);
+  return isDeleted ? null : program;
+}
+
+function sharedRow(key: Uint8Array, map: StateMap): Row {
+  const task = machineStore(new StateCursor(map)).task(key.subarray(fronts.job.length)).get();
+  return task?.kind === 'shared' ? concatBytes(...task.turns.map(({ machine }) => machine)) : null;
 }
 
 function entryRow(value: Uint8Array): Row {

@@ -7,7 +7,7 @@ const fetchMsMax = 30_000;
 const tryCountMax = 3;
 
 export type KeptPrograms = {
-  readonly replace: (before: Uint8Array | null, after: Uint8Array) => void;
+  readonly replace: (before: Uint8Array | null, after: Uint8Array | null) => void;
   /** Fetches, one after another, unless that is under way. */
   readonly fetchMissing: () => void;
   readonly stop: () => Promise<void>;
@@ -30,8 +30,9 @@ export function keepPrograms(
   };
   return {
     replace: (before, after) => {
-      if (before !== null && sameBytes(before, after)) return;
+      if (before !== null && after !== null && sameBytes(before, after)) return;
       if (before !== null) blobs.release(before);
+      if (after === null) return;
       blobs.claim(after);
       triesLeft.set(hex(after), tryCountMax);
     },

@@ -58,6 +58,8 @@ export type TransactionStatus = {
   readonly height: number | null;
   /** Why it is gone: it can never be ordered any more. Null otherwise. */
   readonly reason: string | null;
+  /** Once a block has ordered it. From rules 4 on that can be one in which it failed, and is gone. */
+  readonly paid?: bigint;
 };
 
 export type AnwansiNode = {

@@ -168,7 +168,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
       final = effect.chain;
       if (effect.overrun.length === 0)
         parts.stored = { chain: effect.chain, certificate: effect.certificate };
-      parts.transactions.follow(effect.blocks, final);
+      parts.transactions.follow(effect.blocks, final, effect.charges);
       announcePending(parts, driver, final);
       pins.follow(final);
       if (effect.ended.length > 0) {

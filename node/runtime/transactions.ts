@@ -8,9 +8,9 @@ import { type Hex, hex } from '../../protocol/brand.ts';
 import { accept, ignore, reject, type Verdict } from '../../protocol/errors.ts';
 import { transactionsIn } from '../../protocol/ledger/block.ts';
 import type { ChainState } from '../../protocol/ledger/chain.ts';
-import { StateCursor } from '../../protocol/ledger/state.ts';
+import { type Charge, StateCursor } from '../../protocol/ledger/state.ts';
 import { recent } from '../../protocol/lru.ts';
-import { hasRoomFor, transactionFault } from '../../protocol/replica/transactions.ts';
+import { actionFault, hasRoomFor, transactionFault } from '../../protocol/replica/transactions.ts';
 import type { SealedBlock } from '../../protocol/replica/wire.ts';
 import type { Driver } from './driver.ts';
 import type { AnwansiNode } from './node-interface.ts';
@@ -22,7 +22,11 @@ const knownCountMax = 4_096;
 export type TransactionTracker = {
   readonly add: (signed: SignedTransaction) => void;
   /** Takes in the transactions of blocks that became final, up to this chain. */
-  readonly follow: (blocks: readonly SealedBlock[], chain: ChainState) => void;
+  readonly follow: (
+    blocks: readonly SealedBlock[],
+    chain: ChainState,
+    charges?: ReadonlyMap<Hex, Charge>,
+  ) => void;
   /** The chain up to which blocks were taken in; null before the first. */
   readonly chain: () => ChainState | null;
   readonly find: (id: Hex) => Entry | undefined;
@@ -33,6 +37,7 @@ type Entry = {
   height: number | null;
   /** Why a block would have refused it when it was last asked for in its time. */
   refusal?: string | null;
+  charge?: Charge | undefined;
 };
 
 export function createTransactionBook(): TransactionTracker {
@@ -47,13 +52,14 @@ export function createTransactionBook(): TransactionTracker {
       const id = hex(transactionId(signed.transaction));
       submitted.set(id, find(id) ?? { signed, height: null });
     },
-    follow: (blocks, chain) => {
+    follow: (blocks, chain, charges) => {
       last = chain;
       for (const { header, items } of blocks)
         for (const signed of transactionsIn(items)) {
           const id = hex(transactionId(signed.transaction));
           const entry = submitted.get(id) ?? { signed, height: null };
           entry.height = header.height;
+          entry.charge = charges?.get(id);
           ordered.set(id, entry);
         }
     },
@@ -72,7 +78,8 @@ export function transactionAnswers(
       ? admitTransaction(signed, rules.ledger)
       : accept;
     if (verdict.verdict !== 'accept') return verdict;
-    const fault = transactionFault(final, signed, rules.ledger);
+    const fault =
+      transactionFault(final, signed, rules.ledger) ?? actionFault(final, signed, rules.ledger);
     if (fault !== null) return reject(fault);
     return hasRoomFor(pool.transactions, signed) ? verdict : ignore('POOL_FULL');
   };
@@ -84,6 +91,16 @@ export function transactionAnswers(
       const isWaiting = driver.state().pool.transactions.own.has(id);
       if (known !== undefined && (known.height !== null || isWaiting)) return accept;
       const verdict = judge(signed);
+      // After a new start, only the state tells that its nonce was used in vain.
+      const { account, nonce } = signed.transaction;
+      const isReplayed = verdict.verdict === 'reject' && verdict.code === 'TRANSACTION_REPLAYED';
+      const charge =
+        isReplayed && new StateCursor(driver.state().final.map).charge(account, nonce).get();
+      if (charge && charge.failure !== null) {
+        add(signed);
+        find(id)!.charge = charge;
+        return accept;
+      }
       if (verdict.verdict === 'accept') {
         add(signed);
         driver.take({ kind: 'submitted-transaction', signed });
@@ -95,8 +112,10 @@ export function transactionAnswers(
       const entry: Entry | undefined =
         find(hex(id)) ?? (waiting && { signed: waiting, height: null });
       if (entry === undefined) return null;
-      const { signed, height } = entry;
-      if (height !== null) return { signed, state: 'ordered', height, reason: null };
+      const { signed, height, charge } = entry;
+      const paid = charge?.tokens ?? signed.transaction.price;
+      if (charge?.failure) return { signed, state: 'gone', height, reason: charge.failure, paid };
+      if (height !== null) return { signed, state: 'ordered', height, reason: null, paid };
       const { account, nonce, latestMs } = signed.transaction;
       const gone = (reason: string) => ({ signed, state: 'gone', height, reason }) as const;
       // Not by the replica's own chain: it is ahead of the blocks that were taken in.

@@ -2,6 +2,8 @@
 
 import { knowsStatement } from '../job/statement.ts';
 import { isKnownVersion } from '../versions.ts';
+import { forgetNonces, forgetSomeNonces } from './accounts/nonces.ts';
+import { followLoad } from './accounts/price.ts';
 import { orderTransaction } from './accounts/transactions.ts';
 import type { BlockItem, ItemOf } from './block.ts';
 import type { LedgerRules } from './chain.ts';
@@ -9,9 +11,11 @@ import type { BlockContext } from './context.ts';
 import { beginEpoch, endEpoch } from './epochs/epoch-change.ts';
 import { drawJobs, drawWaves } from './jobs/draw.ts';
 import { type EndedJob, endLanes } from './jobs/end.ts';
-import { drawHiddenJobs, endHiddenJobs } from './jobs/hidden-jobs.ts';
+import { drawHiddenJobs, endHiddenJobs, fullPace } from './jobs/hidden-jobs.ts';
 import { orderJob, orderSeatStatement } from './jobs/order.ts';
+import { drawWeighedJobs, endWeighedJobs } from './jobs/weighed-jobs.ts';
 import { endMachines } from './machines/machines.ts';
+import { beginSharedMachines, endSharedMachines } from './machines/shared-machines.ts';
 import type { StateCursor } from './state.ts';
 
 /** Orders one item. Returns null, or the code of a refusal, which leaves the state as it was. */
@@ -55,9 +59,27 @@ const revealedJobs: LedgerModule = {
 
 /** Jobs whose claims stay hidden until they are accepted. */
 const hiddenJobs: LedgerModule = {
-  begin: drawHiddenJobs,
+  begin: (cursor, block, rules) => drawHiddenJobs(cursor, block, rules, fullPace),
   order: jobItems,
-  end: endHiddenJobs,
+  end: (cursor, block, rules) => endHiddenJobs(cursor, block, rules, fullPace),
+};
+
+/** The same within the weight of a block. */
+const weighedJobs: LedgerModule = { begin: drawWeighedJobs, order: jobItems, end: endWeighedJobs };
+
+const nonces: LedgerModule = { begin: forgetNonces, order: {}, end: () => [] };
+
+/** Weighs the block, and prices transactions by the weight of those before. */
+const weights: LedgerModule = {
+  begin: (cursor, block) => {
+    cursor.load = { weight: 0, transactions: 0, weighed: new Set(), faulted: new Map() };
+    forgetSomeNonces(cursor, block);
+  },
+  order: {},
+  end: (cursor, block) => {
+    followLoad(cursor, block);
+    return [];
+  },
 };
 
 /** Accounts that sign transactions. */
@@ -90,10 +112,22 @@ const machines: LedgerModule = {
   },
 };
 
+/** Machines whose turns share lanes. */
+const sharingMachines: LedgerModule = {
+  begin: beginSharedMachines,
+  order: {},
+  end: (cursor, block, rules, ended) => {
+    endSharedMachines(cursor, block, rules, ended);
+    return [];
+  },
+};
+
 /** The modules of a network, in the order in which they begin and end a block. */
 export function ledgerModules({ version, features }: LedgerRules): readonly LedgerModule[] {
   if (!isKnownVersion(version)) return [];
+  if (features.weights) return [weights, epochs, weighedJobs, accounts, sharingMachines];
   return [
+    nonces,
     ...(features.epochs ? [epochs] : []),
     features.hiddenLanes ? hiddenJobs : revealedJobs,
     ...(features.transactions ? [accounts] : []),

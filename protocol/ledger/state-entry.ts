@@ -158,6 +158,16 @@ const kinds = {
   wake: [number],
   random: [],
   counters: [],
+  switched: [],
+  admissions: [],
+  charge: [publicKey, number],
+  excess: [],
+  behind: [name],
+  'due-pages': [number],
+  'due-page': [number, number],
+  inbox: [digest, number],
+  finished: [],
+  earners: [digest],
 } as const satisfies Readonly<Record<string, readonly Part[]>>;
 
 /** What a key of the state is of. */

@@ -1,9 +1,18 @@
 /** Typed access to the state: accounts, jobs, lanes and recent blocks under one root. */
 import { seatShape } from '../account/seat.ts';
 import { assert } from '../assert.ts';
-import { byteText, concatBytes, utf8 } from '../brand.ts';
+import { byteText, concatBytes, type Hex, utf8 } from '../brand.ts';
 import { type Codec, codec } from '../codec/codec.ts';
-import { bigUint, fixedBytes, list, type ShapeOf, struct, uint } from '../codec/schema.ts';
+import {
+  bigUint,
+  fixedBytes,
+  list,
+  nullable,
+  type ShapeOf,
+  struct,
+  text,
+  uint,
+} from '../codec/schema.ts';
 import { uint64 } from '../crypto/hash.ts';
 import { type HiddenLane, hiddenLaneCodec } from '../lane/hidden/lane.ts';
 import { type LaneState, laneCodec } from '../lane/revealed/lane.ts';
@@ -68,6 +77,10 @@ const laneRefsCodec = codec(
   list(laneRefShape, laneRefCountMax),
   3 * laneRefCountMax + 1,
 );
+const chargeShape = struct({ tokens: bigUint(tokensMax), failure: nullable(text(64)) });
+/** What an ordered transaction paid, and the code with which one of its actions failed. */
+export type Charge = ShapeOf<typeof chargeShape>;
+const chargeCodec = codec('charge', 96, chargeShape);
 const countCodec = codec('count', 16, uint(2 ** 32));
 const nonceNameCodec = codec('nonce name', 64, fixedBytes(publicKeyBytes + 8));
 export const seatCodec: Codec<Seat> = codec('seat', 256, seatShape);
@@ -85,10 +98,16 @@ export const stateKeys = {
   expiries: (second: number) => concatBytes(utf8('expiries/'), uint64(second)),
   expiry: (second: number, place: number) =>
     concatBytes(utf8('expiry/'), uint64(second), uint64(place)),
+  /** It goes with the nonce. */
+  charge: (account: Uint8Array, nonce: bigint) =>
+    concatBytes(utf8('charge/'), account, uint64Big(nonce)),
   ordered: () => utf8('ordered'),
   open: () => utf8('open'),
   /** Of networks of version 2: lanes to look at from a time on, and those that a block draws. */
   due: (tick: number) => concatBytes(utf8('due/'), uint64(tick)),
+  duePages: (tick: number) => concatBytes(utf8('due-pages/'), uint64(tick)),
+  duePage: (tick: number, page: number) =>
+    concatBytes(utf8('due-page/'), uint64(tick), uint64(page)),
   undrawn: () => utf8('undrawn'),
   drawn: () => utf8('drawn'),
   /** Jobs whose records leave the state at a height. */
@@ -135,6 +154,16 @@ function write({ value, encode }: EntryChange): Uint8Array | null {
   return bytes;
 }
 
+/** The work of a block so far, under rules with weights. No attempt undoes it. */
+export type BlockLoad = {
+  weight: number;
+  /** Of that, the weight of its transactions. */
+  transactions: number;
+  /** Jobs whose end it has been weighed for, and those that have run into a bug, by id. */
+  readonly weighed: Set<Hex>;
+  readonly faulted: Map<Hex, Uint8Array>;
+};
+
 /** A view of the state: a map, and the changes that a block is making to it. */
 export class StateCursor {
   readonly #base: StateMap;
@@ -145,6 +174,10 @@ export class StateCursor {
   transactions = 0;
   /** Entries that were read or written, also in vain: a measure of time that needs no clock. */
   work = 0;
+  /** Null outside of a block, and under rules without weights. */
+  load: BlockLoad | null = null;
+  /** Whether each attempt is to encode what it has written. */
+  isCareful = false;
   /** During an attempt: what each entry that it changed was before. */
   #before: Map<string, EntryChange | undefined> | null = null;
 
@@ -237,6 +270,14 @@ export class StateCursor {
   }
   setDue(tick: number, lanes: readonly LaneRef[]): void {
     this.#put(laneRefsCodec, stateKeys.due(tick), lanes.length === 0 ? null : lanes);
+  }
+
+  /** Under rules with weights: full pages of such lanes, and how many a tick has. */
+  duePage(tick: number, page: number) {
+    return this.place(laneRefsCodec, stateKeys.duePage(tick, page));
+  }
+  duePages(tick: number) {
+    return this.place(countCodec, stateKeys.duePages(tick));
   }
 
   /** Lanes of which the next block draws a further wave, and those that this one drew. */
@@ -362,18 +403,26 @@ export class StateCursor {
   noncesUntil(untilMs: number): number {
     return this.#get(countCodec, stateKeys.expiries(Math.floor(untilMs / 1000))) ?? 0;
   }
-  /** Forgets the nonces whose jobs can no longer be ordered once that second is over. */
-  forgetNonces(second: number): void {
+  /** Of the transaction with a nonce, if it has failed or has paid more than its `price`. */
+  charge(account: Uint8Array, nonce: bigint) {
+    return this.place(chargeCodec, stateKeys.charge(account, nonce));
+  }
+  /** Forgets nonces that can no longer be ordered once a second is over: the last so many. */
+  forgetNonces(second: number, most = Number.MAX_SAFE_INTEGER): void {
     const count = this.#get(countCodec, stateKeys.expiries(second)) ?? 0;
-    for (let place = 0; place < count; place++) {
+    const left = Math.max(0, count - most);
+    for (let place = left; place < count; place++) {
       const key = stateKeys.expiry(second, place);
       const name = this.#get(nonceNameCodec, key);
       assert(name !== null, 'a counted nonce has a name');
       const nonce = new DataView(name.buffer, name.byteOffset + publicKeyBytes, 8).getBigUint64(0);
-      this.#put(timeCodec, stateKeys.nonce(name.subarray(0, publicKeyBytes), nonce), null);
+      const account = name.subarray(0, publicKeyBytes);
+      this.#put(timeCodec, stateKeys.nonce(account, nonce), null);
+      if (this.load !== null && this.charge(account, nonce).get())
+        this.charge(account, nonce).set(null);
       this.#put(nonceNameCodec, key, null);
     }
-    if (count > 0) this.#put(countCodec, stateKeys.expiries(second), null);
+    if (count > 0) this.#put(countCodec, stateKeys.expiries(second), left > 0 ? left : null);
   }
 
   /** The map with all changes in it. */

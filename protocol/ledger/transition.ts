@@ -17,7 +17,9 @@
  * `draftBlock` makes a block as its leader, and leaves out what is refused. `applyBlock` checks the
  * block of another seat, and refuses it whole if one item is refused.
  *
- * The rules are in spec/protocol/ledger.md.
+ * From rules 4 on, all of this has a weight, which bounds a block (`weight.ts`).
+ *
+ * The rules are in spec/protocol/ledger.md and four.md.
  */
 import { code, mark } from '../assert.ts';
 import { sameBytes } from '../brand.ts';
@@ -34,6 +36,7 @@ import { isClosed, rulesOnParent } from './epochs/epoch-change.ts';
 import { migrate, switchedRules } from './epochs/switch.ts';
 import { type Header, headerHash } from './header.ts';
 import { refusalOf, unlessFault } from './item-fault.ts';
+import { withinWeight } from './item-weight.ts';
 import type { EndedJob } from './jobs/end.ts';
 import { ledgerModules, orderItem } from './modules.ts';
 import { StateCursor } from './state.ts';
@@ -196,6 +199,7 @@ function beginBlock(
   isCareful: boolean,
 ): BlockWork {
   const cursor = new StateCursor(parent.map);
+  cursor.isCareful = isCareful;
   const { header } = parent;
   if (rules.version !== versionAt(header, rules.genesis)) migrate(cursor, rules);
   mark('L17');
@@ -206,10 +210,6 @@ function beginBlock(
     timeMs: header.timeMs,
     proposer: header.proposer,
   });
-  mark('L18');
-  const seconds = (timeMs: number): number => Math.floor(timeMs / 1000);
-  for (let second = seconds(header.timeMs); second < seconds(seal.timeMs); second++)
-    cursor.forgetNonces(second);
   const block: BlockContext = {
     ...seal,
     version: rules.version,
@@ -221,11 +221,13 @@ function beginBlock(
     spent: () => cursor.work,
     order: (item) =>
       refusalOf(() =>
-        cursor.attempt(() => {
-          const refusal = orderItem(cursor, item, block, rules);
-          if (isCareful && refusal === null) cursor.encodeAttempt();
-          return refusal;
-        }),
+        withinWeight(cursor, item, rules, () =>
+          cursor.attempt(() => {
+            const refusal = orderItem(cursor, item, block, rules);
+            if (isCareful && refusal === null) cursor.encodeAttempt();
+            return refusal;
+          }),
+        ),
       ),
     end: () => {
       const ended: EndedJob[] = [];

@@ -28,7 +28,7 @@ export const batchFuelMax = 2n ** 27n;
 /** Entries that one message may ask for. */
 const readCountMax = 32;
 /** Small entries that a step is told unasked, because earlier ones of the turn asked for them. */
-const hintCountMax = 4;
+export const hintCountMax = 4;
 const hintLengthMax = 256;
 
 const failureCodes = [
@@ -47,7 +47,7 @@ const failureCodes = [
 
 export const detailShape = sizedText(3 * reasonLengthMax);
 const fuelShape = bigUint(batchFuelMax);
-const outcomeShape = union({
+export const outcomeShape = union({
   applied: struct({ fuel: fuelShape, update: updateShape }),
   /** `at` is the place of the last message that was begun. */
   failed: struct({ fuel: fuelShape, code: oneOf(failureCodes), at: uint(63), detail: detailShape }),
@@ -77,20 +77,43 @@ export type StepReply =
   | { readonly kind: 'failed'; readonly class: string };
 export type Stepping<T> = Generator<StepRequest, T, StepReply>;
 
-/** @see spec/protocol/machine.md U12, U13 */
-export function* runTurn(turn: TurnInput): Stepping<readonly BatchOutcome[]> {
+/** What the outcomes of a result may take. */
+export type ResultRoom = {
+  /** Whether an outcome could be a result by itself. @param bytes - Of such a result. */
+  readonly fits: (outcome: BatchOutcome, bytes: number, batch: Batch) => boolean;
+  /** Takes the room of an outcome; false if there is not enough. */
+  readonly take: ResultRoom['fits'];
+};
+
+function ownRoom(): ResultRoom {
+  let left = ledgerValueBytesMax;
+  return {
+    fits: (_, bytes) => bytes <= ledgerValueBytesMax,
+    take: (_, bytes) => (left -= bytes) >= 0,
+  };
+}
+
+/**
+ * @param asked - Keys that were asked for before. Those of this turn are added.
+ * @see spec/protocol/machine.md U12, U13
+ */
+export function* runTurn(
+  turn: TurnInput,
+  room: ResultRoom = ownRoom(),
+  asked: string[] = [],
+): Stepping<readonly BatchOutcome[]> {
   const written = new Map<string, OwnedEntry | null>();
   const entry: Owner['entry'] = (key) =>
     written.has(key) ? written.get(key)! : turn.owner.entry(key);
   let owner = { ...turn.owner, entry };
   const outcomes: BatchOutcome[] = [];
-  const asked: string[] = [];
-  let [used, bytes] = [0n, 0];
+  let used = 0n;
   for (const batch of turn.batches) {
     let outcome = yield* runBatch({ ...turn, owner }, batch, asked);
     const { fuel } = outcome;
     const at = batch.messages.length - 1;
-    if (sizeOf(outcome) > ledgerValueBytesMax) outcome = failure(fuel, at, 'UPDATE_TOO_LARGE');
+    const bytes = sizeOf(outcome);
+    if (!room.fits(outcome, bytes, batch)) outcome = failure(fuel, at, 'UPDATE_TOO_LARGE');
     if (outcome.kind === 'applied') {
       const budget = batch.budget - costOf(batch, fuel, turn.rate, owner.price);
       const accounted = accountFor(owner, { ...batch, budget }, outcome.update);
@@ -101,8 +124,7 @@ export function* runTurn(turn: TurnInput): Stepping<readonly BatchOutcome[]> {
       }
     }
     mark('U13');
-    bytes += sizeOf(outcome);
-    if (bytes > ledgerValueBytesMax) break;
+    if (!room.take(outcome, outcome.kind === 'applied' ? bytes : sizeOf(outcome), batch)) break;
     outcomes.push(outcome);
     used += fuel;
     // The ledger has to look at the next batch again: it may have come by what was revoked.

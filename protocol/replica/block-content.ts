@@ -11,6 +11,8 @@ import type { ChainState } from '../ledger/chain.ts';
 import { refusalOf, unlessFault } from '../ledger/item-fault.ts';
 import { jobEscrow } from '../ledger/jobs/order.ts';
 import { hidesClaims } from '../ledger/jobs/record.ts';
+import { hasMachineBacklog } from '../ledger/machines/shared-machines.ts';
+import { machineStore } from '../ledger/machines/store.ts';
 import { entryOf } from '../ledger/pricing.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { blockItemCountMax, blockJobCountMax } from '../params.ts';
@@ -164,17 +166,26 @@ function byFee({ jobs }: Pool): readonly PooledJob[] {
   );
 }
 
-/** Whether the next block on a chain draws lanes. */
+/** Whether the next block on a chain draws lanes, or goes on with work that this one had no room for. */
 export function awaitsDraw(chain: ChainState): boolean {
   let awaits = drawing.get(chain);
   if (awaits === undefined) {
     const cursor = new StateCursor(chain.map);
-    drawing.set(chain, (awaits = cursor.ordered().length > 0 || cursor.undrawn().length > 0));
+    awaits = cursor.ordered().length > 0 || cursor.undrawn().length > 0 || hasBacklog(chain);
+    drawing.set(chain, awaits);
   }
   return awaits;
 }
 
-// Every step asks for it.
+export function hasBacklog(chain: ChainState): boolean {
+  if (chain.header.version === undefined) return false;
+  const has = backlogs.get(chain) ?? hasMachineBacklog(machineStore(new StateCursor(chain.map)));
+  backlogs.set(chain, has);
+  return has;
+}
+
+// Every step asks for them.
+const backlogs = new WeakMap<ChainState, boolean>();
 const drawing = new WeakMap<ChainState, boolean>();
 
 /** Whether the next block on a chain could order a job. */

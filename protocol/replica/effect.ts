@@ -6,6 +6,7 @@ import type { SignedJob } from '../job/job.ts';
 import type { SignedStatement } from '../job/statement.ts';
 import type { ChainState } from '../ledger/chain.ts';
 import type { EndedJob } from '../ledger/jobs/end.ts';
+import type { Charge } from '../ledger/state.ts';
 import type { StateMap } from '../merkle/map.ts';
 import type { Topic } from './input.ts';
 import type { SealedBlock, SyncRequest } from './wire.ts';
@@ -57,8 +58,8 @@ export type Effect =
       readonly chain: ChainState;
       /** Jobs that these blocks ended. */
       readonly ended: readonly EndedJob[];
-      /** Transactions that they ordered and that failed, with their codes, by id. */
-      readonly failed?: ReadonlyMap<Hex, string>;
+      /** Transactions that they ordered and that failed or paid more than their `price`, by id. */
+      readonly charges?: ReadonlyMap<Hex, Charge>;
     }
   | { readonly kind: 'publish'; readonly topic: Topic; readonly bytes: Uint8Array }
   | {

@@ -1,15 +1,16 @@
 /** Makes blocks final: moves the base of the block tree and drops what it has overtaken. */
+import { transactionId } from '../account/transaction.ts';
 import { assert, mark } from '../assert.ts';
 import { type Hex, hex, unhex } from '../brand.ts';
 import type { Certificate } from '../consensus/message.ts';
 import type { Digest } from '../crypto/hash.ts';
-import { jobsIn, statementsIn } from '../ledger/block.ts';
+import { jobsIn, statementsIn, transactionsIn } from '../ledger/block.ts';
 import { type ChainState, inVersion } from '../ledger/chain.ts';
 import { isClosed } from '../ledger/epochs/epoch-change.ts';
 import { type EndedJob, proveEnd } from '../ledger/jobs/end.ts';
 import { hidesClaims } from '../ledger/jobs/record.ts';
 import { machineStore } from '../ledger/machines/store.ts';
-import { StateCursor } from '../ledger/state.ts';
+import { type Charge, StateCursor } from '../ledger/state.ts';
 import { signatureBytes } from '../params.ts';
 import { featuresOf, isKnownVersion, versionAt } from '../versions.ts';
 import { isOrdered, openJobs } from './block-content.ts';
@@ -90,7 +91,16 @@ function advance(
   if ((state.certified?.certificate.view ?? 0) <= view) state.certified = null;
   if ((state.stretch?.certificate.view ?? 0) <= view) state.stretch = null;
   const ended = own.flatMap(provedEnds);
-  state.effects.push({ kind: 'finalize', blocks, certificate, overrun, chain: last.chain, ended });
+  const charges = new Map(own.flatMap(chargesOf));
+  state.effects.push({
+    kind: 'finalize',
+    blocks,
+    certificate,
+    overrun,
+    chain: last.chain,
+    ended,
+    charges,
+  });
   if (end >= 0) enterEpoch(state);
   else state.closing = null;
   const { ledger } = state.rules;
@@ -105,6 +115,15 @@ function advance(
 
 function sealed({ header, signature, items }: TreeEntry): SealedBlock {
   return { header, signature, items: items! };
+}
+
+/** A later state may have forgotten them. */
+function chargesOf({ items, chain }: TreeEntry): readonly (readonly [Hex, Charge])[] {
+  const cursor = new StateCursor(chain!.map);
+  return transactionsIn(items!).flatMap(({ transaction }) => {
+    const charge = cursor.charge(transaction.account, transaction.nonce).get();
+    return charge === null ? [] : [[hex(transactionId(transaction)), charge] as const];
+  });
 }
 
 /** Jobs that a block ended. A record that will leave the state is proved as long as it is there. */

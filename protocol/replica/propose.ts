@@ -15,7 +15,7 @@ import { nextLookMs } from '../ledger/jobs/agenda.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { type Draft, draftBlock } from '../ledger/transition.ts';
 import { beaconInput, nextBeacon } from '../sampling/beacon.ts';
-import { awaitsDraw, offeredItems, openJobs } from './block-content.ts';
+import { awaitsDraw, hasBacklog, offeredItems, openJobs } from './block-content.ts';
 import { removeStatement } from './mempool.ts';
 import { bringsOn } from './pending-lanes.ts';
 import { offeredSwitch } from './readiness.ts';
@@ -51,7 +51,7 @@ export function takeLead(state: ReplicaState, { view, parent, notar, skips }: Le
 /** Whether a block is needed: something waits to be ordered, or a job is open. */
 export function isBusy({ pool, working, final }: ReplicaState): boolean {
   const waits = pool.jobs.size > 0 || pool.transactions.waiting.size > 0;
-  return waits || working.size > 0 || openJobs(final).size > 0;
+  return waits || working.size > 0 || openJobs(final).size > 0 || hasBacklog(final);
 }
 
 /** Steps in which the end of an epoch should become final by itself, without a block above it. */

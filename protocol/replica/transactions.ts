@@ -3,11 +3,12 @@ import { type SignedTransaction, transactionId } from '../account/transaction.ts
 import { mark } from '../assert.ts';
 import { type Hex, hex } from '../brand.ts';
 import type { Digest } from '../crypto/hash.ts';
-import { applyTransaction } from '../ledger/accounts/transactions.ts';
+import { applyTransaction, chargeTransaction } from '../ledger/accounts/transactions.ts';
 import type { ItemOf } from '../ledger/block.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
 import { refusalOf } from '../ledger/item-fault.ts';
 import { StateCursor } from '../ledger/state.ts';
+import { transactionWeight } from '../ledger/weight.ts';
 import { blockTransactionCountMax } from '../params.ts';
 
 /** Transactions of all accounts and of one that a pool keeps: what 16 blocks order, and one. */
@@ -17,13 +18,15 @@ const offeredTransactionCountMax = 2 * blockTransactionCountMax;
 
 /**
  * Work (`StateCursor.work`) after which a leader adds no transaction to its block, and a node tries no
- * more of its pool again: some 500 messages, and a quarter of that. The rules bound neither, and a
+ * more of its pool again: some 500 messages, and a quarter of that. Before version 4 the rules bound neither, and a
  * full block of the dearest would outlast several views.
  */
 export const draftedWorkMax = 8_192;
 export const retriedWorkMax = 2_048;
 /** Work of one account that comes in the order of arrival, before more of any other. */
 const sharedWork = 512;
+/** The weight that counts as one unit of work. */
+const workWeight = 16;
 
 /** What a transaction came to on the chain of a height. */
 export type Trial = {
@@ -55,6 +58,16 @@ export function transactionFault(
   return tryTransaction(chain, signed, rules).code;
 }
 
+/** Why a transaction would fail in the next block on a chain, though it is ordered and pays; or null. */
+export function actionFault(
+  { map, header }: ChainState,
+  { transaction }: SignedTransaction,
+  rules: LedgerRules,
+): string | null {
+  if (transaction.priceMax === undefined) return null;
+  return refusalOf(() => applyTransaction(new StateCursor(map), transaction, header, rules));
+}
+
 // A transaction is asked about when it is judged, when it is heard, and by each who waits for it.
 const tried = new WeakMap<SignedTransaction, { on: Digest; rules: LedgerRules; trial: Trial }>();
 
@@ -72,8 +85,13 @@ export function tryTransaction(
   const known = tried.get(signed);
   if (known?.on === hash && known.rules === rules) return known.trial;
   const cursor = new StateCursor(map);
-  const code = refusalOf(() => applyTransaction(cursor, signed.transaction, header, rules));
-  const trial = { code, work: cursor.work, height };
+  const { transaction } = signed;
+  // One that pays for failing need not be run to be kept.
+  const isRun = transaction.priceMax === undefined;
+  const apply = isRun ? applyTransaction : chargeTransaction;
+  const code = refusalOf(() => apply(cursor, transaction, header, rules));
+  const work = isRun ? cursor.work : Math.floor(transactionWeight(transaction) / workWeight);
+  const trial = { code, work, height };
   tried.set(signed, { on: hash, rules, trial });
   return trial;
 }

@@ -8,7 +8,7 @@ import { itemsRoot } from '../ledger/block.ts';
 import type { ChainState } from '../ledger/chain.ts';
 import { type Header, headerHash } from '../ledger/header.ts';
 import { applyBlock, type Draft } from '../ledger/transition.ts';
-import { openJobs } from './block-content.ts';
+import { hasBacklog, openJobs } from './block-content.ts';
 import { wantBlock } from './block-requests.ts';
 import type { Orphan, ReplicaState, TreeEntry } from './state.ts';
 import type { SealedBlock } from './wire.ts';
@@ -302,7 +302,7 @@ function apply(state: ReplicaState, entry: TreeEntry): void {
 }
 
 function noteWork({ working }: ReplicaState, id: Hex, chain: ChainState): void {
-  if (openJobs(chain).size > 0) working.add(id);
+  if (openJobs(chain).size > 0 || hasBacklog(chain)) working.add(id);
 }
 
 function parentValidated(state: ReplicaState, { ref }: TreeEntry): boolean {

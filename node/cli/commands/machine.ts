@@ -305,7 +305,7 @@ const show = defineCommand({
       const { turn, lastFailure: failure } = machine;
       return [
         { ...machine, entries, holders },
-        `machine  ${machine.address}${machine.suspended ? ', suspended' : ''}`,
+        `machine  ${machine.address}${machine.deleted ? ', deleted' : machine.suspended ? ', suspended' : ''}`,
         `program  ${machine.program}, loss ${machine.loss}`,
         `public   ${machine.published.join(' ') || 'nothing'}`,
         `tokens   ${machine.tokens}`,
@@ -321,6 +321,19 @@ const show = defineCommand({
             `holder   ${shortened(holder)} ${key}: ${capabilities.map(capabilityText).join('; ')}`,
         ),
       ];
+    }),
+});
+
+const remove = defineCommand({
+  name: 'machine delete',
+  summary: 'End a machine for good, and take its tokens, deposits and capabilities without copies.',
+  examples: [['anwansi machine delete counter', 'Needs counter.admin, and rules 4.']],
+  arguments: { name },
+  options: common,
+  run: (context, values) =>
+    acting(context, values, async ({ account }) => {
+      const kept = await account.delete(values.name);
+      return [{ kept }, `${values.name} is deleted`, ...kept.map((one) => `you now hold ${one}`)];
     }),
 });
 
@@ -572,4 +585,5 @@ export const machineCommands = [
   revoke,
   upgrade,
   fund,
+  remove,
 ];

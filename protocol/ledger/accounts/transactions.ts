@@ -8,7 +8,8 @@
  * - an action on seats, which `../epochs/seat-actions.ts` applies;
  * - an update of what an account holds of machines, which `../machines/delivery.ts` applies.
  *
- * A refused transaction changes nothing and pays nothing. The rules are in spec/protocol/account.md.
+ * A refused transaction changes nothing and pays nothing; `price.ts` has what the others pay. The rules
+ * are in spec/protocol/account.md.
  */
 
 import {
@@ -39,8 +40,8 @@ import {
 } from '../epochs/seat-actions.ts';
 import { applyUpdate } from '../machines/delivery.ts';
 import { machineLedger } from '../machines/store.ts';
-import { leastPrice } from '../pricing.ts';
 import type { StateCursor } from '../state.ts';
+import { costOfTransaction } from './price.ts';
 
 /** Applies an action of an account. Returns null, or the code of a refusal. */
 type ApplyAction<K extends Action['kind']> = (
@@ -75,18 +76,16 @@ const applied: { readonly [K in Action['kind']]: ApplyAction<K> } = {
 export const plainBytesMax = 4_096;
 
 /**
- * Applies a transaction, without a look at its signature. Returns null, or the code of a refusal:
- * then some of it may be applied, and the caller has to undo it.
- * @see spec/protocol/account.md Q6 to Q12, Q20
+ * Takes the price and the nonce of a transaction. Returns null, or the code of a refusal.
+ * @see spec/protocol/account.md Q6 to Q11, Q20
  */
-export function applyTransaction(
+export function chargeTransaction(
   cursor: StateCursor,
   transaction: Transaction,
-  block: OrderedAt,
+  { timeMs }: OrderedAt,
   rules: LedgerRules,
 ): string | null {
-  const { account, nonce, latestMs, price, actions } = transaction;
-  const { timeMs } = block;
+  const { account, nonce, latestMs } = transaction;
   if (!knowsTransaction(rules.features, transaction)) return code('F6', 'TRANSACTION_UNSUPPORTED');
   const bytesMax = rules.features.machines ? ledgerValueBytesMax : plainBytesMax;
   if (transactionCodec.encode(transaction).length > bytesMax)
@@ -96,25 +95,37 @@ export function applyTransaction(
   if (cursor.usedNonce(account, nonce)) return code('Q8', 'TRANSACTION_REPLAYED');
   if (cursor.noncesUntil(latestMs) >= secondNonceCountMax)
     return code('Q20', 'TRANSACTION_SECOND_FULL');
-  // Evidence is worth its place: whoever has lost his tokens to a liar can still bring it.
-  const isEvidence = actions.every(({ kind }) => kind === 'accuse');
-  const least = isEvidence ? 0n : leastPrice(rules, cursor.open().length);
-  if (price < least) return code('Q10', 'TRANSACTION_PRICE');
+  const cost = costOfTransaction(cursor, transaction, rules);
+  if (typeof cost === 'string') return cost;
   const tokens = cursor.tokens(account);
-  if (tokens < price) return code('Q11', 'TRANSACTION_TOKENS');
-  cursor.setTokens(account, tokens - price);
+  if (tokens < cost) return code('Q11', 'TRANSACTION_TOKENS');
+  cursor.setTokens(account, tokens - cost);
   cursor.useNonce(account, nonce, latestMs);
+  if (cost > transaction.price) cursor.charge(account, nonce).set({ tokens: cost, failure: null });
+  return null;
+}
+
+type TransactionStep = typeof chargeTransaction;
+
+const applyActions: TransactionStep = (cursor, { account, actions }, block, rules) => {
   for (const action of actions) {
     const apply = applied[action.kind] as ApplyAction<Action['kind']>;
     const refusal = apply(cursor, account, action, rules, block);
     if (refusal !== null) return refusal;
   }
   return null;
-}
+};
 
 /**
- * Orders a transaction. Its signature is checked last: it costs the most.
- * @see spec/protocol/account.md Q5, Q13
+ * Applies a transaction, without a look at its signature. Returns null, or why it is refused or
+ * fails: then some of it may be applied, and the caller has to undo it.
+ */
+export const applyTransaction: TransactionStep = (...all) =>
+  chargeTransaction(...all) ?? applyActions(...all);
+
+/**
+ * Orders a transaction. One with `priceMax` pays and is ordered even if an action fails.
+ * @see spec/protocol/account.md Q5, Q13; four.md F29
  */
 export function orderTransaction(
   cursor: StateCursor,
@@ -122,16 +133,23 @@ export function orderTransaction(
   block: OrderedAt,
   rules: LedgerRules,
 ): string | null {
-  if (cursor.transactions >= blockTransactionCountMax)
+  const { transaction } = signed;
+  if (!rules.features.weights && cursor.transactions >= blockTransactionCountMax)
     return code('Q5', 'BLOCK_TOO_MANY_TRANSACTIONS');
-  const refusal = cursor.attempt(() => {
-    const fault = applyTransaction(cursor, signed.transaction, block, rules);
-    if (fault !== null) return fault;
+  const unsigned = (): string | null => {
     const verdict = admitTransaction(signed, rules);
     return verdict.verdict === 'accept' ? null : verdict.code;
-  });
+  };
+  const first = transaction.priceMax === undefined ? applyTransaction : chargeTransaction;
+  const refusal = cursor.attempt(() => first(cursor, transaction, block, rules) ?? unsigned());
   if (refusal !== null) return refusal;
   mark('Q13');
   cursor.transactions++;
+  if (transaction.priceMax === undefined) return null;
+  const failure = cursor.attempt(() => applyActions(cursor, transaction, block, rules));
+  if (failure === null) return null;
+  mark('F29');
+  const charge = cursor.charge(transaction.account, transaction.nonce);
+  charge.set({ tokens: charge.get()?.tokens ?? transaction.price, failure });
   return null;
 }

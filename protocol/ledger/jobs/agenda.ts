@@ -2,9 +2,12 @@
 import { hex } from '../../brand.ts';
 import { type HiddenLane, lastWave } from '../../lane/hidden/lane.ts';
 import type { LaneRef, StateCursor } from '../state.ts';
+import { behind } from '../weight.ts';
 
 /** Milliseconds of a tick of the agenda. */
 export const tickMs = 64;
+/** Under rules with weights: lanes of a tick under one key. */
+const pageLaneCount = 128;
 
 /** Writes a lane that has changed, and notes when to look at it again. */
 export function keepLane(
@@ -22,14 +25,35 @@ export function keepLane(
 
 /** Has a lane looked at in a tick of chain time. */
 export function lookAt(cursor: StateCursor, ref: LaneRef, tick: number): void {
-  cursor.setDue(tick, [...cursor.due(tick), ref]);
+  const lanes = cursor.due(tick);
+  if (cursor.load === null || lanes.length < pageLaneCount) {
+    cursor.setDue(tick, [...lanes, ref]);
+    return;
+  }
+  const pages = cursor.duePages(tick).get() ?? 0;
+  cursor.duePage(tick, pages).set(lanes);
+  cursor.duePages(tick).set(pages + 1);
+  cursor.setDue(tick, [ref]);
+}
+
+/** The lanes that a tick has next: its latest ones, or else its last full page. */
+export function duePage(cursor: StateCursor, tick: number): readonly LaneRef[] {
+  const lanes = cursor.due(tick);
+  const pages = lanes.length > 0 ? null : cursor.duePages(tick).get();
+  if (pages === null) return lanes;
+  const page = cursor.duePage(tick, pages - 1);
+  cursor.setDue(tick, page.get()!);
+  page.set(null);
+  cursor.duePages(tick).set(pages > 1 ? pages - 1 : null);
+  return cursor.due(tick);
 }
 
 /** The next time after `fromMs` at which a lane is to be looked at; `toMs` if none is before that. */
 export function nextLookMs(cursor: StateCursor, fromMs: number, toMs: number): number {
+  if (behind(cursor, 'lanes').get() !== null) return fromMs;
   // A lane that has ended leaves its deadlines behind.
   const isOpen = ({ job, lane }: LaneRef): boolean => cursor.hidden(job, lane)?.outcome === 'open';
   for (let tick = Math.floor(fromMs / tickMs) + 1; tick * tickMs < toMs; tick++)
-    if (cursor.due(tick).some(isOpen)) return tick * tickMs;
+    if (cursor.due(tick).some(isOpen) || cursor.duePages(tick).get() !== null) return tick * tickMs;
   return toMs;
 }

@@ -7,7 +7,7 @@
 
 import type { JobEnd } from '../../../contracts-sim/contracts.ts';
 import { assert, mark } from '../../assert.ts';
-import { hex } from '../../brand.ts';
+import { byteText, hex } from '../../brand.ts';
 import {
   acceptedClaim,
   emptyHiddenLane,
@@ -16,7 +16,13 @@ import {
   type HiddenSlot,
   lastWave,
 } from '../../lane/hidden/lane.ts';
-import { abstainedWhy, awaitsDraw, drawHidden, endHidden } from '../../lane/hidden/phases.ts';
+import {
+  abstainedWhy,
+  awaitsDraw,
+  drawHidden,
+  endHidden,
+  type HiddenBlockEnd,
+} from '../../lane/hidden/phases.ts';
 import { votesFor } from '../../lane/hidden/votes.ts';
 import { claimFuel, type WaveDraw } from '../../lane/lane.ts';
 import { recent } from '../../lru.ts';
@@ -33,87 +39,106 @@ import { closeHidden, featuresOfJob, hiddenRules, type JobRecord } from './recor
 /** Blocks for which the record of an ended job stays in the state. */
 export const recordStayBlocks = 8_192;
 
+/** How much of the work on jobs a block does, and what becomes of a bug in it. */
+export type JobPace = {
+  /** Takes lanes out of the agenda. */
+  readonly due: (cursor: StateCursor, block: BlockContext) => readonly LaneRef[];
+  /** Does some of the work on a job. Returns what that gives, or null if it was undone. */
+  readonly work: <T>(cursor: StateCursor, job: Uint8Array, work: () => T) => T | null;
+};
+
+/** All that is due. A bug stops the node. */
+export const fullPace: JobPace = {
+  due: (cursor, block) => {
+    const [before, now] = [block.parent.timeMs, block.timeMs].map((ms) => Math.floor(ms / tickMs));
+    const due: (readonly LaneRef[])[] = [];
+    for (let tick = before! + 1; tick <= now!; tick++)
+      if (cursor.due(tick).length > 0) {
+        due.push(cursor.due(tick));
+        cursor.setDue(tick, []);
+      }
+    return due.flat();
+  },
+  work: (_cursor, _job, work) => work(),
+};
+
 /**
  * Draws the jobs that the parent block ordered, and the next waves of lanes that wait for one.
  * @see spec/protocol/ledger.md L43, L44
  */
-export function drawHiddenJobs(cursor: StateCursor, block: BlockContext, rules: LedgerRules): void {
-  for (const id of cursor.leaving(block.height)) cursor.setJob(id, null);
-  cursor.setLeaving(block.height, []);
-  const drawn = [...drawOrdered(cursor, block, rules), ...drawFurther(cursor, block, rules)];
-  cursor.setDrawn(drawn);
-}
-
-function drawOrdered(
+export function drawHiddenJobs(
   cursor: StateCursor,
   block: BlockContext,
   rules: LedgerRules,
-): readonly LaneRef[] {
-  const ids = cursor.ordered();
-  if (ids.length === 0) return [];
-  mark('L43');
-  const order = permutation(block, 0, rules, rules.seats.length);
-  let offset = 0;
+  { work }: JobPace,
+): void {
+  for (const id of cursor.leaving(block.height)) cursor.setJob(id, null);
+  cursor.setLeaving(block.height, []);
   const drawn: LaneRef[] = [];
-  for (const id of ids) {
-    const record = cursor.job(id);
-    assert(record !== null, 'an ordered job has a record');
-    const plan = planJob(record, block, offset, rules);
-    offset += plan.lanes;
-    const running: JobRecord = {
-      ...record,
-      state: 'running',
-      reason: 'JOB_AWAITS_LANES',
-      plan,
-      ...(featuresOfJob(record).fixedOrder ? { beacon: block.beacon } : {}),
-    };
-    cursor.setJob(id, running);
-    for (let lane = 0; lane < plan.lanes; lane++) {
-      const cut = laneCut({ offset: plan.offset, lane, lanesMax: plan.lanesMax });
-      const draw = {
-        base: block.parent.height,
-        drawId: waveDrawId(block, 0, rules),
-        skippedViews: plan.skippedViews,
-        order: cutLane(order, plan.perLane, cut),
-      };
-      const first = drawHidden(
-        emptyHiddenLane,
-        hiddenRules(id, running, rules.genesis.parameters, lane),
-        draw,
-        block.timeMs,
-      );
-      keepLane(cursor, { job: id, lane }, null, first);
-      drawn.push({ job: id, lane });
-    }
-  }
-  cursor.setOrdered([]);
-  return drawn;
+  const ids = cursor.ordered();
+  const order = ids.length === 0 ? [] : permutation(block, 0, rules, rules.seats.length);
+  for (const id of ids)
+    drawn.push(
+      ...(work(cursor, id, () => drawJob(cursor, id, order, drawn.length, block, rules)) ?? []),
+    );
+  if (ids.length > 0) cursor.setOrdered([]);
+  for (const ref of cursor.undrawn())
+    if (work(cursor, ref.job, () => drawFurther(cursor, ref, block, rules)) !== null)
+      drawn.push(ref);
+  cursor.setUndrawn([]);
+  cursor.setDrawn(drawn);
+}
+
+function drawJob(
+  cursor: StateCursor,
+  id: Uint8Array,
+  order: readonly number[],
+  offset: number,
+  block: BlockContext,
+  rules: LedgerRules,
+): readonly LaneRef[] {
+  mark('L43');
+  const record = cursor.job(id);
+  assert(record !== null, 'an ordered job has a record');
+  const plan = planJob(record, block, offset, rules);
+  const kept = featuresOfJob(record).fixedOrder ? { beacon: block.beacon } : {};
+  const running: JobRecord = {
+    ...record,
+    state: 'running',
+    reason: 'JOB_AWAITS_LANES',
+    plan,
+    ...kept,
+  };
+  cursor.setJob(id, running);
+  const { skippedViews, lanesMax, perLane } = plan;
+  const named = { base: block.parent.height, drawId: waveDrawId(block, 0, rules), skippedViews };
+  return Array.from({ length: plan.lanes }, (_, lane) => {
+    const draw = { ...named, order: cutLane(order, perLane, laneCut({ offset, lane, lanesMax })) };
+    const laneRules = hiddenRules(id, running, rules.genesis.parameters, lane);
+    const ref = { job: id, lane };
+    keepLane(cursor, ref, null, drawHidden(emptyHiddenLane, laneRules, draw, block.timeMs));
+    return ref;
+  });
 }
 
 function drawFurther(
   cursor: StateCursor,
+  ref: LaneRef,
   block: BlockContext,
   rules: LedgerRules,
-): readonly LaneRef[] {
-  const waiting = cursor.undrawn();
-  for (const ref of waiting) {
-    mark('L44');
-    const { job, lane: number } = ref;
-    const lane = cursor.hidden(job, number)!;
-    const record = cursor.job(job)!;
-    const wave = lane.waves.length;
-    const draw = {
-      base: block.parent.height,
-      drawId: waveDrawId(block, wave, rules),
-      ...(featuresOfJob(record).fixedOrder
-        ? firstOrder(record, number, rules)
-        : freshOrder(cursor, record, lane, block, rules)),
-    };
-    const laneRules = hiddenRules(job, record, rules.genesis.parameters, number);
-    keepLane(cursor, ref, lane, drawHidden(lane, laneRules, draw, block.timeMs));
-  }
-  cursor.setUndrawn([]);
-  return waiting;
+): void {
+  mark('L44');
+  const lane = cursor.hidden(ref.job, ref.lane)!;
+  const record = cursor.job(ref.job)!;
+  const draw = {
+    base: block.parent.height,
+    drawId: waveDrawId(block, lane.waves.length, rules),
+    ...(featuresOfJob(record).fixedOrder
+      ? firstOrder(record, ref.lane, rules)
+      : freshOrder(cursor, record, lane, block, rules)),
+  };
+  const laneRules = hiddenRules(ref.job, record, rules.genesis.parameters, ref.lane);
+  keepLane(cursor, ref, lane, drawHidden(lane, laneRules, draw, block.timeMs));
 }
 
 type WaveOrder = Pick<WaveDraw, 'order' | 'skippedViews'>;
@@ -157,49 +182,51 @@ export function endHiddenJobs(
   cursor: StateCursor,
   block: BlockContext,
   rules: LedgerRules,
+  { due, work }: JobPace,
 ): readonly EndedJob[] {
-  const now = Math.floor(block.timeMs / tickMs);
-  const due: LaneRef[] = [];
-  for (let tick = Math.floor(block.parent.timeMs / tickMs) + 1; tick <= now; tick++) {
-    const lanes = cursor.due(tick);
-    if (lanes.length === 0) continue;
-    due.push(...lanes);
-    cursor.setDue(tick, []);
-  }
   const closed = new Map<string, Uint8Array>();
   const undrawn: LaneRef[] = [];
   const looked = new Set<string>();
-  for (const ref of [...due, ...cursor.touched.values()]) {
+  for (const ref of [...due(cursor, block), ...cursor.touched.values()]) {
     const name = `${hex(ref.job)}/${ref.lane}`;
     const before = cursor.hidden(ref.job, ref.lane);
     if (looked.has(name) || before === null || before.outcome !== 'open') continue;
     looked.add(name);
-    mark('L45');
-    let isOverdue = block.timeMs >= lastWave(before).dueMs;
-    const after = endHidden(
-      before,
-      hiddenRules(ref.job, cursor.job(ref.job)!, rules.genesis.parameters, ref.lane),
-      {
-        height: block.height,
-        timeMs: block.timeMs,
-        isOver: ({ dueMs, since, leaders }) => {
-          if (block.timeMs < dueMs) return false;
-          const hasLeaders = leadersSince(cursor, block, since, leaders) >= leaders;
-          isOverdue ||= !hasLeaders;
-          return hasLeaders;
-        },
-      },
-    );
-    if (after !== before) keepLane(cursor, ref, before, after);
-    // Its time has come, but not yet what it waits for beside that.
-    else if (isOverdue) lookAt(cursor, ref, now + 1);
+    const after = work(cursor, ref.job, () => followLane(cursor, ref, before, block, rules));
+    if (after === null) continue;
     if (awaitsDraw(after)) undrawn.push(ref);
     if (after.outcome !== 'open') closed.set(hex(ref.job), ref.job);
   }
-  const ended = [...closed.values()].flatMap((id) => endIfDone(cursor, id, block, rules));
-  // One lane can end a job while another asks for more seats.
-  cursor.setUndrawn(undrawn.filter(({ job, lane }) => cursor.hasLane(job, lane)));
+  const ended = [...closed.values()].flatMap(
+    (id) => work(cursor, id, () => endIfDone(cursor, id, block, rules)) ?? [],
+  );
+  cursor.setUndrawn(undrawn);
+  retire(cursor, ended, block.height);
   return ended;
+}
+
+function followLane(
+  cursor: StateCursor,
+  ref: LaneRef,
+  before: HiddenLane,
+  block: BlockContext,
+  rules: LedgerRules,
+): HiddenLane {
+  mark('L45');
+  const { height, timeMs } = block;
+  let isOverdue = timeMs >= lastWave(before).dueMs;
+  const isOver: HiddenBlockEnd['isOver'] = ({ dueMs, since, leaders }) => {
+    if (timeMs < dueMs) return false;
+    const hasLeaders = leadersSince(cursor, block, since, leaders) >= leaders;
+    isOverdue ||= !hasLeaders;
+    return hasLeaders;
+  };
+  const laneRules = hiddenRules(ref.job, cursor.job(ref.job)!, rules.genesis.parameters, ref.lane);
+  const after = endHidden(before, laneRules, { height, timeMs, isOver });
+  if (after !== before) keepLane(cursor, ref, before, after);
+  // Its time has come, but not yet what it waits for beside that.
+  else if (isOverdue) lookAt(cursor, ref, Math.floor(timeMs / tickMs) + 1);
+  return after;
 }
 
 function endIfDone(
@@ -216,14 +243,21 @@ function endIfDone(
   if (end === null) return [];
   mark('L46');
   const work = lanes.flatMap((lane, number) => paidWork(lane, rulesOf(number)));
-  const { height } = block;
-  const last = { ...record, lanes: lanes.map(closeHidden), ended: height };
-  const ended = endJob(cursor, id, last, end, work, rules);
-  cursor.setOpen(cursor.open().filter((one) => hex(one) !== hex(id)));
+  const last = { ...record, lanes: lanes.map(closeHidden), ended: block.height };
+  return [{ id, ...endJob(cursor, id, last, end, work, rules), lanes: [], hidden: lanes }];
+}
+
+/** Takes jobs that have ended out of the lists of open ones, and notes when their records go. */
+export function retire(cursor: StateCursor, ended: readonly EndedJob[], height: number): void {
+  if (ended.length === 0) return;
   mark('L47');
+  const ids = ended.map(({ id }) => id);
+  const gone = new Set(ids.map(byteText));
+  cursor.setOpen(cursor.open().filter((id) => !gone.has(byteText(id))));
+  // One lane can end a job while another asks for more seats.
+  cursor.setUndrawn(cursor.undrawn().filter(({ job }) => !gone.has(byteText(job))));
   const leaves = height + recordStayBlocks;
-  cursor.setLeaving(leaves, [...cursor.leaving(leaves), id]);
-  return [{ id, ...ended, lanes: [], hidden: lanes }];
+  cursor.setLeaving(leaves, [...cursor.leaving(leaves), ...ids]);
 }
 
 function laneEnd(lane: HiddenLane, rules: HiddenRules): LaneEnd {

@@ -1,6 +1,6 @@
 /** The machines that the ledger itself is: `create`, `admin`, `compute`, `clock`, `random`, `null`. */
 import { mark } from '../../assert.ts';
-import { hex, unhex, utf8 } from '../../brand.ts';
+import { hex, sameBytes, unhex, utf8 } from '../../brand.ts';
 import { hash } from '../../crypto/hash.ts';
 import { adversaryWords, type Job, jobId } from '../../job/job.ts';
 import { type BuiltInName, builtInAddress, madeBy } from '../../machine/capability.ts';
@@ -23,6 +23,7 @@ import {
   heldIn,
   jsonValue,
   keyShape,
+  lesser,
   type Message,
   methodsShape,
   plainMessage,
@@ -146,8 +147,10 @@ const admin: BuiltIn = (ledger, call) => {
   const address = unhex(message.to.context);
   const machine = address && ledger.machine(address).get();
   if (address === null || machine === null) throw new Declined('MESSAGE_METHOD');
-  const fields = fieldsOf(message, adminMethods);
+  const later = ledger.rules.features.sharedLanes ? ['alone', 'delete'] : [];
+  const fields = fieldsOf(message, [...adminMethods, ...later]);
   const { method, reply } = message;
+  if (machine.isDeleted && method !== 'delete') throw new Declined('MACHINE_DELETED');
   if (machine.turn !== null && (method === 'edit' || method === 'withdraw'))
     throw new Declined('MACHINE_BUSY');
   switch (method) {
@@ -168,6 +171,12 @@ const admin: BuiltIn = (ledger, call) => {
     case 'edit':
       changeMachine(ledger, address, { revision: machine.revision + 1 });
       return answer(ledger, call, edit(ledger, address, fields, message.value));
+    case 'alone':
+      if (typeof fields.alone !== 'boolean') expected('alone to be true or false');
+      changeMachine(ledger, address, { isAlone: fields.alone });
+      return answer(ledger, call);
+    case 'delete':
+      return answer(ledger, call, ...deleteMachine(ledger, address, fields));
     case 'withdraw': {
       const tokens = asTokens(fields.tokens, 'tokens');
       debit(ledger, address, tokens);
@@ -178,6 +187,42 @@ const admin: BuiltIn = (ledger, call) => {
       return answer(ledger, call);
   }
 };
+
+/** Entries that one `delete` takes, and what stays locked for the record of a deleted machine. */
+export const deletedKeyCountMax = 16;
+const tombstonePrices = 16n;
+
+/**
+ * Ends a machine for good. The ledger cannot list its entries, so the caller names them, in as many
+ * calls as it takes. Returns the value and the tokens of the answer.
+ * @see spec/protocol/four.md F37
+ */
+function deleteMachine(
+  ledger: MachineLedger,
+  address: Uint8Array,
+  fields: JsonFields,
+): readonly [CarriedValue, bigint] {
+  mark('F37');
+  const keys = asTexts(fields.keys ?? [], 'keys').map((key) => within(keyShape, key, 'a key'));
+  if (keys.length > deletedKeyCountMax) expected(`at most ${deletedKeyCountMax} keys`);
+  const { turn, deposit, revision } = ledger.machine(address).get()!;
+  changeMachine(ledger, address, { isDeleted: true, revision: revision + 1 });
+  // A turn runs on the entries and tokens of its beginning.
+  if (turn !== null) return [jsonValue({ done: false }), 0n];
+  const kept = lesser(deposit, tombstonePrices * ledger.price);
+  changeMachine(ledger, address, { deposit: kept });
+  let tokens = ledger.cursor.tokens(address) + deposit - kept;
+  ledger.cursor.setTokens(address, 0n);
+  const capabilities = keys.flatMap((key) => {
+    const entry = ledger.entry(address, key).get();
+    ledger.entry(address, key).set(null);
+    tokens += entry?.deposit ?? 0n;
+    return heldIn(entry).filter(({ use, to }) => use !== 'many' && !sameBytes(to, address));
+  });
+  if (capabilities.length > valueCapabilityCountMax) throw new Declined('UPDATE_TOO_LARGE');
+  const held = capabilities.map((_, at) => ({ $capability: at }));
+  return [jsonValue({ done: true, capabilities: held }, capabilities), tokens];
+}
 
 /** Replaces or deletes an entry. Returns what it held. */
 function edit(

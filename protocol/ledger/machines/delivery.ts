@@ -1,6 +1,6 @@
 /** Applies updates, and brings their batches to where they go, or back. */
 import { mark } from '../../assert.ts';
-import { sameBytes } from '../../brand.ts';
+import { hex, sameBytes } from '../../brand.ts';
 import { allows, type BuiltInName, builtInAt, publicContext } from '../../machine/capability.ts';
 import { Unexpected } from '../../machine/json.ts';
 import { accountFor, depositOf, type Received, reserveOf } from '../../machine/update.ts';
@@ -15,8 +15,9 @@ import {
   total,
   type Update,
 } from '../../machine/value.ts';
+import { type Cid, formatCid } from '../../merkle/cid.ts';
 import { builtIns, Declined } from './built-in.ts';
-import { inTurnOrder } from './inbox.ts';
+import { addWaiting, hasPlaceFor, inTurnOrder, waitingCount } from './inbox.ts';
 import {
   type BatchFailure,
   changeMachine,
@@ -26,6 +27,7 @@ import {
   ownerAt,
   revoke,
   takeBatch,
+  type WaitingBatch,
   waitingCountMax,
 } from './store.ts';
 
@@ -58,8 +60,9 @@ export function deliver(ledger: MachineLedger, batch: Batch, evicts = true): voi
   const failure = accessFailure(ledger, batch);
   if (failure !== null) giveBack(ledger, batch, failure);
   else if (builtIn !== null) toBuiltIn(ledger, builtIn, batch);
-  else if (ledger.machine(target).get() !== null) toMachine(ledger, target, batch, evicts);
-  else toAccount(ledger, target, batch);
+  else if (ledger.machine(target).get() === null) toAccount(ledger, target, batch);
+  else if (ledger.rules.features.sharedLanes) toPagedInbox(ledger, target, batch);
+  else toMachine(ledger, target, batch, evicts);
 }
 
 export function failureOf(code: string, detail = '', at = 0): BatchFailure {
@@ -86,6 +89,7 @@ export function accessFailure(
     if (shown.some((one) => isRevoked(ledger, one))) return 'CAPABILITY_REVOKED';
     if (shown.some(({ expiresMs }) => expiresMs !== null && expiresMs < ledger.timeMs))
       return 'CAPABILITY_EXPIRED';
+    if (machine?.isDeleted) return 'MACHINE_DELETED';
     const isClosed = to.context === publicContext && machine?.published.includes(method) === false;
     if (isClosed || !allows(to, method)) return 'MESSAGE_METHOD';
     return machine?.suspended && upgrade === null ? 'MACHINE_SUSPENDED' : null;
@@ -150,12 +154,7 @@ function toMachine(
   mark('U17');
   const { inbox: before, turn } = ledger.machine(address).get()!;
   if (before.length === 0 && turn === null) enqueue(ledger, address);
-  const priority = Math.min(...batch.messages.map(({ to }) => to.priority));
-  const { from, upgrade } = batch;
-  const inbox = [
-    ...before,
-    { batch: holdBatch(ledger, batch), from, priority, isUpgrade: upgrade !== null },
-  ];
+  const inbox = [...before, { batch: holdBatch(ledger, batch), ...placeOf(batch) }];
   const task = turn && ledger.task(turn).get();
   const running = task?.kind === 'turn' ? task.batches : [];
   const last =
@@ -167,6 +166,22 @@ function toMachine(
   changeMachine(ledger, address, { inbox: inbox.filter((waiting) => waiting !== last) });
   if (last !== undefined)
     giveBack(ledger, takeBatch(ledger, last.batch), failureOf('MACHINE_INBOX_FULL'));
+}
+
+function placeOf({ from, messages, upgrade }: Batch): Omit<WaitingBatch, 'batch'> {
+  const priority = Math.min(...messages.map(({ to }) => to.priority));
+  return { from, priority, isUpgrade: upgrade !== null };
+}
+
+function toPagedInbox(ledger: MachineLedger, address: Uint8Array, batch: Batch): void {
+  const place = placeOf(batch);
+  if (!hasPlaceFor(ledger, address, place)) {
+    giveBack(ledger, batch, failureOf('MACHINE_INBOX_FULL'));
+    return;
+  }
+  const machine = ledger.machine(address).get()!;
+  if (waitingCount(machine) === 0 && machine.turn === null) enqueue(ledger, address);
+  addWaiting(ledger, address, { batch: holdBatch(ledger, batch), ...place });
 }
 
 function toBuiltIn(ledger: MachineLedger, name: BuiltInName, batch: Batch): void {
@@ -216,8 +231,23 @@ export function giveBack(
       : { key: null, left: budget };
     if (reply === null) ledger.credit(payer, left);
     else {
-      const notice = plainMessage(reply, 'failed', jsonValue({ code, detail, at, returned: key }));
+      const blame = ledger.rules.features.sharedLanes ? blameOf(ledger, batch, to) : {};
+      const notice = plainMessage(
+        reply,
+        'failed',
+        jsonValue({ code, detail, at, returned: key, ...blame }),
+      );
       deliver(ledger, { from, payer, budget: left, messages: [notice], upgrade: null }, false);
     }
   }
+}
+
+/** Which program a message failed at, and through whom it came. @see spec/protocol/four.md F38 */
+function blameOf(ledger: MachineLedger, { upgrade }: Batch, { to, links }: Capability) {
+  mark('F38');
+  const program = upgrade ?? ledger.machine(to).get()?.program;
+  return {
+    program: program === undefined ? null : formatCid(program as Cid),
+    links: links.map(({ maker, tag }) => ({ maker: hex(maker), tag })),
+  };
 }

@@ -1,8 +1,16 @@
-/** The order in which a machine takes the batches that wait for it. */
+/** The batches that wait for a machine: where they are kept, and in which order it takes them. */
 import { mark } from '../../assert.ts';
-import { hex } from '../../brand.ts';
+import { byteText, sameBytes } from '../../brand.ts';
 import { turnBatchCountMax } from '../../machine/turn.ts';
-import type { WaitingBatch } from './store.ts';
+import {
+  changeMachine,
+  inboxCountMax,
+  inboxPageCount,
+  type MachineLedger,
+  type MachineRecord,
+  type MachineStore,
+  type WaitingBatch,
+} from './store.ts';
 
 /**
  * Upgrades; then by priority, for half a turn; then each sender's first batch, each one's second, and so
@@ -15,9 +23,9 @@ export function inTurnOrder(inbox: readonly WaitingBatch[]): readonly WaitingBat
   const fair = inbox
     .filter(({ isUpgrade }) => !isUpgrade)
     .map((waiting) => {
-      const before = last.get(hex(waiting.from)) ?? { rank: 0, priority: waiting.priority };
+      const before = last.get(byteText(waiting.from)) ?? { rank: 0, priority: waiting.priority };
       const own = { rank: before.rank + 1, priority: Math.min(before.priority, waiting.priority) };
-      last.set(hex(waiting.from), own);
+      last.set(byteText(waiting.from), own);
       return { waiting, ...own };
     })
     .sort((a, b) => a.rank - b.rank);
@@ -27,4 +35,62 @@ export function inTurnOrder(inbox: readonly WaitingBatch[]): readonly WaitingBat
     .slice(0, turnBatchCountMax / 2);
   const ordered = [...new Set([...urgent, ...fair])].map(({ waiting }) => waiting);
   return [...inbox.filter(({ isUpgrade }) => isUpgrade), ...ordered];
+}
+
+export function waitingCount({ inbox, waiting = 0 }: MachineRecord): number {
+  return inbox.length + waiting;
+}
+
+/** In the order of arrival, with those of the running turn. */
+export function waitingAt(store: MachineStore, address: Uint8Array): readonly WaitingBatch[] {
+  const { inbox, waiting = 0 } = store.machine(address).get()!;
+  const all = [...inbox];
+  for (let page = 0; page * inboxPageCount < waiting; page++)
+    all.push(...store.inbox(address, page).get()!);
+  return all;
+}
+
+/** Places that only senders get who have none, and of these, those for upgrades and priorities. */
+const firstPlaceCount = 512;
+const urgentPlaceCount = 64;
+
+/**
+ * Whether an inbox in pages takes a batch. No sender gets more places than stay free for others.
+ * @see spec/protocol/four.md F30
+ */
+export function hasPlaceFor(
+  store: MachineStore,
+  address: Uint8Array,
+  { from, priority, isUpgrade }: Omit<WaitingBatch, 'batch'>,
+): boolean {
+  mark('F30');
+  const count = waitingCount(store.machine(address).get()!);
+  const shared = inboxCountMax - firstPlaceCount - count;
+  if (count < shared) return true;
+  if (count >= inboxCountMax - (isUpgrade || priority > 0 ? 0 : urgentPlaceCount)) return false;
+  let own = 0;
+  for (const waiting of waitingAt(store, address)) if (sameBytes(waiting.from, from)) own++;
+  return own === 0 || own < shared || isUpgrade;
+}
+
+export function addWaiting(ledger: MachineLedger, address: Uint8Array, batch: WaitingBatch): void {
+  const { waiting = 0 } = ledger.machine(address).get()!;
+  const page = ledger.inbox(address, Math.floor(waiting / inboxPageCount));
+  page.set([...(page.get() ?? []), batch]);
+  changeMachine(ledger, address, { waiting: waiting + 1 });
+}
+
+/** Takes batches out of an inbox, and writes the others in pages. */
+export function removeWaiting(
+  ledger: MachineLedger,
+  address: Uint8Array,
+  batches: ReadonlySet<number>,
+): void {
+  const before = waitingAt(ledger, address);
+  const left = before.filter(({ batch }) => !batches.has(batch));
+  for (let first = 0; first < before.length; first += inboxPageCount) {
+    const page = left.slice(first, first + inboxPageCount);
+    ledger.inbox(address, first / inboxPageCount).set(page.length > 0 ? page : null);
+  }
+  changeMachine(ledger, address, { inbox: [], waiting: left.length });
 }

@@ -13,7 +13,8 @@
  * holds, but nothing more: each update is checked by `../../machine/update.ts`.
  *
  * `store.ts` has the state, `built-in.ts` the machines that need no turns.
- * The rules are in spec/protocol/machine.md.
+ * From version 4 on, `shared-machines.ts` takes the place of `endMachines`, and turns share lanes.
+ * The rules are in spec/protocol/machine.md and four.md.
  */
 
 import { mark } from '../../assert.ts';
@@ -38,21 +39,20 @@ import { pricingOf } from '../pricing.ts';
 import type { StateCursor } from '../state.ts';
 import { deliver, failureOf } from './delivery.ts';
 import {
+  type ComputeTask,
   changeMachine,
   enqueue,
-  type LedgerTask,
   type MachineLedger,
   machineLedger,
   type TurnTask,
   takeBatch,
+  waitingCountMax,
 } from './store.ts';
 import { computeLossExponent, finishing, taskJob, turnLossExponent } from './task.ts';
 import { closeTurn, openTurn } from './turns.ts';
 
 /** Turns that may run at once. With the computations they stay below what raises the fee of jobs. */
 const turnCountMax = 256;
-
-type ComputeTask = Exclude<LedgerTask, TurnTask>;
 
 /** Ends a block: applies the tasks among the jobs that ended, sends what is due, and orders new tasks. */
 export function endMachines(
@@ -68,26 +68,36 @@ export function endMachines(
     const value = job.record.state === 'settled' ? ledger.result(job.id).get() : null;
     ledger.result(job.id).set(null);
     if (task.kind === 'turn') endTurn(ledger, task, job, value);
-    else endComputation(ledger, task, job, value);
+    else endComputation(ledger, task as ComputeTask, job, value);
   }
   wake(ledger, block.parent.timeMs);
-  const leaders = faultyMax(rules.seats.length) + 1;
-  drawRandom(
-    ledger,
-    block.beacon,
-    (height) => leadersSince(cursor, block, height, leaders) >= leaders,
-  );
-  // A job of the last block of an epoch would be drawn from other seats.
-  const epoch = cursor.epoch();
-  if (epoch !== null && block.timeMs >= epoch.endMs) return;
+  drawRandom(ledger, block.beacon, isOldFor(ledger, block));
   for (let room = blockJobCountMax - cursor.ordered().length; room > 0; room--) {
-    if (ledger.counts().turns >= turnCountMax || cursor.open().length >= openJobCountMax) return;
+    if (placesLeft(ledger) === 0) return;
     const name = dequeue(ledger);
     if (name === null) return;
     const task = ledger.task(name).get();
     if (task === null) orderTurn(ledger, block, name);
     else orderComputation(ledger, block, task as ComputeTask);
   }
+}
+
+/** How many more tasks this block can order. */
+export function placesLeft({ cursor, counts, timeMs }: MachineLedger): number {
+  // A job of the last block of an epoch would be drawn from other seats.
+  const epoch = cursor.epoch();
+  if (epoch !== null && timeMs >= epoch.endMs) return 0;
+  const open = openJobCountMax - cursor.open().length;
+  return Math.min(blockJobCountMax - cursor.ordered().length, turnCountMax - counts().turns, open);
+}
+
+/** Whether f + 1 seats have led since a height, so that none of them could choose the beacon alone. */
+export function isOldFor(
+  { cursor, rules }: MachineLedger,
+  block: BlockContext,
+): (height: number) => boolean {
+  const leaders = faultyMax(rules.seats.length) + 1;
+  return (height) => leadersSince(cursor, block, height, leaders) >= leaders;
 }
 
 /** The machine or task that has waited longest. */
@@ -113,33 +123,52 @@ function orderTurn(ledger: MachineLedger, block: BlockContext, address: Uint8Arr
     openJob(cursor, turn.job, block, block.parent, { ...own, spare: 0, submitter: address });
 }
 
-/** @see spec/protocol/machine.md U22 */
 function endTurn(
   ledger: MachineLedger,
   turn: TurnTask,
-  { id, record, hidden }: EndedJob,
+  ended: EndedJob,
   value: Uint8Array | null,
 ): void {
-  mark('U22');
-  const { cursor, rules, credit } = ledger;
+  const { record } = ended;
   if (record.reason === 'LANE_CONTRADICTION')
     changeMachine(ledger, turn.machine, { suspended: true });
   const outcomes = value && tryDecode(turnResultCodec, value);
   const tokens = closeTurn(ledger, turn, outcomes ?? failureOf('TURN_FAILED', record.reason));
   // Seats must not earn more by abstaining than by working.
-  if (outcomes === null) {
-    credit(builtInAddress('null'), tokens);
-    return;
-  }
+  payTurn(ledger, outcomes === null ? [] : earnersOf(ledger, ended), tokens);
+}
+
+/** The keys of the seats that a settled turn pays. */
+export function earnersOf(
+  { cursor, rules }: MachineLedger,
+  { id, record, hidden }: EndedJob,
+): readonly Uint8Array[] {
   const lane = hidden[0]!;
   const worked = paidHiddenSlots(lane, hiddenRules(id, record, rules.genesis.parameters, 0));
   const seats = seatsOf(cursor, record.plan!, rules);
-  const keys = (worked.length > 0 ? worked : lane.slots).map(({ seat }) => seats[seat]!.publicKey);
+  return (worked.length > 0 ? worked : lane.slots).map(({ seat }) => seats[seat]!.publicKey);
+}
+
+/** @see spec/protocol/machine.md U22 */
+export function payTurn(
+  { rules, credit }: MachineLedger,
+  keys: readonly Uint8Array[],
+  tokens: bigint,
+): void {
+  mark('U22');
+  if (keys.length === 0) {
+    credit(builtInAddress('null'), tokens);
+    return;
+  }
   const shares = pricingOf(rules).share(tokens, keys.length);
   for (const [place, key] of keys.entries()) credit(key, shares[place]!);
 }
 
-function orderComputation(ledger: MachineLedger, block: BlockContext, task: ComputeTask): void {
+export function orderComputation(
+  ledger: MachineLedger,
+  block: BlockContext,
+  task: ComputeTask,
+): void {
   const { job, kind } = task;
   const held = ledger.batch(task.answer);
   const batch = held.get()!;
@@ -156,10 +185,10 @@ function orderComputation(ledger: MachineLedger, block: BlockContext, task: Comp
   });
 }
 
-function endComputation(
+export function endComputation(
   ledger: MachineLedger,
   task: ComputeTask,
-  { id, record }: EndedJob,
+  { id, record }: Pick<EndedJob, 'id' | 'record'>,
   value: Uint8Array | null,
 ): void {
   const text = value === null ? '' : textOf(value);
@@ -208,21 +237,23 @@ export function wake(ledger: MachineLedger, sinceMs: number): void {
   }
 }
 
-/** Sends random numbers to those who asked at a height that is old enough. */
+/** Sends random numbers to those who asked at a height that is old enough, at most so many. Returns how many. */
 export function drawRandom(
   ledger: MachineLedger,
   beacon: Uint8Array,
   isOld: (height: number) => boolean,
-): void {
+  most = waitingCountMax,
+): number {
   const waiting = ledger.random().get() ?? [];
-  const young = waiting.findIndex(({ height }) => !isOld(height));
-  if (waiting.length === 0 || young === 0) return;
+  const young = waiting.findIndex(({ height }, at) => at >= most || !isOld(height));
+  if (waiting.length === 0 || young === 0) return 0;
   ledger.random().set(young < 0 ? null : waiting.slice(young));
   for (const { answer } of young < 0 ? waiting : waiting.slice(0, young))
     sendHeld(ledger, answer, jsonValue(hex(hash('random', beacon, answer))));
+  return young < 0 ? waiting.length : young;
 }
 
-function sendHeld(
+export function sendHeld(
   ledger: MachineLedger,
   number: number,
   value: CarriedValue,

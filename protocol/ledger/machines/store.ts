@@ -5,6 +5,7 @@ import { type Codec, codec } from '../../codec/codec.ts';
 import {
   bool,
   bytesUpTo,
+  extended,
   fixedBytes,
   list,
   nullable,
@@ -17,6 +18,7 @@ import {
 } from '../../codec/schema.ts';
 import { hash, uint64 } from '../../crypto/hash.ts';
 import { adversaryWords, jobShape } from '../../job/job.ts';
+import { hintsShape, laneTurnCountMax, sharedBatchCountMax } from '../../machine/shared-lane.ts';
 import { detailShape, turnBatchCountMax } from '../../machine/turn.ts';
 import type { Owner } from '../../machine/update.ts';
 import {
@@ -33,6 +35,7 @@ import {
   heightMax,
   ledgerValueBytesMax,
   lossExponentMax,
+  openJobCountMax,
   seatCountMax,
   timeMsMax,
 } from '../../params.ts';
@@ -42,6 +45,9 @@ import type { StateCursor } from '../state.ts';
 
 /** Batches that wait for one machine, for one second of the clock, or for random numbers. */
 export const waitingCountMax = 256;
+/** From version 4 on: batches that wait for one machine, and those under one key. */
+export const inboxCountMax = 2_048;
+export const inboxPageCount = 128;
 
 const serial = uint(2 ** 52);
 const cid = fixedBytes(cidBytes);
@@ -58,7 +64,7 @@ const failureShape = struct({ code: text(64), detail: detailShape, at: uint(63) 
 /** Why a batch failed, and at which of its messages. */
 export type BatchFailure = ShapeOf<typeof failureShape>;
 
-const machineShape = struct({
+const machineFields = {
   program: cid,
   suspended: bool,
   /** Methods that any account may call. */
@@ -75,7 +81,18 @@ const machineShape = struct({
   /** The job of the running turn. */
   turn: nullable(fixedBytes(digestBytes)),
   lastFailure: nullable(failureShape),
+};
+const machineShape = extended(machineFields, {
+  /** From version 4 on: batches that wait in pages, behind those of `inbox`. */
+  waiting: uint(inboxCountMax),
+  hints: hintsShape,
+  /** Its last turn had a result, so that seats have its program. */
+  isProven: bool,
+  /** Its administrator wants a lane for each of its turns. */
+  isAlone: bool,
+  isDeleted: bool,
 });
+const unconverted = { waiting: 0, hints: [], isProven: false, isAlone: false, isDeleted: false };
 export type MachineRecord = ShapeOf<typeof machineShape>;
 export const machineCodec: Codec<MachineRecord> = codec('machine', 16_384, machineShape);
 
@@ -92,10 +109,29 @@ const taskShape = union({
   /** The job that `compute` was asked for, and the one that folds and renders its lanes. */
   compute: struct({ job: jobShape, answer: serial }),
   finish: struct({ job: jobShape, answer: serial, values: list(cid, seatCountMax, 1) }),
+  /** From version 4 on, in the place of `turn`. */
+  shared: struct({
+    job: jobShape,
+    turns: list(
+      struct({
+        machine: addressShape,
+        program: cid,
+        batches: list(serial, sharedBatchCountMax, 1),
+        tokens: tokensShape,
+        hints: hintsShape,
+      }),
+      laneTurnCountMax,
+      1,
+    ),
+    timeMs: uint(timeMsMax),
+    rate: tokensShape,
+  }),
 });
 /** A job that the ledger orders by itself. */
 export type LedgerTask = ShapeOf<typeof taskShape>;
 export type TurnTask = Extract<LedgerTask, { kind: 'turn' }>;
+export type SharedTask = Extract<LedgerTask, { kind: 'shared' }>;
+export type ComputeTask = Extract<LedgerTask, { kind: 'compute' | 'finish' }>;
 
 const countersShape = struct({
   /** Numbers machines, batches, tasks and received entries. */
@@ -121,6 +157,9 @@ export const machineKeys = {
   wake: (second: number) => concatBytes(utf8('wake/'), uint64(second)),
   random: () => utf8('random'),
   counters: () => utf8('counters'),
+  inbox: (address: Uint8Array, page: number) => concatBytes(utf8('inbox/'), address, uint64(page)),
+  finished: () => utf8('finished'),
+  earners: (id: Uint8Array) => concatBytes(utf8('earners/'), id),
 };
 
 const revokedCodec = codec('deposit', 16, tokensShape);
@@ -133,6 +172,9 @@ const randomCodec = codec(
   8_192,
   list(struct({ answer: serial, height: uint(heightMax) }), waitingCountMax),
 );
+const inboxCodec = codec('inbox', 8_192, list(waitingShape, inboxPageCount, 1));
+const finishedCodec = codec('finished', 262_144, list(addressShape, openJobCountMax, 1));
+const earnersCodec = codec('earners', 1024 * 1024, list(addressShape, 4 * seatCountMax));
 const countersCodec = codec('counters', 64, countersShape);
 
 /** The serial that the next entry of an inbox gets, by the bytes of the counters. */
@@ -162,6 +204,10 @@ export function machineStore(cursor: StateCursor) {
     queue: placed(queuedCodec, machineKeys.queue),
     wake: placed(wakeCodec, machineKeys.wake),
     random: placed(randomCodec, machineKeys.random),
+    inbox: placed(inboxCodec, machineKeys.inbox),
+    /** Tasks whose jobs have ended and that are not applied yet, and the seats that each pays. */
+    finished: placed(finishedCodec, machineKeys.finished),
+    earners: placed(earnersCodec, machineKeys.earners),
     counts,
     /** Changes a counter. Returns what it was. */
     count: (name: keyof MachineCounters, change = 1): number => {
@@ -193,13 +239,15 @@ export function machineLedger(
   return { ...machineStore(cursor), rules, price: machinePrice(rules), height, timeMs };
 }
 
+/** Writes the record in the form of the rules at hand. */
 export function changeMachine(
-  store: MachineStore,
+  ledger: MachineLedger,
   address: Uint8Array,
   change: Partial<MachineRecord>,
 ): void {
-  const place = store.machine(address);
-  place.set({ ...place.get()!, ...change });
+  const before = ledger.machine(address).get()!;
+  const added = ledger.rules.features.sharedLanes ? unconverted : {};
+  ledger.machine(address).set({ ...added, ...before, ...change });
 }
 
 export function ownerAt(ledger: MachineLedger, address: Uint8Array): Owner {

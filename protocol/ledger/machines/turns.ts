@@ -10,7 +10,7 @@ import {
 import { costOf, spendable } from '../../machine/update.ts';
 import type { Batch } from '../../machine/value.ts';
 import { accessFailure, applyUpdate, failureOf, giveBack } from './delivery.ts';
-import { inTurnOrder } from './inbox.ts';
+import { inTurnOrder, waitingCount } from './inbox.ts';
 import {
   type BatchFailure,
   changeMachine,
@@ -38,8 +38,7 @@ export function openTurn(
   const refused: (readonly [Batch, BatchFailure])[] = [];
   for (const { batch: number } of order.slice(0, order[0]!.isUpgrade ? 1 : turnBatchCountMax)) {
     const batch = ledger.batch(number).get()!;
-    const isPaid = spendable(batch, ledger.price) >= rate;
-    const failure = accessFailure(ledger, batch) ?? (isPaid ? null : failureOf('MESSAGE_BUDGET'));
+    const failure = startFailure(ledger, batch, rate);
     if (failure === null) batches.push(number);
     else refused.push([takeWaiting(ledger, address, number), failure]);
   }
@@ -59,10 +58,20 @@ export function openTurn(
   return turn;
 }
 
+/** Why a batch may not be part of a turn that begins now, or null. */
+export function startFailure(
+  ledger: MachineLedger,
+  batch: Batch,
+  rate: bigint,
+): BatchFailure | null {
+  const isPaid = spendable(batch, ledger.price) >= rate;
+  return accessFailure(ledger, batch) ?? (isPaid ? null : failureOf('MESSAGE_BUDGET'));
+}
+
 /** What a turn runs on. It is the same in every state in which the turn is open. */
 export function turnInput(
   store: MachineStore,
-  { job, machine, batches, tokens, timeMs, rate }: TurnTask,
+  { job, machine, batches, tokens, timeMs, rate }: Omit<TurnTask, 'kind'>,
   price: bigint,
 ): TurnInput {
   const isLater = (key: string): boolean =>
@@ -85,25 +94,17 @@ export function closeTurn(
   mark('U21');
   let paid = 0n;
   for (const [at, number] of batches.entries()) {
-    const outcome =
-      'code' in result ? ({ kind: 'failed', fuel: batchFuelMax, ...result } as const) : result[at];
+    const outcome = 'code' in result ? failedOutcome(result) : result[at];
     if (outcome === undefined) break;
-    const whole = takeWaiting(ledger, address, number);
-    const cost = costOf(whole, outcome.fuel, rate, ledger.price);
-    const batch = { ...whole, budget: whole.budget - cost };
+    const { cost, goesOn } = applyOutcome(
+      ledger,
+      address,
+      takeWaiting(ledger, address, number),
+      outcome,
+      rate,
+    );
     paid += cost;
-    if (outcome.kind === 'failed') {
-      fail(ledger, address, batch, failureOf(outcome.code, outcome.detail, outcome.at));
-      continue;
-    }
-    const barred = accessFailure(ledger, batch);
-    const code = barred?.code ?? applyUpdate(ledger, address, outcome.update, batch);
-    if (code !== null) {
-      fail(ledger, address, batch, barred ?? failureOf(code));
-      // The later outcomes rest on this one: their batches run again.
-      break;
-    }
-    if (batch.upgrade !== null) changeMachine(ledger, address, { program: batch.upgrade });
+    if (!goesOn) break;
   }
   ledger.task(jobId(job)).set(null);
   ledger.count('turns', -1);
@@ -112,18 +113,47 @@ export function closeTurn(
   return paid;
 }
 
-function becomeIdle(store: MachineStore, address: Uint8Array): void {
-  changeMachine(store, address, { turn: null });
-  if (store.machine(address).get()!.inbox.length > 0) enqueue(store, address);
+export type AnyOutcome = BatchOutcome | ReturnType<typeof failedOutcome>;
+
+/** Of a batch whose turn has no result. */
+export function failedOutcome(failure: BatchFailure) {
+  return { kind: 'failed', fuel: batchFuelMax, ...failure } as const;
 }
 
-function takeWaiting(store: MachineStore, address: Uint8Array, number: number): Batch {
+/** Applies an outcome to its batch. Returns what that pays, and whether later outcomes still count. */
+export function applyOutcome(
+  ledger: MachineLedger,
+  address: Uint8Array,
+  whole: Batch,
+  outcome: AnyOutcome,
+  rate: bigint,
+): { readonly cost: bigint; readonly goesOn: boolean } {
+  const cost = costOf(whole, outcome.fuel, rate, ledger.price);
+  const batch = { ...whole, budget: whole.budget - cost };
+  if (outcome.kind === 'failed') {
+    fail(ledger, address, batch, failureOf(outcome.code, outcome.detail, outcome.at));
+    return { cost, goesOn: true };
+  }
+  const barred = accessFailure(ledger, batch);
+  const code = barred?.code ?? applyUpdate(ledger, address, outcome.update, batch);
+  if (code !== null) fail(ledger, address, batch, barred ?? failureOf(code));
+  else if (batch.upgrade !== null) changeMachine(ledger, address, { program: batch.upgrade });
+  // The later outcomes rest on this one: if it was refused, their batches run again.
+  return { cost, goesOn: code === null };
+}
+
+export function becomeIdle(ledger: MachineLedger, address: Uint8Array): void {
+  changeMachine(ledger, address, { turn: null });
+  if (waitingCount(ledger.machine(address).get()!) > 0) enqueue(ledger, address);
+}
+
+function takeWaiting(store: MachineLedger, address: Uint8Array, number: number): Batch {
   const { inbox } = store.machine(address).get()!;
   changeMachine(store, address, { inbox: inbox.filter(({ batch }) => batch !== number) });
   return takeBatch(store, number);
 }
 
-function fail(
+export function fail(
   ledger: MachineLedger,
   address: Uint8Array,
   batch: Batch,

@@ -61,7 +61,7 @@ async function start(store: Store, height: number) {
   const programs = new Set<string>();
   const index = createMachineIndex((before, after) => {
     if (before !== null) programs.delete(hex(before));
-    programs.add(hex(after));
+    programs.add(hex(after!));
   });
   for (const { key } of mapEntries(chains[height]!.map)) index.noteKey(key);
   await index.restore(store, chains[height]!);

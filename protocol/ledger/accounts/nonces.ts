@@ -1,0 +1,32 @@
+/** Forgets the nonces whose time has run out. */
+import { mark } from '../../assert.ts';
+import type { BlockContext } from '../context.ts';
+import type { StateCursor } from '../state.ts';
+import { behind, catchUp } from '../weight.ts';
+
+const secondOf = (timeMs: number): number => Math.floor(timeMs / 1_000);
+
+/** @see spec/protocol/ledger.md L18 */
+export function forgetNonces(cursor: StateCursor, { parent, timeMs }: BlockContext): void {
+  mark('L18');
+  for (let second = secondOf(parent.timeMs); second < secondOf(timeMs); second++)
+    cursor.forgetNonces(second);
+}
+
+/** More than a block can use, so that the backlog shrinks. */
+const forgottenCountMax = 256;
+const nonceWeight = 30;
+
+/** The same, but only so many in a block. @see spec/protocol/four.md F23 */
+export function forgetSomeNonces(cursor: StateCursor, { parent, timeMs }: BlockContext): void {
+  mark('F23');
+  let room = forgottenCountMax;
+  catchUp(behind(cursor, 'nonces'), secondOf(parent.timeMs), secondOf(timeMs), (second) => {
+    const count = cursor.noncesUntil(1_000 * second);
+    const taken = Math.min(count, room);
+    if (taken > 0) cursor.forgetNonces(second, taken);
+    room -= taken;
+    cursor.load!.weight += taken * nonceWeight;
+    return taken === count;
+  });
+}

@@ -1,0 +1,76 @@
+/** What a transaction pays: one price, or from rules 4 on a price for each part of its weight. */
+import type { Transaction } from '../../account/transaction.ts';
+import { code, mark } from '../../assert.ts';
+import { utf8 } from '../../brand.ts';
+import { codec } from '../../codec/codec.ts';
+import { uint } from '../../codec/schema.ts';
+import type { LedgerRules } from '../chain.ts';
+import type { BlockContext } from '../context.ts';
+import { leastPrice, machinePrice, pricingOf } from '../pricing.ts';
+import type { StateCursor } from '../state.ts';
+import { transactionsWeightMax, transactionWeight } from '../weight.ts';
+
+/** The weight that one price pays for: a transfer, or a message. */
+const weightOfPrice = 500;
+/** A transaction without `priceMax` was signed for one price, and may cost so many. */
+const plainFactor = 16n;
+
+/** The weight of transactions that leaves their price as it is: in a block, or in so much time. */
+const usualWeight = transactionsWeightMax / 2;
+const usualMs = 200;
+/** The price doubles with each eighth of this, which are 16 full blocks. */
+const excessMax = 8 * 16 * usualWeight;
+const excessCodec = codec('excess', 8, uint(excessMax - 1, 1));
+
+function excessOf(cursor: StateCursor) {
+  return cursor.place(excessCodec, utf8('excess'));
+}
+
+/** Notes by how much the transactions of recent blocks were heavier than usual. */
+export function followLoad(cursor: StateCursor, { timeMs, parent }: BlockContext): void {
+  const before = excessOf(cursor).get() ?? 0;
+  const usual = usualWeight * Math.max(1, Math.floor((timeMs - parent.timeMs) / usualMs));
+  const after = Math.min(Math.max(before + cursor.load!.transactions - usual, 0), excessMax - 1);
+  if (after !== before) excessOf(cursor).set(after === 0 ? null : after);
+}
+
+/** The least price now. @see spec/protocol/four.md F26 */
+export function presentPrice(cursor: StateCursor, rules: LedgerRules): bigint {
+  const byJobs = leastPrice(rules, cursor.open().length);
+  if (!rules.features.weights) return byJobs;
+  mark('F26');
+  const excess = excessOf(cursor).get() ?? 0;
+  const byWeight = pricingOf(rules).leastFee(machinePrice(rules), excess, excessMax);
+  return byWeight > byJobs ? byWeight : byJobs;
+}
+
+/** How many prices a transaction costs under rules with weights. */
+export function priceCount(transaction: Pick<Transaction, 'actions'>): bigint {
+  return BigInt(Math.floor((transactionWeight(transaction) + weightOfPrice - 1) / weightOfPrice));
+}
+
+/**
+ * The tokens that a transaction pays, or the code of its refusal.
+ * @see spec/protocol/account.md Q10; four.md F27, F28
+ */
+export function costOfTransaction(
+  cursor: StateCursor,
+  transaction: Transaction,
+  rules: LedgerRules,
+): bigint | string {
+  const { price, priceMax, actions } = transaction;
+  // Evidence is worth its place: whoever has lost his tokens to a liar can still bring it.
+  const isFree = priceMax === undefined && actions.every(({ kind }) => kind === 'accuse');
+  const least = isFree ? 0n : presentPrice(cursor, rules);
+  if (!rules.features.weights) return price < least ? code('Q10', 'TRANSACTION_PRICE') : price;
+  const count = priceCount(transaction);
+  // One without `priceMax` fails for nothing, so it must be quick to try.
+  if (
+    priceMax === undefined
+      ? count > plainFactor
+      : transactionWeight(transaction) > transactionsWeightMax
+  )
+    return code('F27', 'TRANSACTION_TOO_HEAVY');
+  const cost = count * least > price ? count * least : price;
+  return cost > (priceMax ?? plainFactor * price) ? code('F28', 'TRANSACTION_PRICE') : cost;
+}

@@ -1,0 +1,80 @@
+/** Weighs the items of a block, and refuses those for which it has no room. */
+import { code } from '../assert.ts';
+import { hex } from '../brand.ts';
+import type { BlockItem } from './block.ts';
+import type { LedgerRules } from './chain.ts';
+import { planOf } from './jobs/draw.ts';
+import type { BlockLoad, LaneRef, StateCursor } from './state.ts';
+import {
+  itemsWeightMax,
+  jobWeight,
+  laneWeight,
+  transactionsWeightMax,
+  transactionWeight,
+} from './weight.ts';
+
+/** Of checking a signature. */
+const signatureWeight = 70;
+
+/** Of looking at a lane. Any look can end its job, which a block is weighed for once. */
+export function lookWeight(
+  cursor: StateCursor,
+  { weighed }: BlockLoad,
+  { job, lane }: LaneRef,
+): number {
+  const state = cursor.hidden(job, lane);
+  if (state === null) return 0;
+  return laneWeight(state) + (weighed.has(hex(job)) ? 0 : jobWeight(cursor.job(job)!.plan!));
+}
+
+function weightOf(
+  cursor: StateCursor,
+  load: BlockLoad,
+  item: BlockItem,
+  rules: LedgerRules,
+): number {
+  switch (item.kind) {
+    case 'transaction':
+      return transactionWeight(item.signed.transaction);
+    case 'statement': {
+      const { statement } = item.signed;
+      const bytes = 'value' in statement ? (statement.value?.length ?? 0) : 0;
+      return signatureWeight + Math.floor(bytes / 32) + lookWeight(cursor, load, statement);
+    }
+    case 'job': {
+      const { job } = item.signed;
+      const seats = rules.seats.length;
+      const { lanes } = planOf({ ...job, rules: rules.version }, seats, 0);
+      // Twice, so that the draws of one block leave half of the next to other work.
+      return (
+        signatureWeight + Math.floor(job.parameters.length / 32) + 2 * jobWeight({ lanes, seats })
+      );
+    }
+    case 'switch':
+      return 0;
+  }
+}
+
+/**
+ * Orders an item if the block has room for it. Returns null, or the code of a refusal.
+ * @see spec/protocol/four.md F22
+ */
+export function withinWeight(
+  cursor: StateCursor,
+  item: BlockItem,
+  rules: LedgerRules,
+  order: () => string | null,
+): string | null {
+  const { load } = cursor;
+  if (load === null) return order();
+  const weight = Math.min(weightOf(cursor, load, item, rules), transactionsWeightMax);
+  const transactions = load.transactions + (item.kind === 'transaction' ? weight : 0);
+  if (load.weight + weight > itemsWeightMax || transactions > transactionsWeightMax)
+    return code('F22', 'BLOCK_FULL');
+  const refusal = order();
+  if (refusal !== null) return refusal;
+  load.weight += weight;
+  load.transactions = transactions;
+  if (item.kind === 'statement') load.weighed.add(hex(item.signed.statement.job));
+  return null;
+}

@@ -1,0 +1,207 @@
+/** Machines from version 4 on: all that they do at the ends of a block, within its weight. */
+import { mark } from '../../assert.ts';
+import { jsonValue } from '../../machine/value.ts';
+import { turnWeight } from '../../machine/weight.ts';
+import type { LedgerRules } from '../chain.ts';
+import type { BlockContext } from '../context.ts';
+import { jobFaultCode, survives } from '../item-fault.ts';
+import type { EndedJob } from '../jobs/end.ts';
+import type { StateCursor } from '../state.ts';
+import {
+  backlogLimit,
+  behind,
+  blockWeightMax,
+  catchUp,
+  itemsWeightMax,
+  jobWeight,
+} from '../weight.ts';
+import { failureOf } from './delivery.ts';
+import {
+  dequeue,
+  drawRandom,
+  earnersOf,
+  endComputation,
+  failComputation,
+  isOldFor,
+  orderComputation,
+  payTurn,
+  placesLeft,
+  sendHeld,
+} from './machines.ts';
+import {
+  canJoin,
+  closeLane,
+  orderLane,
+  type PlannedTurn,
+  planTurn,
+  readLane,
+  turnsOf,
+} from './shared-turns.ts';
+import {
+  type ComputeTask,
+  changeMachine,
+  type MachineLedger,
+  type MachineStore,
+  machineLedger,
+} from './store.ts';
+import { becomeIdle } from './turns.ts';
+
+/** Of an answer of `clock` or `random`, and of beginning or ending a job of `compute`. */
+const answerWeight = 100;
+const computationWeight = 1_000;
+
+/** Applies first what the block before had no room for, so that work ends before more is taken on. */
+export function beginSharedMachines(
+  cursor: StateCursor,
+  block: BlockContext,
+  rules: LedgerRules,
+): void {
+  applyFinished(machineLedger(cursor, block, rules), itemsWeightMax, 1);
+}
+
+/** Ends a block: applies the tasks that have ended, sends what is due, and orders new tasks. */
+export function endSharedMachines(
+  cursor: StateCursor,
+  block: BlockContext,
+  rules: LedgerRules,
+  ended: readonly EndedJob[],
+): void {
+  const ledger = machineLedger(cursor, block, rules);
+  const tasks = ended.filter(({ id }) => ledger.task(id).get() !== null);
+  for (const job of tasks)
+    if (job.record.state === 'settled' && job.record.tier === 'ledger')
+      ledger.earners(job.id).set(earnersOf(ledger, job));
+  if (tasks.length > 0)
+    ledger.finished().set([...(ledger.finished().get() ?? []), ...tasks.map(({ id }) => id)]);
+  applyFinished(ledger, blockWeightMax, 0);
+  sendAnswers(ledger, block);
+  orderTasks(ledger, block);
+}
+
+/**
+ * Applies ended tasks in their order, as long as the block stays within a weight.
+ * @param least - So many are applied in any case.
+ * @see spec/protocol/four.md F31
+ */
+function applyFinished(ledger: MachineLedger, limit: number, least: number): void {
+  const ids = ledger.finished().get() ?? [];
+  const load = ledger.cursor.load!;
+  let count = 0;
+  for (const id of ids) {
+    mark('F31');
+    let hasRoom = true;
+    const take = (weight: number): boolean => {
+      hasRoom = count < least || load.weight + weight <= limit;
+      if (hasRoom) load.weight += weight;
+      return hasRoom;
+    };
+    if (!survives(ledger.cursor, () => applyTask(ledger, id, take))) abandonTask(ledger, id);
+    if (!hasRoom) break;
+    ledger.result(id).set(null);
+    ledger.earners(id).set(null);
+    count++;
+  }
+  if (count > 0) ledger.finished().set(count < ids.length ? ids.slice(count) : null);
+}
+
+function applyTask(ledger: MachineLedger, id: Uint8Array, take: (weight: number) => boolean): void {
+  const [task, record] = [ledger.task(id).get()!, ledger.cursor.job(id)!];
+  const value = record.state === 'settled' ? ledger.result(id).get() : null;
+  if (task.kind === 'compute' || task.kind === 'finish') {
+    if (take(computationWeight)) endComputation(ledger, task, { id, record }, value);
+    return;
+  }
+  const lane = readLane(ledger, task, value);
+  if (!take(lane.weight)) return;
+  const tokens = closeLane(ledger, lane, record.reason);
+  payTurn(ledger, lane.result === null ? [] : ledger.earners(id).get()!, tokens);
+  ledger.task(id).set(null);
+  ledger.count('turns', -1);
+}
+
+/** After a bug. The batches of a suspended machine fail when its next turn begins, and cost nothing. */
+function abandonTask(ledger: MachineLedger, id: Uint8Array): void {
+  const task = ledger.task(id).get()!;
+  if (task.kind === 'compute' || task.kind === 'finish') {
+    survives(ledger.cursor, () => failComputation(ledger, task, jobFaultCode));
+    return;
+  }
+  for (const { machine } of turnsOf(task)) suspend(ledger, machine);
+  ledger.task(id).set(null);
+  ledger.count('turns', -1);
+}
+
+function suspend(ledger: MachineLedger, address: Uint8Array): void {
+  changeMachine(ledger, address, { suspended: true, lastFailure: failureOf(jobFaultCode) });
+  becomeIdle(ledger, address);
+}
+
+/** Of `random` and `clock`. @see spec/protocol/four.md F39 */
+function sendAnswers(ledger: MachineLedger, block: BlockContext): void {
+  mark('F39');
+  const { cursor, timeMs } = ledger;
+  const load = cursor.load!;
+  const limit = backlogLimit(cursor);
+  const room = (): number => Math.floor((limit - load.weight) / answerWeight);
+  survives(cursor, () => {
+    const sent = drawRandom(ledger, block.beacon, isOldFor(ledger, block), Math.floor(room() / 2));
+    load.weight += sent * answerWeight;
+  });
+  const [since, now] = [block.parent.timeMs, timeMs].map((ms) => Math.floor(ms / 1_000));
+  catchUp(behind(cursor, 'wakes'), since!, now!, (second) => {
+    const due = ledger.wake(second).get() ?? [];
+    const sent = due.slice(0, room());
+    if (sent.length > 0)
+      ledger.wake(second).set(sent.length < due.length ? due.slice(sent.length) : null);
+    for (const answer of sent) survives(cursor, () => sendHeld(ledger, answer, jsonValue(timeMs)));
+    load.weight += sent.length * answerWeight;
+    return sent.length === due.length;
+  });
+}
+
+function orderTasks(ledger: MachineLedger, block: BlockContext): void {
+  const { cursor, rules } = ledger;
+  const load = cursor.load!;
+  const limit = backlogLimit(cursor);
+  const seats = rules.seats.length;
+  const lanes: PlannedTurn[][] = [];
+  // What joins the queue meanwhile waits for the next block.
+  const { head, tail } = ledger.counts();
+  for (let at = head; at < tail && load.weight < limit && lanes.length < placesLeft(ledger); at++) {
+    const name = dequeue(ledger)!;
+    const task = ledger.task(name).get() as ComputeTask | null;
+    if (task !== null) {
+      if (!survives(cursor, () => orderComputation(ledger, block, task))) abandonTask(ledger, name);
+      load.weight +=
+        computationWeight + 2 * jobWeight({ lanes: Math.min(task.job.subtasks, seats), seats });
+      continue;
+    }
+    let turn = null as PlannedTurn | null;
+    const plan = (): void => {
+      turn = planTurn(ledger, name, limit);
+    };
+    if (!survives(cursor, plan)) {
+      suspend(ledger, name);
+      load.weight += turnWeight;
+    } else if (turn !== null) {
+      const next = turn;
+      const lane = lanes.findLast(([first]) => first!.group === next.group);
+      if (lane !== undefined && canJoin(lane, next)) lane.push(next);
+      else {
+        lanes.push([next]);
+        load.weight += 2 * jobWeight({ lanes: 1, seats });
+      }
+    }
+  }
+  for (const lane of lanes)
+    if (!survives(cursor, () => orderLane(ledger, block, lane)))
+      for (const { turn } of lane) suspend(ledger, turn.machine);
+}
+
+/** Whether machines have work that waits for a block. */
+export function hasMachineBacklog(store: MachineStore): boolean {
+  const { head, tail } = store.counts();
+  return (
+    head < tail || store.finished().get() !== null || behind(store.cursor, 'wakes').get() !== null
+  );
+}

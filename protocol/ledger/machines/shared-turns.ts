@@ -1,0 +1,301 @@
+/** Begins turns in lanes that they share, and applies the result of such a lane. */
+import { mark } from '../../assert.ts';
+import { hex } from '../../brand.ts';
+import { tryDecode } from '../../codec/codec.ts';
+import { jobId } from '../../job/job.ts';
+import {
+  laneFuelUsedMax,
+  laneResultCodec,
+  laneTurnCountMax,
+  outcomeWeight,
+  type SharedTurn,
+  sharedBatchCountMax,
+  type TurnOutcome,
+} from '../../machine/shared-lane.ts';
+import { batchFuelMax, turnResultCodec } from '../../machine/turn.ts';
+import type { Batch } from '../../machine/value.ts';
+import {
+  batchWeight,
+  messagesWeight,
+  resultWeightMax,
+  turnWeight,
+  updateWeight,
+} from '../../machine/weight.ts';
+import type { BlockContext } from '../context.ts';
+import { jobFaultCode, survives } from '../item-fault.ts';
+import { planOf } from '../jobs/draw.ts';
+import { openJob } from '../jobs/order.ts';
+import type { JobRecord } from '../jobs/record.ts';
+import { failureOf } from './delivery.ts';
+import { inTurnOrder, removeWaiting, waitingAt, waitingCount } from './inbox.ts';
+import {
+  type BatchFailure,
+  changeMachine,
+  type MachineLedger,
+  type MachineStore,
+  type SharedTask,
+  type TurnTask,
+  takeBatch,
+} from './store.ts';
+import { batchMs, taskJob, turnLossExponent } from './task.ts';
+import {
+  type AnyOutcome,
+  applyOutcome,
+  becomeIdle,
+  fail,
+  failedOutcome,
+  startFailure,
+  turnInput,
+} from './turns.ts';
+
+/** Programs of one lane: a sandbox keeps so many open. */
+const laneProgramCountMax = 8;
+/** Of each batch of an inbox, whenever all of it is read or written. */
+const waitingWeight = 2;
+
+type LaneTurn = SharedTask['turns'][number];
+
+/** A turn that has no lane yet. */
+export type PlannedTurn = {
+  readonly turn: LaneTurn;
+  /** Turns with the same one can share a lane; null for a turn that runs singly. */
+  readonly group: string | null;
+  readonly terms: Pick<JobRecord, 'lossExponent' | 'adversary'>;
+  readonly rate: bigint;
+  /** Of its batches. */
+  readonly weight: number;
+};
+
+/**
+ * Chooses the batches of a machine that was taken from the queue, and fails those that may not run.
+ * Null if none is left.
+ * @param limit - The weight of the block at which no further batch is looked at.
+ * @see spec/protocol/four.md F32
+ */
+export function planTurn(
+  ledger: MachineLedger,
+  address: Uint8Array,
+  limit: number,
+): PlannedTurn | null {
+  mark('F32');
+  const { cursor, rules, price } = ledger;
+  const load = cursor.load!;
+  const machine = ledger.machine(address).get()!;
+  const terms = {
+    lossExponent: turnLossExponent(machine, ledger.height),
+    adversary: machine.adversary,
+  };
+  const plan = planOf({ ...terms, tier: 'ledger', subtasks: 1 }, rules.seats.length, 0);
+  const rate = price * BigInt(plan.perLane);
+  const order = inTurnOrder(waitingAt(ledger, address));
+  load.weight += turnWeight + waitingWeight * order.length;
+  const batches: number[] = [];
+  const refused = new Map<number, BatchFailure>();
+  let weight = turnWeight;
+  for (const [at, { batch: number }] of order
+    .slice(0, order[0]!.isUpgrade ? 1 : sharedBatchCountMax)
+    .entries()) {
+    const batch = ledger.batch(number).get()!;
+    const own = batchWeight + messagesWeight(batch.messages);
+    if (at > 0 && (load.weight >= limit || weight + own > resultWeightMax)) break;
+    const failure = startFailure(ledger, batch, rate);
+    if (failure === null) batches.push(number);
+    else refused.set(number, failure);
+    weight += own;
+    load.weight += failure === null ? Math.floor(own / 8) : own;
+  }
+  // What goes back may come to this inbox. It is not empty yet, so the machine joins no queue for that.
+  for (const [number, failure] of refused)
+    fail(ledger, address, takeBatch(ledger, number), failure);
+  if (refused.size > 0) removeWaiting(ledger, address, new Set(refused.keys()));
+  if (batches.length === 0) {
+    becomeIdle(ledger, address);
+    return null;
+  }
+  const { upgrade } = ledger.batch(batches[0]!).get()!;
+  const { program, hints = [], isProven, isAlone } = machine;
+  const isSingle = upgrade !== null || !isProven || isAlone;
+  return {
+    turn: { machine: address, program: upgrade ?? program, batches, tokens: 0n, hints },
+    group: isSingle ? null : `${plan.adversarial}/${plan.perLane}`,
+    ...{ terms, rate, weight },
+  };
+}
+
+/** Whether a turn can join those of a lane. @see spec/protocol/four.md F33 */
+export function canJoin(lane: readonly PlannedTurn[], next: PlannedTurn): boolean {
+  if (next.group === null || next.group !== lane[0]!.group || lane.length >= laneTurnCountMax)
+    return false;
+  const all = [...lane, next];
+  const programs = new Set(all.map(({ turn }) => programName(turn)));
+  const weight = all.reduce((sum, one) => sum + one.weight, 0);
+  return programs.size <= laneProgramCountMax && weight <= resultWeightMax;
+}
+
+// Each turn of a lane is compared with each later one.
+const programNames = new WeakMap<Uint8Array, string>();
+
+function programName({ program }: LaneTurn): string {
+  const name = programNames.get(program) ?? hex(program);
+  programNames.set(program, name);
+  return name;
+}
+
+/** Orders the job of some turns, with the least of their losses. */
+export function orderLane(
+  ledger: MachineLedger,
+  block: BlockContext,
+  lane: readonly PlannedTurn[],
+): void {
+  mark('F33');
+  const { cursor, timeMs } = ledger;
+  const turns = lane.map(({ turn }) => ({ ...turn, tokens: cursor.tokens(turn.machine) }));
+  const [{ machine, program }, { terms, rate }] = [turns[0]!, lane[0]!];
+  const job = taskJob(ledger, {
+    ...{
+      program,
+      adversary: terms.adversary,
+      lossExponent: ledger.machine(machine).get()!.lossExponent,
+    },
+    fuelItem: laneFuelUsedMax + 2n * batchFuelMax,
+    slowItemMs: batchMs * Math.min(turns.length, Number(laneFuelUsedMax / batchFuelMax)),
+  });
+  const id = jobId(job);
+  ledger.task(id).set({ kind: 'shared', job, turns, timeMs, rate });
+  ledger.count('turns');
+  for (const turn of turns) changeMachine(ledger, turn.machine, { turn: id });
+  const lossExponent = Math.max(...lane.map((one) => one.terms.lossExponent));
+  openJob(cursor, job, block, block.parent, { tier: 'ledger', lossExponent, submitter: machine });
+}
+
+/** What the turns of a lane run on. It is the same in every state in which the lane is open. */
+export function laneInput(
+  store: MachineStore,
+  task: SharedTask,
+  price: bigint,
+): readonly SharedTurn[] {
+  return task.turns.map((turn) => ({
+    ...turnInput(store, { ...task, ...turn }, price),
+    hints: turn.hints,
+  }));
+}
+
+/** A turn that began before the rules changed is a lane of one. */
+export function turnsOf(task: SharedTask | TurnTask): readonly LaneTurn[] {
+  return task.kind === 'shared' ? task.turns : [{ ...task, program: task.job.program, hints: [] }];
+}
+
+/** A lane that has ended, with all that is needed to apply it. */
+export type EndedLane = {
+  readonly task: SharedTask | TurnTask;
+  readonly result: readonly TurnOutcome[] | null;
+  readonly weight: number;
+};
+
+/** Reads what the seats of a lane have published. A value that honest seats never make is no result. */
+export function readLane(
+  store: MachineStore,
+  task: SharedTask | TurnTask,
+  value: Uint8Array | null,
+): EndedLane {
+  const turns = turnsOf(task);
+  const batchAt = (number: number): Batch => store.batch(number).get()!;
+  const outcomes = value && task.kind === 'turn' ? tryDecode(turnResultCodec, value) : null;
+  const said =
+    task.kind === 'turn'
+      ? outcomes && [{ outcomes, hints: [] }]
+      : value && tryDecode(laneResultCodec, value);
+  const done = turns
+    .slice(0, said?.length ?? 0)
+    .map(({ batches }, at) => ({ batches, ...said![at]! }));
+  const weights = done.flatMap(({ batches, outcomes: all }) =>
+    all
+      .slice(0, batches.length)
+      .map((outcome, at) => outcomeWeight(outcome, batchAt(batches[at]!))),
+  );
+  const weight = weights.reduce((sum, one) => sum + one, turnWeight * done.length);
+  const first = said?.[0]?.outcomes[0];
+  const isLight =
+    task.kind === 'turn' ||
+    weight <= resultWeightMax ||
+    (weights.length === 1 &&
+      (first?.kind !== 'applied' || updateWeight(first.update) <= resultWeightMax));
+  const inboxes = turns.reduce(
+    (sum, { machine }) =>
+      sum + turnWeight + waitingWeight * waitingCount(store.machine(machine).get()!),
+    0,
+  );
+  if (said !== null && isLight) return { task, result: said, weight: weight + inboxes };
+  const failing = turns.length > 1 ? [] : turns[0]!.batches;
+  const lost = failing.reduce(
+    (sum, one) => sum + batchWeight + messagesWeight(batchAt(one).messages),
+    0,
+  );
+  return { task, result: null, weight: lost + inboxes };
+}
+
+/**
+ * Applies the end of a lane.
+ * @param reason - Why its job ended.
+ * @returns The tokens that its batches pay.
+ * @see spec/protocol/four.md F35, F36
+ */
+export function closeLane(
+  ledger: MachineLedger,
+  { task, result }: EndedLane,
+  reason: string,
+): bigint {
+  mark(result === null ? 'F36' : 'F35');
+  const turns = turnsOf(task);
+  const isSuspect = reason === 'LANE_CONTRADICTION' || reason === jobFaultCode;
+  let paid = 0n;
+  const waiting: Uint8Array[] = [];
+  for (const [at, turn] of turns.entries()) {
+    const own = result?.[at];
+    const { machine: address, batches } = turn;
+    if (isSuspect) changeMachine(ledger, address, { suspended: true });
+    if (result === null) changeMachine(ledger, address, { isProven: false });
+    if (own !== undefined) changeMachine(ledger, address, { isProven: true, hints: own.hints });
+    else if (result !== null || turns.length > 1) {
+      waiting.push(address);
+      continue;
+    }
+    const outcomes =
+      own?.outcomes ?? batches.map(() => failedOutcome(failureOf('TURN_FAILED', reason)));
+    // Nobody pays for a bug of the ledger.
+    paid += applyTurn(ledger, turn, outcomes, reason === jobFaultCode ? 0n : task.rate);
+  }
+  for (const address of waiting.reverse()) {
+    changeMachine(ledger, address, { turn: null });
+    ledger.queue(ledger.count('head', -1) - 1).set(address);
+  }
+  return paid;
+}
+
+function applyTurn(
+  ledger: MachineLedger,
+  { machine: address, batches }: LaneTurn,
+  outcomes: readonly AnyOutcome[],
+  rate: bigint,
+): bigint {
+  const taken = new Set<number>();
+  let paid = 0n;
+  for (const [at, outcome] of outcomes.slice(0, batches.length).entries()) {
+    const number = batches[at]!;
+    let applied = { cost: 0n, goesOn: false };
+    const isSound = survives(ledger.cursor, () => {
+      applied = applyOutcome(ledger, address, takeBatch(ledger, number), outcome, rate);
+    });
+    if (!isSound) {
+      changeMachine(ledger, address, { suspended: true, lastFailure: failureOf(jobFaultCode) });
+      break;
+    }
+    taken.add(number);
+    paid += applied.cost;
+    if (!applied.goesOn) break;
+  }
+  removeWaiting(ledger, address, taken);
+  changeMachine(ledger, address, { revision: ledger.machine(address).get()!.revision + 1 });
+  becomeIdle(ledger, address);
+  return paid;
+}

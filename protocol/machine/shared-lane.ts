@@ -1,0 +1,124 @@
+/** Runs the turns of several machines that share a lane, one after another. */
+import { mark } from '../assert.ts';
+import { type Codec, codec } from '../codec/codec.ts';
+import { list, type ShapeOf, struct } from '../codec/schema.ts';
+import { ledgerValueBytesMax } from '../params.ts';
+import {
+  type BatchOutcome,
+  hintCountMax,
+  outcomeShape,
+  type ResultRoom,
+  runTurn,
+  type Stepping,
+  type StepReply,
+  type StepRequest,
+  type TurnInput,
+  turnResultCodec,
+} from './turn.ts';
+import { type Batch, entryKeyBytesMax, keyShape, total } from './value.ts';
+import {
+  batchWeight,
+  messagesWeight,
+  resultWeightMax,
+  turnWeight,
+  updateWeight,
+} from './weight.ts';
+
+/** Turns of a lane, batches of one of them, and the fuel after which no further turn begins. */
+export const laneTurnCountMax = 256;
+export const sharedBatchCountMax = 512;
+export const laneFuelUsedMax = 2n ** 29n;
+
+export const hintsShape = list(keyShape, hintCountMax);
+const turnOutcomeShape = struct({
+  outcomes: list(outcomeShape, sharedBatchCountMax, 1),
+  /** The last keys that its steps asked for: the next turn is told them unasked. */
+  hints: hintsShape,
+});
+export type TurnOutcome = ShapeOf<typeof turnOutcomeShape>;
+
+/** What the seats of a shared lane vote on: the outcomes of its first turns. The others wait on. */
+export const laneResultCodec: Codec<readonly TurnOutcome[]> = codec(
+  'lane result',
+  ledgerValueBytesMax,
+  list(turnOutcomeShape, laneTurnCountMax, 1),
+);
+
+/** The most that the encoding needs around all turns, and around the outcomes of one. */
+const frameBytes = 3;
+const turnBytes = 5;
+const hintBytesMax = hintCountMax * (entryKeyBytesMax + 2);
+
+/** Of applying an outcome. The ledger may have to give its batch back instead. */
+export function outcomeWeight(outcome: BatchOutcome, { messages }: Batch): number {
+  const applied = outcome.kind === 'applied' ? updateWeight(outcome.update) : 0;
+  return batchWeight + Math.max(applied, messagesWeight(messages));
+}
+
+export type SharedTurn = TurnInput & { readonly hints: readonly string[] };
+
+/** A call of the program of one turn, by its place in the lane. */
+export type SharedRequest = StepRequest & { readonly turn: number };
+
+/** @see spec/protocol/four.md F34 */
+export function* runSharedLane(
+  turns: readonly SharedTurn[],
+): Generator<SharedRequest, readonly TurnOutcome[], StepReply> {
+  mark('F34');
+  const bytesMax = ledgerValueBytesMax - frameBytes - turnBytes - hintBytesMax;
+  let [bytesLeft, weightLeft, used] = [bytesMax, resultWeightMax, 0n];
+  const done: TurnOutcome[] = [];
+  let isFirst = true;
+  const room: ResultRoom = {
+    fits: (outcome, bytes) =>
+      bytes <= bytesMax &&
+      (outcome.kind === 'failed' || updateWeight(outcome.update) <= resultWeightMax),
+    take: (outcome, bytes, batch) => {
+      bytesLeft -= bytes;
+      weightLeft -= outcomeWeight(outcome, batch);
+      const isTaken = isFirst || (bytesLeft >= 0 && weightLeft >= 0);
+      isFirst = false;
+      return isTaken;
+    },
+  };
+  for (const [turn, input] of turns.entries()) {
+    const asked = [...input.hints];
+    weightLeft -= turnWeight;
+    const outcomes = yield* ofTurn(turn, runTurn(input, room, asked));
+    if (outcomes.length === 0) break;
+    const hints = [...new Set(asked.slice(-hintCountMax))];
+    done.push({ outcomes, hints });
+    // A UTF-16 unit has at most three bytes.
+    bytesLeft -= hints.reduce(
+      (sum, key) => sum + Math.min(3 * key.length, entryKeyBytesMax) + 2,
+      turnBytes,
+    );
+    used += total(outcomes.map(({ fuel }) => fuel));
+    if (bytesLeft <= 0 || weightLeft <= 0 || used >= laneFuelUsedMax) break;
+  }
+  return done;
+}
+
+/** The value and the fuel of a claim: of a shared lane, or else of the one turn of version 3. */
+export function* encodedTurns(
+  turns: readonly SharedTurn[],
+  isShared: boolean,
+): Generator<SharedRequest, { readonly value: Uint8Array; readonly fuel: bigint }, StepReply> {
+  const fuelOf = (outcomes: readonly BatchOutcome[]): bigint =>
+    total(outcomes.map(({ fuel }) => fuel));
+  if (!isShared) {
+    const outcomes = yield* ofTurn(0, runTurn(turns[0]!));
+    return { value: turnResultCodec.encode(outcomes), fuel: fuelOf(outcomes) };
+  }
+  const done = yield* runSharedLane(turns);
+  return {
+    value: laneResultCodec.encode(done),
+    fuel: fuelOf(done.flatMap(({ outcomes }) => outcomes)),
+  };
+}
+
+function* ofTurn<T>(turn: number, steps: Stepping<T>): Generator<SharedRequest, T, StepReply> {
+  let next = steps.next();
+  while (!next.done) next = steps.next(yield { ...next.value, turn });
+  return next.value;
+}
