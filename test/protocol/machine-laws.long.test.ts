@@ -8,6 +8,7 @@ import {
   plantedBugs,
   programs,
   thieves,
+  worldRules,
   writers,
 } from '../support/machine-laws.ts';
 
@@ -19,7 +20,7 @@ const seeds = Array.from({ length: Number(process.env.WORLDS ?? 100) }, (_, at) 
 test('random programs, people and faulty seats keep the laws', () => {
   const worlds = seeds.map((seed) => {
     try {
-      return programs(seed);
+      return programs(seed, undefined, worldRules[seed % 3]);
     } catch (cause) {
       throw new Error(`seed ${seed}`, { cause });
     }
@@ -38,8 +39,8 @@ test('random programs, people and faulty seats keep the laws', () => {
 });
 
 test.each(seeds.filter((seed) => seed % 8 === 0))('thieves and writers: seed %i', (seed) => {
-  expect(thieves(seed)).toBeGreaterThan(0);
-  writers(seed);
+  expect(thieves(seed, undefined, worldRules[seed % 3])).toBeGreaterThan(0);
+  writers(seed, undefined, worldRules[seed % 3]);
 });
 
 test.each([

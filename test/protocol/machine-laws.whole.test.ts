@@ -6,22 +6,38 @@ import { expect, test } from 'vitest';
 import {
   loadMachineTwin,
   plantedBugs,
+  plantedSharedBugs,
   programs,
   thieves,
+  worldRules,
   writers,
 } from '../support/machine-laws.ts';
 
 const seeds = Array.from({ length: Number(process.env.WORLDS ?? 4) }, (_, seed) => seed);
 
-test.each(seeds)('thieves gain nothing: seed %i', (seed) => {
-  expect(thieves(seed)).toBeGreaterThan(30);
+const worlds = worldRules.flatMap((rules) => seeds.map((seed) => [seed, rules] as const));
+
+test.each(worlds)('thieves gain nothing: seed %i, rules %s', (seed, rules) => {
+  expect(thieves(seed, undefined, rules)).toBeGreaterThan(30);
 });
 
-test.each(seeds)('writers are served in order: seed %i', (seed) => writers(seed));
+test.each(worlds)('writers are served in order: seed %i, rules %s', (seed, rules) =>
+  writers(seed, undefined, rules),
+);
 
-test.each(seeds)('random programs keep the laws: seed %i', (seed) => {
-  expect(programs(seed).applied).toBeGreaterThan(0);
+test.each(worlds)('random programs keep the laws: seed %i, rules %s', (seed, rules) => {
+  expect(programs(seed, undefined, rules).applied).toBeGreaterThan(0);
 });
+
+test.each(plantedSharedBugs)(
+  'a bug in shared lanes is caught: %s',
+  async (law, play, file, text, by) => {
+    const twin = await loadMachineTwin({ file, text, by });
+    expect(() => {
+      for (let seed = 0; seed < 10; seed++) play(seed, twin, 4);
+    }).toThrow(law);
+  },
+);
 
 test.each(plantedBugs)('a planted bug is caught: %s', async (law, play, file, text, by) => {
   const twin = await loadMachineTwin({ file, text, by });

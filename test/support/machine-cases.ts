@@ -1,6 +1,7 @@
 /** Make reproducible values of the types that version 3 adds. */
 import { transactionCodec } from '../../protocol/account/transaction.ts';
 import { machineCodec } from '../../protocol/ledger/machines/store.ts';
+import { laneResultCodec } from '../../protocol/machine/shared-lane.ts';
 import { type BatchOutcome, turnResultCodec } from '../../protocol/machine/turn.ts';
 import {
   batchCodec,
@@ -73,6 +74,16 @@ export const machineTypes = [
     })),
     lastFailure: d.maybe(() => failure(d)),
   })),
+  wireType(laneResultCodec, (d) =>
+    d.many(
+      2,
+      () => ({
+        outcomes: [{ kind: 'applied' as const, fuel: d.big(2n ** 27n), update: update(d) }],
+        hints: d.many(2, () => name(d)),
+      }),
+      1,
+    ),
+  ),
   wireType(answerProofCodec, (d) => ({
     ...{ magic: answerProofMagic, version: 1, message: message(d), program: d.bytes(8) },
     proofs: d.many(3, () => d.bytes(4), 2),

@@ -1,12 +1,13 @@
 /** Seeded worlds of machines, each judged by the laws of conservation, order and atomicity. */
 import { expect } from 'vitest';
+import type { Genesis } from '../../protocol/ledger/genesis.ts';
 import {
   builtInNames,
   madeBy,
   narrowed,
   publicCapability,
 } from '../../protocol/machine/capability.ts';
-import type { runTurn } from '../../protocol/machine/turn.ts';
+import type { encodedTurns } from '../../protocol/machine/shared-lane.ts';
 import {
   type Capability,
   carriedBy,
@@ -21,10 +22,32 @@ import { builtIn, logging, MachineWorld } from './machine-world.ts';
 import { randomStep } from './random-step.ts';
 
 /** The ledger and the seats' part of a turn, with a planted bug. */
-type MachineTwin = MachineWorld['transition'] & { readonly runTurn: typeof runTurn };
+type MachineTwin = MachineWorld['transition'] & { readonly encodedTurns: typeof encodedTurns };
 
 export function loadMachineTwin(cut: Cut): Promise<MachineTwin> {
-  return loadTwin([cut], ['ledger/transition.ts', 'machine/turn.ts']);
+  return loadTwin([cut], ['ledger/transition.ts', 'machine/shared-lane.ts']);
+}
+
+/** The rules of a world; or it changes from 3 to 4 while its machines are busy. */
+export const worldRules = [3, 4, 'switch'] as const;
+type WorldRules = (typeof worldRules)[number];
+
+function openWorld(
+  seats: number,
+  seed: number,
+  rules: WorldRules,
+  changes: Partial<Genesis> = {},
+): MachineWorld {
+  const switching =
+    rules === 'switch'
+      ? { version: 3, epochMs: 3_000 + 1_000 * (seed % 3), leastBond: 1n }
+      : { version: rules };
+  return new MachineWorld(seats, seed, { ...changes, ...switching });
+}
+
+/** Lets a world that switches do so within a few blocks. */
+function switchSoon(world: MachineWorld, rules: WorldRules): void {
+  if (rules === 'switch') world.switchHeight = world.tip.header.height + 2;
 }
 
 /** What the bank, account 5, hands out: linear notes, and the right to call `add`. */
@@ -75,8 +98,8 @@ function expectWhole(
 }
 
 /** A bank hands out notes and a narrow right. Three accounts and two captured machines do anything. */
-export function thieves(seed: number, twin?: MachineTwin): number {
-  const world = new MachineWorld(4, seed);
+export function thieves(seed: number, twin?: MachineTwin, rules: WorldRules = 3): number {
+  const world = openWorld(4, seed, rules);
   world.transition = twin ?? world.transition;
   const { below, percent } = chance(seed, 'thieves');
   const any = <T>(some: readonly T[]): T => some[below(some.length)]!;
@@ -157,6 +180,7 @@ export function thieves(seed: number, twin?: MachineTwin): number {
         .step(...[0, 1, 2].map((at) => [at, randomUpdate(world.address(at), [])] as const))
         .filter((code) => code === null).length;
   };
+  switchSoon(world, rules);
   play(25);
   world.step([5, { revokes: ['right'] }]);
   const uses = cameBy(world, 'right').length;
@@ -168,8 +192,8 @@ export function thieves(seed: number, twin?: MachineTwin): number {
 }
 
 /** Three accounts write to a log, over epochs, beside a lying and a silent seat. One loses its right. */
-export function writers(seed: number, twin?: MachineTwin): void {
-  const world = new MachineWorld(7, seed, { epochMs: 9_000, leastBond: 1n });
+export function writers(seed: number, twin?: MachineTwin, rules: WorldRules = 3): void {
+  const world = openWorld(7, seed, rules, { epochMs: 9_000, leastBond: 1n });
   world.transition = twin ?? world.transition;
   world.roles.set(seed % 7, 'lie').set((seed + 1) % 7, 'silent');
   const { below, percent } = chance(seed, 'writers');
@@ -209,6 +233,7 @@ export function writers(seed: number, twin?: MachineTwin): void {
       expect(world.step(...updates)).toEqual([null, null, null]);
     }
   };
+  switchSoon(world, rules);
   write(7);
   world.step([0, { revokes: ['3'] }]);
   const before = numbersOf(3);
@@ -240,18 +265,19 @@ const faults = [
  * people send them random batches, beside up to K faulty seats; one of them loses its rights.
  * @returns What happened, so that a test can tell worlds in which nothing did.
  */
-export function programs(seed: number, twin?: MachineTwin) {
+export function programs(seed: number, twin?: MachineTwin, rules: WorldRules = 3) {
   const { below, percent } = chance(seed, 'programs');
   const any = <T>(some: readonly T[]): T => some[below(some.length)]!;
   const faulty = 1 + below(2);
   const seats = 3 * faulty + 1;
-  const world = new MachineWorld(
+  const world = openWorld(
     seats,
     seed,
+    rules,
     percent(50) ? { epochMs: 20_000, leastBond: 1n } : {},
   );
   world.transition = twin ?? world.transition;
-  world.runTurn = twin?.runTurn ?? world.runTurn;
+  world.encodedTurns = twin?.encodedTurns ?? world.encodedTurns;
   const machines = [0, 1, 2].map((at) => world.create(randomStep(3 * seed + at)));
   for (const { admin } of machines) world.call(admin, 'publish', { methods: ['add'] });
   for (let count = below(4) === 0 ? 0 : faulty; count > 0; count--)
@@ -300,6 +326,7 @@ export function programs(seed: number, twin?: MachineTwin) {
     );
   const numbersOf = (account: number): number[][] =>
     logs().map((log) => log.flatMap(([from, number]) => (from === account ? [number] : [])));
+  switchSoon(world, rules);
   play(10 + below(6));
   world.step([0, { revokes: ['3'] }], [5, { revokes: ['right'] }]);
   const [before, uses] = [numbersOf(3), cameBy(world, 'right').length];
@@ -314,6 +341,7 @@ export function programs(seed: number, twin?: MachineTwin) {
   for (const { owner } of machines)
     expect(world.store.entry(owner.to, 'lie').get(), 'no lie is accepted').toBe(null);
   world.restartEverywhere();
+  expect(world.nextRules().version).toBe(rules === 3 ? 3 : 4);
   return {
     applied: logs().flat().length,
     uses,
@@ -371,5 +399,26 @@ export const plantedBugs = [
     'ledger/machines/built-in.ts',
     'changeMachine(ledger, address, { published });',
     'Object.assign(machine, { published });',
+  ],
+] as const;
+
+const sharedTurns = 'ledger/machines/shared-turns.ts';
+
+/** The same for what rules 4 have of their own. */
+export const plantedSharedBugs = [
+  ['tokens are conserved', programs, sharedTurns, 'paid += applied.cost;', ''],
+  [
+    'every message ends',
+    programs,
+    sharedTurns,
+    '  becomeIdle(ledger, address);\n  return paid;',
+    'return paid;',
+  ],
+  [
+    'order holds',
+    writers,
+    'ledger/machines/inbox.ts',
+    '[...(page.get() ?? []), batch]',
+    '[batch, ...(page.get() ?? [])]',
   ],
 ] as const;

@@ -1,4 +1,4 @@
-/** A bare ledger of version 3, whose programs are functions from the JSON of a step to its answer. */
+/** A bare ledger of version 3 or 4, whose programs are functions from the JSON of a step to its answer. */
 import { expect } from 'vitest';
 import { replyTo, unpacking } from '../../node/program/machine.ts';
 import { taskOutcome } from '../../node/runtime/ledger-task.ts';
@@ -7,8 +7,10 @@ import { hex, utf8 } from '../../protocol/brand.ts';
 import { codec } from '../../protocol/codec/codec.ts';
 import type { BlockItem } from '../../protocol/ledger/block.ts';
 import { rulesOnParent } from '../../protocol/ledger/epochs/epoch-change.ts';
+import { readyMessage, readyQuorum } from '../../protocol/ledger/epochs/ready.ts';
 import type { Genesis } from '../../protocol/ledger/genesis.ts';
 import { recordCodec } from '../../protocol/ledger/jobs/record.ts';
+import { laneInput, turnsOf } from '../../protocol/ledger/machines/shared-turns.ts';
 import { type MachineStore, machineCodec } from '../../protocol/ledger/machines/store.ts';
 import { turnInput } from '../../protocol/ledger/machines/turns.ts';
 import {
@@ -16,12 +18,8 @@ import {
   builtInAddress,
   publicCapability,
 } from '../../protocol/machine/capability.ts';
-import {
-  type BatchOutcome,
-  runTurn,
-  type TurnInput,
-  turnResultCodec,
-} from '../../protocol/machine/turn.ts';
+import { encodedTurns, laneResultCodec } from '../../protocol/machine/shared-lane.ts';
+import { type BatchOutcome, type TurnInput, turnResultCodec } from '../../protocol/machine/turn.ts';
 import {
   type Batch,
   batchCodec,
@@ -88,7 +86,10 @@ export class MachineWorld extends LedgerWorld {
   /** What all seats say of a turn instead of running it. */
   captured: ((turn: TurnInput) => readonly BatchOutcome[]) | null = null;
   /** A test can put a twin in its place. */
-  runTurn = runTurn;
+  encodedTurns = encodedTurns;
+  stepFuel = 500_000n;
+  /** The first epoch that begins from this height on has rules 4. */
+  switchHeight = Number.POSITIVE_INFINITY;
 
   constructor(seats = 4, seed = 1, changes: Partial<Genesis> = {}) {
     const keys = fakeKeys(seed);
@@ -124,21 +125,40 @@ export class MachineWorld extends LedgerWorld {
   step(
     ...updates: readonly (readonly [account: number, update: Partial<Update>])[]
   ): readonly (string | null)[] {
-    const items = updates.map(([account, update]): BlockItem => {
+    const { weights } = this.nextRules().features;
+    const items = updates.map(([account, update]) => {
       const actions = [{ kind: 'update', ...emptyUpdate, ...update } as const];
-      const changes = { nonce: this.#serial++, price: 1n, actions };
-      return {
-        kind: 'transaction',
-        signed: signedTransfer(this.keys.account(account), this.address(0), this.tip, changes),
+      const changes = {
+        nonce: this.#serial++,
+        price: 1n,
+        actions,
+        ...(weights && { priceMax: 10_000n }),
       };
+      const signed = signedTransfer(this.keys.account(account), this.address(0), this.tip, changes);
+      return { kind: 'transaction', signed } as const;
     });
-    const left = this.block([
-      ...this.due().map((signed) => ({ kind: 'statement', signed }) as const),
-      ...items,
-    ]);
-    const codes = items.map((one) => left.find(({ item }) => item === one)?.code ?? null);
-    this.#burnt += BigInt(codes.filter((code) => code === null).length);
-    return codes;
+    const said = this.due().map((signed) => ({ kind: 'statement', signed }) as const);
+    const left = this.block([...this.#switch(), ...said, ...items]);
+    const { cursor } = this.store;
+    return items.map((one) => {
+      const refusal = left.find(({ item }) => item === one)?.code;
+      if (refusal !== undefined) return refusal;
+      const { account, nonce } = one.signed.transaction;
+      const charge = cursor.charge(account, nonce).get();
+      this.#burnt += charge?.tokens ?? 1n;
+      return charge?.failure ?? null;
+    });
+  }
+
+  #switch(): readonly BlockItem[] {
+    const { epoch, seats, network, version } = this.nextRules();
+    const { header } = this.tip;
+    if (header.height < this.switchHeight || epoch === header.epoch || version === 4) return [];
+    const message = readyMessage(network, { epoch, version: 4 });
+    const signers = seats
+      .slice(0, readyQuorum(seats.length))
+      .map((one, seat) => ({ seat, signature: this.holder(one).sign(message) }));
+    return [{ kind: 'switch', version: 4, signers }];
   }
 
   /** Makes blocks until no batch is left, and checks that no token has come or gone. */
@@ -259,26 +279,35 @@ export class MachineWorld extends LedgerWorld {
     this.#results.set(hex(id), honest);
     const update = { ...emptyUpdate, writes: [{ key: 'lie', value: jsonValue(true) }] };
     const value =
-      lie === null ? honest : turnResultCodec.encode([{ kind: 'applied', fuel: 1n, update }]);
+      lie === null ? honest : this.#encoded(id, [[{ kind: 'applied', fuel: 1n, update }]]);
     return { ...taskOutcome(value, 1_000_000n), saltKey: drawId, value };
+  }
+
+  #encoded(id: Uint8Array, turns: readonly (readonly BatchOutcome[])[]): Uint8Array {
+    return this.store.task(id).get()!.kind === 'shared'
+      ? laneResultCodec.encode(turns.map((outcomes) => ({ outcomes, hints: [] })))
+      : turnResultCodec.encode(turns[0]!);
   }
 
   #run(id: Uint8Array): Uint8Array {
     const task = this.store.task(id).get()!;
-    if (task.kind !== 'turn') return task.job.parameters;
-    const turn = turnInput(this.store, task, 1n);
-    if (this.captured !== null) return turnResultCodec.encode(this.captured(turn));
-    const step = this.#programs.get(formatCid(task.job.program as Cid))!;
-    const steps = this.runTurn(turn);
+    if (task.kind !== 'turn' && task.kind !== 'shared') return task.job.parameters;
+    const isShared = task.kind === 'shared';
+    const turns = isShared
+      ? laneInput(this.store, task, 1n)
+      : [{ ...turnInput(this.store, task, 1n), hints: [] }];
+    if (this.captured !== null) return this.#encoded(id, turns.map(this.captured));
+    const steps = this.encodedTurns(turns, isShared);
     let next = steps.next();
     while (!next.done) {
+      const step = this.#programs.get(formatCid(turnsOf(task)[next.value.turn]!.program as Cid))!;
       const said = step(JSON.parse(textOf(next.value.input)));
       next = steps.next(
         typeof said === 'string'
           ? { kind: 'failed', class: said }
-          : { kind: 'ok', value: utf8(JSON.stringify(said)), fuel: 500_000n },
+          : { kind: 'ok', value: utf8(JSON.stringify(said)), fuel: this.stepFuel },
       );
     }
-    return turnResultCodec.encode(next.value);
+    return next.value.value;
   }
 }

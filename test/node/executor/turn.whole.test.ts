@@ -187,15 +187,16 @@ test('the guard holds for each step, and a cancel ends a turn', async () => {
 });
 
 test.each([
-  ['["a"]\n', false],
+  ['[0,"a"]\n', false],
+  ['["a"]\n', true],
   ['a\n', true],
-  ['[""]\n', true],
-  [`["${'k'.repeat(81)}"]\n`, true],
-  [`${JSON.stringify(Array(65).fill('a'))}\n`, true],
+  ['[0,""]\n', true],
+  [`[0,"${'k'.repeat(81)}"]\n`, true],
+  [`${JSON.stringify([0, ...Array(65).fill('a')])}\n`, true],
   ['['.repeat(100_000), true],
 ])('question %# of a sandbox is answered only if it names a few keys', async (text, isRefused) => {
   const [questions, replies, refused] = [new PassThrough(), new PassThrough(), vi.fn()];
-  serveEntries(questions, replies, stored, refused);
+  serveEntries(questions, replies, (_, key) => stored(key), refused);
   questions.write(text);
   await immediate();
   expect([refused.mock.calls.length > 0, replies.read() === null]).toEqual([isRefused, isRefused]);
