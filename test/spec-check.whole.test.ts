@@ -2,6 +2,7 @@
 // them and shares no code with us, comes to the verdict of our auditor, whatever is wrong with a file.
 // Method: honest receipts, lies that a quorum signed, fields changed one at a time, and turned bits,
 // many files in one run of Python. Needs Python 3.11.
+
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -13,6 +14,7 @@ import { nativeSha256, nativeSuite } from '../node/crypto.ts';
 import type { Wire } from '../protocol/codec/schema.ts';
 import { hash, installSha256 } from '../protocol/crypto/hash.ts';
 import { stream } from '../protocol/crypto/stream.ts';
+import { jobId } from '../protocol/job/job.ts';
 import { stateKeys } from '../protocol/ledger/state.ts';
 import { auditReceipt, concludeAudit } from '../protocol/receipt/audit.ts';
 import { issueReceipt } from '../protocol/receipt/issue.ts';
@@ -41,6 +43,7 @@ import { lateLies, lies } from './support/receipt-lies.ts';
 import { redrawnScene, rendered, scene } from './support/receipt-scene.ts';
 import { renewalScene } from './support/renewal-scene.ts';
 import { proofOf, resigned } from './support/state-proof-scene.ts';
+import { finishJob, switchable, switchRules } from './support/switching.ts';
 
 const checker = fileURLToPath(new URL('../spec/check.py', import.meta.url));
 const vectors = fileURLToPath(new URL('../spec/vectors/', import.meta.url));
@@ -303,6 +306,88 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     expect(verdicts(fresh, honest)).toEqual(['CANNOT TELL', 'VERIFIED']);
     const spoilt = { ...renewed, renewed: { ...renewed.renewed!, timeMs: 2 ** 48 } };
     expect(verdicts(spoilt, honest)).toEqual(['CANNOT TELL']);
+  });
+
+  test('jobs of rules 4, of both versions, among seats of all kinds', () => {
+    const chance = stream(hash('dev', 'rules 4'));
+    const roles = ['lie', 'silent', 'abstain', 'equivocate', 'late', 'unproven', 'keeper'] as const;
+    const large = { version: 2, rewriter: 2, programBytes: smallProgram.program.length } as const;
+    const jobs = [{}, { version: 2 }, { ...large, spare: 1 }, { version: 2, lossExponent: 2 }];
+    const made = Array.from({ length: 8 }, (_, at) => {
+      const seats = 7 + chance.below(7);
+      const bad = [0, 1].map(() => [chance.below(seats), roles[chance.below(roles.length)]!]);
+      const job = jobs[at % jobs.length]!;
+      const setting = { seats, roles: Object.fromEntries(bad), job, skip: chance.below(3) };
+      return { setting, ...scene({ ...setting, network: (n) => devWorld(n, 4) }) };
+    });
+    const cases = made.map(({ setting, bytes }): Case => [JSON.stringify(setting), bytes]);
+    expect(new Set(compare(cases))).toEqual(new Set(['VERIFIED']));
+    const lanes = made.flatMap(({ world, id }) => world.record(id)!.lanes);
+    expect(lanes.filter(({ waves }) => waves.length > 1).length).toBeGreaterThan(3);
+    const { world, id } = made[2]!;
+    const honest = issueReceipt(world.pieces(id, world.record(id)!.ended!));
+    const untrue = [
+      { rules: 5 },
+      { beacon: null },
+      { fuelCombine: 1n },
+      { fuelFold: 1n },
+      { fuelProgram: 1n },
+    ];
+    const forged = untrue.map((change): Case => {
+      const lie = forge(world, honest, { record: (one) => ({ ...one, ...change }) });
+      return [Object.keys(change).join(), receiptCodec.encode(lie)];
+    });
+    expect(new Set(compare(forged))).toEqual(new Set(['REFUTED job']));
+  });
+
+  test('a lane of rules 4 that was drawn again, whose claim pays for a fold', () => {
+    const world = devWorld(31, 4);
+    const { bytes, audit } = redrawnScene({ silent: 1, world, adversary: 'max', lossExponent: 2 });
+    const { bound } = audit('1').assurance!;
+    expect([bound === null, world.ended.flat()[0]!.record.lanes[0]!.waves.length]).toEqual([
+      false,
+      2,
+    ]);
+    expect(compare([['redrawn', bytes]])).toEqual(['VERIFIED']);
+    const folding = devWorld(7, 4);
+    const claimOf = folding.claimOf.bind(folding);
+    folding.claimOf = (...given) => {
+      const made = claimOf(...given);
+      const { fuelItem, fuelFold, items } = given[1];
+      return { ...made, claim: { ...made.claim, mapFuel: BigInt(items) * fuelItem + fuelFold! } };
+    };
+    const [id] = folding.run([folding.job(smallProgram, { version: 2, spare: 4 })]);
+    const receipt = receiptCodec.encode(issueReceipt(folding.pieces(id!)));
+    expect(compare([['fold', receipt]])).toEqual(['VERIFIED']);
+  });
+
+  test('files from both sides of a change of the rules, and a policy that names versions', () => {
+    const world = switchable(2);
+    const open = world.job(smallProgram);
+    world.block([{ kind: 'job', signed: open }]);
+    const early = proofOf(world, stateKeys.epoch());
+    switchRules(world);
+    finishJob(world, jobId(open.job));
+    nextEpoch(world);
+    const ids = [jobId(open.job), ...world.run([world.job(smallProgram, { version: 2 })])];
+    const late = proofOf(world, stateKeys.epoch());
+    const files = [
+      ...ids.map((id) => receiptCodec.encode(issueReceipt(world.pieces(id)))),
+      ...[early, late, { ...late, version: 2 }, resigned(world, { version: 5 })].map((one) =>
+        stateProofCodec.encode(one),
+      ),
+    ].map((bytes, at): Case => [`${at}`, bytes]);
+    const file = join(folder, 'switched.json');
+    const verdicts = (policy: object, cases = files) => {
+      writeFileSync(file, formatTrust(checkpointOf(world.genesis, { ...devPolicy, ...policy })));
+      return compare(cases, file);
+    };
+    expect(verdicts({})).toEqual([...Array(4).fill('VERIFIED'), 'CANNOT TELL', 'CANNOT TELL']);
+    expect(verdicts({ rules: [4] }, files.slice(0, 2))).toEqual(['CANNOT TELL', 'VERIFIED']);
+    const changed = [...mutations(dagCbor.decode<Wire>(files[1]![1]))].flatMap(
+      (wire, at): Case[] => (at % 47 === 0 ? [[`mutation ${at}`, dagCbor.encode(wire)]] : []),
+    );
+    expect(compare(changed)).not.toContain('VERIFIED');
   });
 
   test('lies that a quorum signed', () => {

@@ -12,7 +12,7 @@ import { hash, uint64 } from '../protocol/crypto/hash.ts';
 import { machineStore } from '../protocol/ledger/machines/store.ts';
 import { keyShape, methodsShape, tagShape } from '../protocol/machine/value.ts';
 import { machineTypes } from './support/machine-cases.ts';
-import { wireTypes } from './support/wire-cases.ts';
+import { fourTypes, wireTypes } from './support/wire-cases.ts';
 
 type Step = string | number;
 
@@ -37,6 +37,13 @@ const within: Readonly<Record<string, readonly [string, ...Step[]]>> = {
   'failed outcome': ['turn result', 0],
   'waiting batch': ['machine', 'inbox', 0],
   failure: ['machine', 'lastFailure'],
+  signer: ['block item in rules 4', 'signers', 0],
+};
+
+/** Tables of fields that later rules add, and how many stand before them. */
+const added: Readonly<Record<string, number>> = {
+  'header in rules 4': 13,
+  'job record in rules 4': 21,
 };
 
 type Row = { readonly name: string; readonly values: string };
@@ -44,7 +51,7 @@ type Table = { readonly type: string; readonly rows: readonly Row[] };
 
 /** The tables of fields of a page: those with the heads `type | values |`. */
 function tablesOf(page: string): readonly Table[] {
-  const found = page.matchAll(/^\| ([a-z ]+) \| values \| \|\n\|[-|]+\|\n((?:\|.*\n)+)/gm);
+  const found = page.matchAll(/^\| ([a-z\d ]+) \| values \| \|\n\|[-|]+\|\n((?:\|.*\n)+)/gm);
   return [...found].map(([, type, body]) => {
     const lines = body!.trimEnd().split('\n');
     const rows = lines.map((line) => line.slice(2).split(' | '));
@@ -65,7 +72,9 @@ type Fields = Record<Step, unknown>;
 
 function find(type: string): Found {
   const [name, ...way] = within[type] ?? [type];
-  const { codec, value } = [...wireTypes, ...machineTypes].find((one) => one.name === name)!;
+  const { codec, value } = [...wireTypes, ...machineTypes, ...fourTypes].find(
+    (one) => one.name === name,
+  )!;
   const read = (from: unknown): Fields | null =>
     way.reduce<Fields | null>((at, step) => (at?.[step] ?? null) as Fields | null, from as Fields);
   // A table of one kind of a union is named after that kind.
@@ -144,8 +153,11 @@ function limits(cell: string, field: Wire): { good: Wire[]; bad: Wire[] } | null
 function differences({ type, rows }: Table): readonly string[] {
   const { codec, names, fields, write, read } = find(type);
   const told = rows.map(({ name }) => name);
-  if (told.join() !== names.join()) return [`${type} has ${names.join()}, not ${told.join()}`];
-  return rows.flatMap(({ name, values }, at) => {
+  const first = added[type] ?? 0;
+  if (told.join() !== names.slice(first).join())
+    return [`${type} has ${names.join()}, not ${told.join()}`];
+  return rows.flatMap(({ name, values }, row) => {
+    const at = first + row;
     const { good, bad } = limits(values, fields[at]!) ?? { good: [], bad: [] };
     const accepted = (field: Wire) => tryDecode(codec, write(at, field)) !== null;
     const words = [...values.matchAll(/`([^`]+)`/g)].map(([, word]) => word);
@@ -179,7 +191,13 @@ test('there is a table of every struct that a stranger has to read', () => {
     'handover',
     ...['capability', 'value', 'message', 'batch', 'entry', 'machine'],
   ];
-  const named = [...types, 'receipt', 'state proof', ...Object.keys(within)];
+  const named = [
+    ...types,
+    'receipt',
+    'state proof',
+    'ready',
+    ...Object.keys({ ...within, ...added }),
+  ];
   expect(tables.map(({ type }) => type).sort()).toEqual(named.sort());
 });
 

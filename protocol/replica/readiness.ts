@@ -14,6 +14,9 @@ const sayCount = 8;
 /** Most milliseconds in between: a leader that has just started needs all of them, and operators watch. */
 const sayMsMax = 15_000;
 
+/** Those of 1,100 seats: many more do not fit into an item. */
+const signerCountMax = readyQuorum(1_100);
+
 /** Of the epoch after that of a final block; null where there are no epochs. */
 export function readinessAt(final: ChainState, before: Readiness | null): Readiness | null {
   const epoch = final.header.epoch + 1;
@@ -60,6 +63,7 @@ export function offeredSwitch(
   if (!isFirst || view - parent.view > faultyMax(ledger.seats.length) + 1) return [];
   const heard = [...readiness.heard.values()].sort((a, b) => a.seat - b.seat);
   const needed = readyQuorum(ledger.seats.length);
+  if (needed > signerCountMax) return [];
   for (const version of new Set(heard.map((ready) => ready.version))) {
     const signers = heard.filter((ready) => ready.version === version).slice(0, needed);
     if (signers.length < needed || !isUpgrade(ledger.version, version)) continue;

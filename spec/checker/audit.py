@@ -1,4 +1,4 @@
-"""The audit of a receipt and of a state proof, after receipt.md and job.md.
+"""The audit of a receipt and of a state proof, after receipt.md, job.md and four.md.
 
 Each check gives a sentence, or raises Refused (it failed) or Untold (it cannot be told).
 """
@@ -40,7 +40,8 @@ def first_header(genesis, network, seat_set):
             b'epoch': encode([0, 0, 0, end, None, tagged('beacon', network), seat_set, seat_set])}
     none = list_root([])
     return encode([network, 0, 0, 0, bytes(32), 0, genesis.timeMs, tagged('beacon', network),
-                   bytes(80), none, none, seat_set, map_root(state)])
+                   bytes(80), none, none, seat_set, map_root(state),
+                   *([genesis.version] if genesis.version >= 4 else [])])
 
 
 def lapsed(earlier, later):
@@ -73,8 +74,8 @@ class Proof:
             self.genesis = genesis = types['genesis'].read(self.carried.genesis)
         except Refused as why:
             raise Untold(f'V13: the genesis is unknown: {why}') from None
-        self.version = genesis.version
-        if self.version not in (1, 2, 3) or self.carried.version != self.version:
+        self.version = self.version_at(self.carried.final)
+        if not {genesis.version, self.version} <= VERSIONS or self.carried.version != self.version:
             raise Untold(f'V13: protocol version {self.version}')
         seats = [seat.wire for seat in genesis.seats]
         self.id, self.sets = tagged('genesis', 1, self.carried.genesis), {}
@@ -91,6 +92,9 @@ class Proof:
             raise Untold(f'V14: {name} is not the one of the trust file')
         self.known = True
         return name
+
+    def version_at(self, header):
+        return getattr(header, 'version', self.genesis.version)
 
     def take_seats(self, since, seats):
         """From here on these are the seats that draws and signatures are looked at with."""
@@ -204,7 +208,7 @@ class Receipt(Proof):
         c, final = self.carried, self.carried.final
         self.job_id = tagged('job', encode(c.job.job.wire))
         root = final.stateRoot
-        if self.version >= 2:  # V70
+        if self.genesis.version >= 2:  # V70
             ended = types['job record'].read(c.record).ended
             below = [one.header for one in c.headers if one.header.height == ended]
             root = below[0].stateRoot if below else root
@@ -231,7 +235,7 @@ class Receipt(Proof):
             for number, wave in enumerate(lane.waves):
                 if number > 0:
                     heights |= {wave.base - 1, wave.base, wave.base + 1}
-                if wave.commitClose is not None and self.version == 1:
+                if wave.commitClose is not None and self.genesis.version == 1:
                     heights |= {wave.commitClose} if wave is not lane.waves[-1] else set()
                     heights |= {wave.commitClose + 1} if number > 0 else set()
         return sorted(heights - {0})
@@ -251,6 +255,7 @@ class Receipt(Proof):
         self.headers = {one.header.height: one.header for one in c.headers}
         self.headers |= {0: types['header'].read(self.first), final.height: final}
         self.take_seats(*self.sets[self.headers[self.told.includedHeight].seatSetHash])
+        self.rules = self.version_at(self.headers[self.told.includedHeight])  # A job keeps them.
         return f'{len(c.headers) + 1} headers lie under the history root'
 
     def job(self):
@@ -259,13 +264,16 @@ class Receipt(Proof):
         job, h = signed.job, told.includedHeight
         fuels = (job.fuelItem, job.fuelCombine, job.fuelRender)
         generated = (job.input.kind == 'generated', job.cut == 'generated')
+        is_paid = job.version == 2 and self.rules >= 4
+        program_bytes = getattr(job, 'programBytes', 0)
         for line, holds in {
             'J3': job.network == self.id,
-            'J4': job.version == 1,
-            'J5': (job.rewriter, job.costTable) == (1, 1),
+            'J4': job.version == 1 or is_paid,
+            'J5': job.costTable == 1 and (is_paid and job.rewriter == 2 if program_bytes
+                                          else job.rewriter == 1),
             'J6': all(1 <= fuel <= 2**36 for fuel in fuels) and 1 <= job.fuelFold <= 2**40,
-            'J7': job.tier in ('exact', 'none')[:self.version],
-            'J8': job.spare <= (0 if self.version == 1 else 16),
+            'J7': job.tier in ('exact', 'none')[:self.rules],
+            'J8': job.spare <= (0 if self.rules == 1 else 16),
             'J9': job.subtasks <= job.input.items,
             'J10': generated[0] == generated[1]
                    and job.program[:4] in (b'\x01\x55\x12\x20', b'\x01\x71\x12\x20'),
@@ -289,8 +297,11 @@ class Receipt(Proof):
             need(getattr(told, name) == getattr(job, name), f'V23: {name} of the record')
         need((told.items, told.escrow, told.parentView, told.anchorView)
              == (job.input.items, 0, self.headers[h - 1].view, anchor.view), 'V23: the record')
-        need(getattr(told, 'tier', None) == (None if self.version == 1 else job.tier)
+        need(getattr(told, 'tier', None) == (None if self.rules == 1 else job.tier)
              and getattr(told, 'spare', 0) == job.spare, 'V23: its tier, its spare seats')
+        paid = [job.fuelCombine, job.fuelFold, 64 * program_bytes] if is_paid else [0, 0, 0]
+        later = [self.rules, self.headers[h + 1].beacon, *paid] if self.rules >= 4 else []
+        need(told.wire[21:] == later, 'V23, F15: its rules, its beacon, its paid fuel')
         return f'ordered at height {h}; {told.items} items in {told.subtasks} subtasks'
 
     def draw(self):
@@ -308,7 +319,8 @@ class Receipt(Proof):
             needed = Table(self.n, self.k, loss, min(size, self.k + 1)).needed(self.spare)
             size = min(self.n, needed + self.spare)
         most = self.n // size
-        need(plan.wire == [self.n, self.seat_set, self.k, size, most, min(told.subtasks, most),
+        lanes = min(told.subtasks, most, 256 if self.rules >= 4 else most)
+        need(plan.wire == [self.n, self.seat_set, self.k, size, most, lanes,
                            plan.offset, skipped, drawn.timeMs], 'V25: the plan is another')
         is_first = all(step.side == 'right' for step in self.carried.jobPath)
         need(plan.offset <= (0 if is_first else 63 * self.n), 'V25: the offset')
@@ -320,7 +332,7 @@ class Receipt(Proof):
         if not self.known:
             raise Untold('V48: not looked at in a network that is not known')
         self.replayed = [self.one_lane(number) for number in range(self.told.plan.lanes)]
-        seats = [len(lane.voters(lane.claims.index(lane.accepted) if self.version == 1
+        seats = [len(lane.voters(lane.claims.index(lane.accepted) if self.rules == 1
                                  else lane.accepted)) for lane in self.replayed]
         return f'seats that agreed, by lane: {seats}'
 
@@ -331,7 +343,7 @@ class Receipt(Proof):
             said, signature = entry.signed.statement, entry.signed.signature
             need(said.job == self.job_id and said.lane == number and said.seat < self.n,
                  f'V31: a statement of another lane than {number}')
-            need(said.kind in KINDS_SAID[min(self.version, 2)], 'V31: a statement of another version')
+            need(said.kind in KINDS_SAID[min(self.rules, 2)], 'V31: a statement of another version')
             purpose = 'opening' if said.kind == 'open' else said.kind
             need(signed_by(self.seats[said.seat][0],
                            message(purpose, self.id, encode(said.wire)), signature),
@@ -341,7 +353,7 @@ class Receipt(Proof):
         need((list_root(entries), len(entries)) == (closed.logRoot, closed.logSize),
              f'V30: the log of lane {number}')
         lane = self.new_lane(number)
-        if self.version == 1:
+        if self.rules == 1:
             replay(lane, closed, carried.log, self.draw_wave, self.headers)
         else:
             replay_hidden(lane, closed, carried.log, self.draw_wave)
@@ -357,32 +369,38 @@ class Receipt(Proof):
     def new_lane(self, number):
         told, plan, windows = self.told, self.told.plan, self.genesis.parameters
         share = -(-told.items // plan.lanes)
-        kind = Lane if self.version == 1 else HiddenLane
+        kind = Lane if self.rules == 1 else HiddenLane
         return kind(
             job=self.job_id, n=self.n, k=self.k, loss=self.loss,
             size=max(1, plan.perLane - self.spare), lanes_max=plan.lanesMax,
             number=number, lanes=plan.lanes, items=told.items, subtasks=told.subtasks,
-            fuel_item=told.fuelItem, waves_max=told.waves, drawn_ms=plan.drawnMs,
+            fuel_item=told.fuelItem, fuel_fold=getattr(told, 'fuelFold', 0),
+            one_order=self.rules >= 4, waves_max=told.waves, drawn_ms=plan.drawnMs,
             commit_ms=windows.commitWindowMs + 8 * told.slowItemMs * share,
             reveal_ms=windows.revealWindowMs, opening_ms=windows.openingWindowMs)
 
     def draw_wave(self, lane, number):
-        """S13, S14, S17 to S20"""
+        """S13, S14, S17 to S20, F12"""
         plan, base = self.told.plan, self.told.lanes[lane.number].waves[number].base
         if number == 0:
             need(base == self.told.includedHeight, 'V33: the first draw')
             skipped = plan.skippedViews
+        elif lane.one_order:
+            skipped = 0
         else:
             last = lane.waves[-1]
-            committed = self.headers[last.commit_close if self.version == 1 else last.base + 1]
+            committed = self.headers[last.commit_close if self.rules == 1 else last.base + 1]
             drawn = self.headers[base + 1]
             skipped = max(drawn.view - self.headers[base - 1].view - 2, lapsed(committed, drawn), 0)
         beacon = self.headers[base + 1].beacon
         draw_id = tagged('draw-id', self.id, base, id_of(self.headers[base]), number, beacon)
-        order = permutation(self.n, self.id, base, number, beacon)
-        if number == 0:
+        if number == 0 or lane.one_order:
+            h = self.told.includedHeight
+            order = permutation(self.n, self.id, h, 0, self.headers[h + 1].beacon)
             cut = (plan.offset + lane.number) % plan.lanesMax * plan.perLane
-            order = order[cut:cut + plan.perLane]
+            order = order[cut:] + order[:cut] if number else order[cut:cut + plan.perLane]
+        else:
+            order = permutation(self.n, self.id, base, number, beacon)
         lane.draw(base, draw_id, skipped, order)
 
     def leaves(self, lane, carried):
@@ -413,7 +431,8 @@ class Receipt(Proof):
         least = adversarial(self.n, policy['adversary'])
         tier = self.carried.job.job.tier
         worst = max(map(self.bound, self.replayed))
-        if tier not in policy['tiers'] or tier != 'none' and (
+        is_allowed = tier in policy['tiers'] and self.rules in policy.get('rules', VERSIONS)
+        if not is_allowed or tier != 'none' and (
                 max(self.loss, worst) > Fraction(policy['loss'])
                 or self.k < (self.f if least is None else least)):
             raise Untold(f'V39: valid, but weaker than the policy; its bound is {float(worst):.2g}')
@@ -422,15 +441,16 @@ class Receipt(Proof):
         return f'wrong with a chance of at most {float(worst):.2g}, if {self.k} of {self.n} collude'
 
     def bound(self, lane):
-        """S5, S23, V81"""
-        if self.version > 1 and len(lane.waves) > 1:
+        """S5, S23, V81, F13"""
+        if lane.one_order and len(lane.voters(lane.accepted)) > self.k:
+            return 0
+        if self.rules > 1 and not lane.one_order and len(lane.waves) > 1:
             return self.first_wave_bound(lane)
         if lane.waves[-1].reopened:
             return 0
         if self.n > 512:
             return self.loss
-        paid = draws([wave.skipped for wave in lane.waves]) * lane.lanes_max
-        return min(1, paid * lane.table().risk())
+        return min(1, lane.paid_draws() * lane.table().risk())
 
     def first_wave_bound(self, lane):
         """V81"""
@@ -444,6 +464,8 @@ class Receipt(Proof):
         return min(1, paid * Fraction(ways, comb(self.n, size)))
 
 
+VERSIONS = {1, 2, 3, 4}
+
 KINDS_SAID = {1: ('commit', 'abstain', 'reveal', 'open'),
               2: ('commit', 'abstain', 'name', 'publish')}
 
@@ -452,8 +474,8 @@ DEV_POLICY = {'tiers': ['exact'], 'loss': '1e-1', 'adversary': '1/20'}
 
 def read_trust(text):
     """V8, V9. A seat becomes what a genesis has in its place."""
-    def fields(value, *names, optional=None):
-        need(type(value) is dict and set(value) - {optional} == set(names),
+    def fields(value, *names, optional=()):
+        need(type(value) is dict and set(value) - set(optional) == set(names),
              f'V8: not exactly {names}')
         return [value[name] for name in names]
 
@@ -467,11 +489,14 @@ def read_trust(text):
     except ValueError:
         raise Refused('V8: not JSON') from None
     schema, network, height, header, seats, policy = fields(
-        trust, 'schema', 'network', 'height', 'headerHash', 'seats', 'policy', optional='renewed')
+        trust, 'schema', 'network', 'height', 'headerHash', 'seats', 'policy', optional=['renewed'])
     need(schema == 'anwansi/trust/1' and height == 0, 'V8: another schema or height')
     need(type(seats) is list and 4 <= len(seats) <= 4_096, 'V8: not 4 to 4,096 seats')
     seats = [fields(seat, 'publicKey', 'vrfPublicKey', 'possession') for seat in seats]
-    tiers, loss, share = fields(policy, 'tiers', 'loss', 'adversary', optional='recent')
+    tiers, loss, share = fields(policy, 'tiers', 'loss', 'adversary', optional=['recent', 'rules'])
+    rules = policy.get('rules', [])
+    need(type(rules) is list and all(type(one) is int and 0 < one < 2**53 for one in rules),
+         'V8: the rules are no list of versions')
     need(type(policy.get('recent', False)) is bool, 'V8: recent is neither true nor false')
     need(type(tiers) is list and set(map(str, tiers)) <= {'none', 'exact', 'proved', 'rational'}
          and share in ('max', '1/20', '1/10', '1/5') and type(loss) is str
@@ -509,7 +534,7 @@ def front(data):
 def audited(data, trust):
     """A file as it was read, its findings as (check, status, sentence), and the verdict."""
     magic, version = front(data)
-    if version not in (1, 2, 3):
+    if version not in VERSIONS:
         why = 'V4: neither a receipt nor a state proof' if magic is None else f'V5: {version}'
         return None, [('receipt', 'unknown', why)], 'CANNOT TELL'
     first, name, kind = KINDS[magic]

@@ -118,7 +118,8 @@ class HiddenLane(Lane):
 
     def take_publish(self, said, slot, _, __):
         claim = said.claim
-        need(claim.mapFuel <= len(self.own_items()) * self.fuel_item, 'H10')
+        fold = self.fuel_fold if len(self.own_subtasks()) > 1 else 0  # F15
+        need(claim.mapFuel <= len(self.own_items()) * self.fuel_item + fold, 'H10')
         need(said.value is None or blob_cid(said.value) == claim.valueCid, 'H10')
         need(claim not in self.published, 'H10')
         name, fits = self.votes_for(claim)

@@ -133,7 +133,7 @@ class Lane:
 
     def __init__(self, **rules):
         vars(self).update(rules)  # n, k, f, loss, size, lanes_max, number, lanes, items, subtasks,
-        # fuel_item, waves_max, drawn_ms, commit_ms, reveal_ms, opening_ms
+        # fuel_item, fuel_fold, one_order, waves_max, drawn_ms, commit_ms, reveal_ms, opening_ms
         self.waves, self.slots, self.claims = [], [], []
         self.outcome, self.accepted, self.closed = 'open', None, None
 
@@ -145,9 +145,14 @@ class Lane:
         return [(subtask, item) for subtask in self.own_subtasks()
                 for item in items_of(subtask, self.items, self.subtasks)]
 
+    def paid_draws(self):
+        """B G (S9, F13)"""
+        waves = self.waves[:1] if self.one_order else self.waves
+        return draws([wave.skipped for wave in waves]) * self.lanes_max
+
     def table(self):
         """S12"""
-        loss = self.loss / (draws([wave.skipped for wave in self.waves]) * self.lanes_max)
+        loss = self.loss / self.paid_draws()
         return Table(self.n, self.k, loss, min(self.size, self.k + 1))
 
     def votes(self, slot):

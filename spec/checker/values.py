@@ -131,13 +131,15 @@ def struct(**fields):
     return read
 
 
-def extended(fields, more):
-    """A struct of which later rules have more fields: all of them are there, or none."""
-    short, long = struct(**fields), struct(**fields, **more)
+def extended(fields, *groups):
+    """A struct to which later rules add groups of fields: each is there whole, or not at all."""
+    forms = [struct(**fields)]
+    for more in groups:
+        forms.append(struct(**forms[-1].fields, **more))
 
     def read(wire):
-        is_long = type(wire) is list and len(wire) == len(fields) + len(more)
-        return (long if is_long else short)(wire)
+        count = len(wire) if type(wire) is list else 0
+        return next((form for form in forms if len(form.fields) == count), forms[0])(wire)
     return read
 
 
@@ -193,7 +195,7 @@ outcome = word('open', 'accepted', 'contradiction', 'abstained', 'expired')
 abstention = word('timeout', 'killed', 'host-oom', 'unavailable', 'inadmissible', 'lawless')
 item_failures = ('trap', 'bad-value', 'out-of-fuel', 'too-deep')
 
-job = struct(
+job = extended(dict(
     version=uint(255), rewriter=uint(255), costTable=uint(255), network=digest, submitter=key,
     nonce=tokens, program=cid,
     input=union(list=struct(root=digest, items=item_count), generated=struct(items=item_count)),
@@ -201,7 +203,8 @@ job = struct(
     subtasks=subtask_count, tier=word('none', 'exact', 'proved', 'rational'),
     lossExponent=uint(15, 1), adversary=adversary, spare=uint(255), fuelItem=fuel,
     fuelCombine=fuel, fuelFold=fuel, fuelRender=fuel, slowItemMs=uint(10_000), fee=tokens,
-    anchorHeight=height, anchorHash=digest, includeByMs=time, waves=uint(64, 1))
+    anchorHeight=height, anchorHash=digest, includeByMs=time, waves=uint(64, 1)),
+    dict(programBytes=uint(2**25, 1)))
 signed_job = struct(job=job, signature=signature)
 
 claim = struct(laneRoot=digest, valueCid=maybe(cid), mapFuel=fuel)
@@ -251,10 +254,10 @@ subject = dict(kind=word('notar', 'skip', 'final'), epoch=epoch, view=view, bloc
 vote = struct(**subject, seat=seat, signature=signature)
 certificate = struct(**subject, seats=many(seat, 2_731, 3), signatures=many(signature, 2_731, 3))
 
-header = struct(
+header = extended(dict(
     network=digest, epoch=epoch, view=view, height=height, parent=digest, proposer=seat,
     timeMs=time, beacon=digest, vrfProof=proof, itemsRoot=digest, historyRoot=digest,
-    seatSetHash=digest, stateRoot=digest)
+    seatSetHash=digest, stateRoot=digest), dict(version=uint(255, 4)))
 proposal = struct(header=header, signature=signature, rests=many(digest, 1_024))
 a_seat = struct(publicKey=key, vrfPublicKey=key, possession=proof)
 duration = uint(3_600_000, 1)
@@ -275,10 +278,13 @@ def genesis(wire):
     read = extended(dict(
         version=uint(255), nonce=digest, timeMs=time, parameters=parameters,
         seats=many(a_seat, 4_096, 4), accounts=accounts, contracts=word('none', 'fees')),
-        dict(leastFee=tokens, epochMs=uint(366 * 86_400_000), leastBond=tokens))(wire)
+        dict(leastFee=tokens, epochMs=uint(366 * 86_400_000), leastBond=tokens),
+        dict(admits=flag))(wire)
     need(read.version > 1 or not hasattr(read, 'leastFee'), 'more fields only from version 2 on')
     need(getattr(read, 'epochMs', 0) not in range(1, 3_000), 'too short epochs')
     need(getattr(read, 'epochMs', 0) == 0 or read.contracts != 'none', 'epochs without a stake')
+    need(not hasattr(read, 'admits') or read.admits and read.epochMs > 0 and read.version >= 4,
+         'admission without epochs, or before version 4')
     return read
 
 
@@ -291,17 +297,27 @@ seat_change = union(join=struct(member=member), leave=struct(key=key),
                     rekey=struct(key=key, seat=a_seat), convict=struct(key=key))
 held_bond = struct(key=key, owner=key, tokens=tokens, until=epoch, heir=maybe(key))
 evidence = data(1_200, 0)
+
+
+def unread(_):
+    raise Refused('an update of machines, which no receipt has')
+
+
 action = union(
     transfer=struct(to=key, tokens=uint(2**64 - 1, 1)),
     join=struct(seat=a_seat, consent=signature, bond=tokens), leave=struct(key=key),
     rekey=struct(key=key, seat=a_seat, consent=signature), entrust=struct(key=key, to=key),
-    accuse=struct(about=word('votes', 'proposals', 'commits'), first=evidence, second=evidence))
+    accuse=struct(about=word('votes', 'proposals', 'commits', 'early'), first=evidence,
+                  second=evidence),
+    update=unread, admit=struct(key=key))
 signed_transaction = struct(
-    transaction=struct(network=digest, account=key, nonce=tokens, latestMs=time, price=tokens,
-                       actions=many(action, 16, 1)),
+    transaction=extended(dict(network=digest, account=key, nonce=tokens, latestMs=time,
+                              price=tokens, actions=many(action, 16, 1)), dict(priceMax=tokens)),
     signature=signature)
 block_item = union(job=struct(signed=signed_job), statement=struct(signed=signed_statement),
-                   transaction=struct(signed=signed_transaction))
+                   transaction=struct(signed=signed_transaction),
+                   switch=struct(version=uint(255),
+                                 signers=many(struct(seat=seat, signature=signature), 4_096)))
 
 
 plan = struct(
@@ -319,7 +335,9 @@ record = extended(dict(
     adversary=adversary, slowItemMs=uint(10_000), waves=uint(64, 1), fuelItem=fuel, fee=tokens,
     escrow=tokens, includedHeight=height, parentView=view, anchorView=view, anchorHeight=height,
     plan=maybe(plan), lanes=many(closed_lane, 4_096), ended=maybe(height)),
-    dict(tier=word('none', 'exact', 'proved', 'rational'), spare=uint(16)))
+    dict(tier=word('none', 'exact', 'proved', 'rational'), spare=uint(16)),
+    dict(rules=uint(255, 4), beacon=maybe(digest), fuelCombine=fuel, fuelFold=fuel,
+         fuelProgram=fuel))
 
 map_proof = struct(
     bitmap=data(32, 0), siblings=many(digest, 256),
@@ -377,7 +395,7 @@ types = {
     'blob manifest': Type(blob_manifest, 4_096 * 38 + 16),
     'list': Type(many(data(1_024, 0), 2**20 + 1), 40 * 2**20, 2**20 + 2),
     'genesis': Type(genesis, 2**20),
-    'job record': Type(record, 2**22, 2**20),
+    'job record': Type(record, 2**22, 2**22),
     'receipt': Type(receipt, (256 + 4 + 32) * 2**20, 2**22),
     'state proof': Type(state_proof, 9 * 2**20 + 2**18, 2**20),
     'signed transaction': Type(signed_transaction, 4_224),
@@ -390,6 +408,7 @@ types = {
     'seat set': Type(many(a_seat, 4_096, 4), 2**20),
     'sealed header': Type(struct(header=header, signature=signature), 1_100),
     'handover': Type(handover, 2**20),
+    'ready': Type(struct(epoch=epoch, version=uint(255), seat=seat, signature=signature), 96),
     'ballot': Type(union(vote=struct(vote=enclosed(vote_type)),
                          certificate=struct(certificate=enclosed(certificate_type))), 65_536),
     'sync request': Type(union(block=struct(hash=digest),

@@ -181,7 +181,7 @@ def differences(folder):
     for name, cases in read('types').items():
         for at, case in enumerate(cases):
             try:
-                value = plain(types[name].read(raw(case['bytes'])))
+                value = plain(types[name.split(' in rules ')[0]].read(raw(case['bytes'])))
             except Refused as why:
                 value = f'refused: {why}'
             found.append((f'types, {name} {at}', value == case['value']))

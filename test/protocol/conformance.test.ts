@@ -11,11 +11,11 @@ import { tryDecode } from '../../protocol/codec/codec.ts';
 import { installSha256, sha256, uint64 } from '../../protocol/crypto/hash.ts';
 import { machineTypes } from '../support/machine-cases.ts';
 import { replicationTypes } from '../support/replication-cases.ts';
-import { wireTypes as sealedTypes } from '../support/wire-cases.ts';
+import { fourTypes, wireTypes as sealedTypes } from '../support/wire-cases.ts';
 
 installSha256(nativeSha256);
 
-const wireTypes = [...sealedTypes, ...machineTypes, ...replicationTypes];
+const wireTypes = [...sealedTypes, ...machineTypes, ...replicationTypes, ...fourTypes];
 const caseCount = 1_024;
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const file = join(root, 'spec/vectors/conformance.json');
@@ -64,7 +64,7 @@ test('every codec that the core exports is among them', async () => {
       if (typeof value?.decode === 'function' && typeof value.bytesMax === 'number')
         found.push(value.name!);
   }
-  expect([...new Set(found)].sort()).toEqual(wireTypes.map(({ name }) => name).sort());
+  expect(new Set(found)).toEqual(new Set(wireTypes.map(({ codec }) => codec.name)));
 });
 
 /** An array of fewer than 24 entries, in three ways that CBOR allows and we do not. */

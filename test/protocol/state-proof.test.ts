@@ -2,6 +2,7 @@
 // nothing else passes for it.
 // Method: random maps under signed headers; one lie at a time around honest proofs; every place of
 // a proof damaged in turn, and a sample of its bits (all of them in state-proof.long.test.ts).
+
 import * as dagCbor from '@ipld/dag-cbor';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -31,6 +32,7 @@ import {
   proofOf,
   votesFor,
 } from '../support/state-proof-scene.ts';
+import { asRelease } from '../support/switching.ts';
 
 reachEveryLine('receipt', othersThan('V62', 'V64', 'V65', 'V66', 'V67', 'V68'));
 
@@ -148,8 +150,8 @@ describe('trust', () => {
 
   test('in a network of another version: cannot tell', () => {
     const { keys, genesis } = fakeWorld(4);
-    const later = new LedgerWorld(keys, { ...genesis, version: 4 });
-    later.block();
+    const later = new LedgerWorld(keys, { ...genesis, version: 5 });
+    asRelease('later', () => later.block());
     const proof = proofOf(later, account);
     expect(auditOf(later, proof).code).toBe('STATE_PROOF_VERSION');
     expect(auditOf(later, { ...proof, version: 2 })).toMatchObject({

@@ -45,6 +45,8 @@ export type StartOptions = {
   /** Another directory than the place's. */
   readonly directory?: string;
   readonly environment?: Readonly<Record<string, string>>;
+  /** Another command line than the real one. */
+  readonly script?: string;
   /** Options of Node, and what is put in front of it. */
   readonly nodeOptions?: readonly string[];
   readonly wrapper?: readonly string[];
@@ -57,7 +59,7 @@ export function startAnwansi(words: readonly string[], options: StartOptions): S
     ...wrapper,
     process.execPath,
     ...(options.nodeOptions ?? []),
-    script,
+    options.script ?? script,
     ...words,
   ];
   const { INIT_CWD: _, FORCE_COLOR: __, ...inherited } = process.env;

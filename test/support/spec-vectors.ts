@@ -42,7 +42,7 @@ import { drawId, drawSeats } from '../../protocol/sampling/draw.ts';
 import { drawPlan } from '../../protocol/sampling/plan.ts';
 import { devWorld } from './ledger-world.ts';
 import { scene } from './receipt-scene.ts';
-import { wireTypes } from './wire-cases.ts';
+import { fourTypes, wireTypes } from './wire-cases.ts';
 import { subtaskWork } from './work.ts';
 
 type Json = string | number | boolean | null | readonly Json[] | { readonly [name: string]: Json };
@@ -71,7 +71,7 @@ const some = (name: string): Digest => hash('dev', 'vector', name);
 
 /** Values of a type with their bytes: for each choice of kinds and nulls in it one, at most four. */
 function typeVectors(): Readonly<Record<string, Json>> {
-  const told = wireTypes.map(({ name, codec, value }) => {
+  const told = [...wireTypes, ...fourTypes].map(({ name, codec, value }) => {
     const kinds = new Map<string, Json>();
     for (let index = 0; index < 64 && kinds.size < 4; index++) {
       const json = JSON.stringify(plain(kindly(value(index))));

@@ -1,4 +1,5 @@
 /** Make reproducible values of every wire type: the same from the same seed, for ever. */
+
 import {
   type Action,
   type SignedTransaction,
@@ -45,6 +46,7 @@ import {
   membersCodec,
   type SeatChange,
 } from '../../protocol/ledger/epochs/epoch.ts';
+import { readyCodec } from '../../protocol/ledger/epochs/ready.ts';
 import {
   contractNames,
   devParameters,
@@ -388,9 +390,10 @@ export type WireType = {
   readonly value: (index: number) => unknown;
 };
 
-export function wireType<T>(codec: Codec<T>, make: (d: Draw) => T): WireType {
-  const value = (index: number): T => make(new Draw(codec.name, index));
-  return { name: codec.name, codec: codec as Codec<unknown>, value };
+/** @param name - Of a form that later rules have added to a codec. */
+export function wireType<T>(codec: Codec<T>, make: (d: Draw) => T, name = codec.name): WireType {
+  const value = (index: number): T => make(new Draw(name, index));
+  return { name, codec: codec as Codec<unknown>, value };
 }
 
 /** Every type that travels, is hashed, or stands in the state. */
@@ -483,5 +486,39 @@ export const wireTypes: readonly WireType[] = [
         return { kind: 'final' as const, blocks, certificate: d.maybe(() => certificate(d)) };
       }
     }
+  }),
+];
+
+const inFour = <T>(codec: Codec<T>, make: (d: Draw) => T): WireType =>
+  wireType(codec, make, `${codec.name} in rules 4`);
+const signer = (d: Draw) => ({ seat: d.int(seat), signature: d.bytes(64) });
+
+/** What version 4 adds: types, and further forms of those above. */
+export const fourTypes: readonly WireType[] = [
+  wireType(readyCodec, (d) => ({ epoch: d.int(2 ** 32), version: d.int(255), ...signer(d) })),
+  inFour(headerCodec, (d) => ({ ...header(d), version: d.int(255, 4) })),
+  inFour(blockItemCodec, (d) => ({
+    kind: 'switch' as const,
+    ...{ version: d.int(255), signers: d.many(4, () => signer(d), 1) },
+  })),
+  inFour(genesisCodec, (d) => ({
+    ...{ ...genesis(d), version: d.int(255, 4), contracts: 'fees' as const },
+    ...{ leastFee: d.big(tokens), epochMs: d.int(2 ** 32, 3_000), leastBond: d.big(tokens) },
+    admits: true,
+  })),
+  inFour(jobCodec, (d) => ({ ...job(d), programBytes: d.int(2 ** 25, 1) })),
+  inFour(recordCodec, (d) => ({
+    ...{ ...record(d), tier: d.pick(tiers), spare: d.int(16), rules: d.int(255, 4) },
+    ...{ beacon: d.maybe(() => d.digest()), fuelCombine: d.big(fuel), fuelFold: d.big(fuel) },
+    fuelProgram: d.big(fuel),
+  })),
+  inFour(signedTransactionCodec, (d) => {
+    const { transaction, signature } = signedTransaction(d);
+    const added: readonly Action[] = [
+      { kind: 'admit', key: d.digest() },
+      { kind: 'accuse', about: 'early', first: d.bytes(d.below(90)), second: d.digest() },
+    ];
+    const actions = d.many(2, () => d.pick(added), 1);
+    return { transaction: { ...transaction, actions, priceMax: d.big(tokens) }, signature };
   }),
 ];

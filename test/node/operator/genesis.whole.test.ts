@@ -315,10 +315,10 @@ test('law: a genesis with any byte changed is refused, or names another network'
   }
   writeFileSync(file, new Uint8Array(2 ** 21));
   await expect(readGenesis(file)).rejects.toMatchObject({ code: 'GENESIS_MALFORMED' });
-  writeFileSync(file, genesisCodec.encode({ ...genesis, version: 4 }));
+  writeFileSync(file, genesisCodec.encode({ ...genesis, version: 5 }));
   await expect(readGenesis(file)).rejects.toMatchObject({
     code: 'GENESIS_VERSION',
-    message: expect.stringMatching(/protocol version 4; .* version 3$/),
+    message: expect.stringMatching(/protocol version 5; .* version 4$/),
   });
   const twice = { ...genesis, seats: [...genesis.seats.slice(0, 3), genesis.seats[0]!] };
   writeFileSync(file, genesisCodec.encode(twice));

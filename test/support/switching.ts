@@ -1,0 +1,65 @@
+/** Change the rules of a ledger, and stand in for software that knows other versions. */
+import type { ItemOf } from '../../protocol/ledger/block.ts';
+import { isClosed } from '../../protocol/ledger/epochs/epoch-change.ts';
+import { readyMessage, readyQuorum } from '../../protocol/ledger/epochs/ready.ts';
+import { rulesVersions } from '../../protocol/versions.ts';
+import { changingGenesis } from './changing-world.ts';
+import { devWorld, type LedgerWorld } from './ledger-world.ts';
+
+/** What software knows. The last is its latest; version 5 has the features of that one. */
+export const releases = { earlier: [1, 2, 3], this: [1, 2, 3, 4], later: [1, 2, 3, 5, 4] } as const;
+export type Release = keyof typeof releases;
+
+/** Acts as a release would. */
+export function asRelease<T>(release: Release, act: () => T): T {
+  const known = rulesVersions as number[];
+  const before = known.splice(0, known.length, ...releases[release]);
+  try {
+    return act();
+  } finally {
+    known.splice(0, known.length, ...before);
+  }
+}
+
+/** A development network with epochs of ten seconds. */
+export function switchable(version: number, seats = 7): LedgerWorld {
+  return devWorld(seats, version, changingGenesis(devWorld(seats, version)));
+}
+
+type SwitchWish = { version?: number; epoch?: number; seats?: readonly number[] };
+
+/** The certificate for the next block; by default a valid one. */
+export function switchItem(world: LedgerWorld, wish: SwitchWish = {}): ItemOf<'switch'> {
+  const rules = world.nextRules();
+  const first = Array.from({ length: readyQuorum(rules.seats.length) }, (_, seat) => seat);
+  const { version = 4, epoch = rules.epoch, seats = first } = wish;
+  const message = readyMessage(rules.network, { epoch, version });
+  const signers = seats.map((seat) => ({
+    seat,
+    signature: world.holder(rules.seats[seat] ?? rules.seats[0]!).sign(message),
+  }));
+  return { kind: 'switch', version, signers };
+}
+
+/** Goes on to the block that closes an epoch. Seats say nothing meanwhile. */
+export function closeEpoch(world: LedgerWorld): void {
+  for (let block = 0; !isClosed(world.tip); block++) {
+    if (block >= 50) throw new Error('the epoch does not end');
+    world.block();
+  }
+}
+
+/** Begins the next epoch with rules 4. */
+export function switchRules(world: LedgerWorld): void {
+  closeEpoch(world);
+  const [left] = world.block([switchItem(world)]);
+  if (left !== undefined) throw new Error(`the rules did not change: ${left.code}`);
+}
+
+/** Lets the seats speak until a job has ended. */
+export function finishJob(world: LedgerWorld, id: Uint8Array): void {
+  for (let block = 0; world.record(id)!.ended === null; block++) {
+    if (block >= 100) throw new Error('the job does not end');
+    world.block(world.due().map((signed) => ({ kind: 'statement', signed })));
+  }
+}
