@@ -31,15 +31,20 @@ export type Checkout = {
 };
 
 /** @param root - A folder in which `npm ci` has run. */
-export async function startCheckout(root: string): Promise<Checkout> {
+export async function startCheckout(root: string, rules = 3): Promise<Checkout> {
   const directory = await mkdtemp(join(tmpdir(), 'anwansi-load-'));
   // Each seat has ten ports from here on.
   const port = await freePort();
   for (let left = 40; left > 0; left--) await freePort();
-  const words = `dev --processes --nodes 4 --rules 3 --epoch 60min --api-port ${port + 2}`;
+  const words = `dev --processes --nodes 4 --rules ${rules} --epoch 60min --api-port ${port + 2}`;
   const dev = spawn(
     process.execPath,
-    [join(root, 'node/anwansi.mjs'), ...words.split(' '), '--data-dir', join(directory, 'net')],
+    [
+      join(root, rules === 3 ? 'node/anwansi.mjs' : 'test/support/unsealed.ts'),
+      ...words.split(' '),
+      '--data-dir',
+      join(directory, 'net'),
+    ],
     { stdio: ['ignore', 'pipe', 'ignore'] },
   );
   const ended = once(dev, 'exit');

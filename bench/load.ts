@@ -14,7 +14,7 @@ const saturating = 64;
 type Act = (turn: number) => Promise<unknown>;
 
 /** Keeps so many under way for a time, and waits for the last. Returns how many there were. */
-async function keepUp(flight: number, ms: number, act: Act): Promise<number> {
+export async function keepUp(flight: number, ms: number, act: Act): Promise<number> {
   const untilMs = performance.now() + ms;
   let turn = 0;
   const work = async (): Promise<void> => {
@@ -25,7 +25,7 @@ async function keepUp(flight: number, ms: number, act: Act): Promise<number> {
   return turn;
 }
 
-async function rateOf(flight: number, ms: number, act: Act): Promise<number> {
+export async function rateOf(flight: number, ms: number, act: Act): Promise<number> {
   const taken = await take(() => keepUp(flight, ms, act));
   return (1_000 * taken.value) / taken.ms;
 }

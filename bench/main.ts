@@ -3,9 +3,12 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { tuneHeap } from '../node/heap.ts';
+import { reachUnsealed } from '../protocol/versions.ts';
 import { type Benchmark, fullEffort, quickEffort, type Row } from './benchmark.ts';
 import { describeHost, type Host, load, watchOthers } from './host.ts';
 import { formatTable } from './table.ts';
+
+reachUnsealed();
 
 /** Loaded one by one: what one benchmark needs is not in memory while another one runs. */
 const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
@@ -21,6 +24,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   accept: async () => (await import('./accept.ts')).accept,
   state: async () => (await import('./state.ts')).state,
   blocks: async () => (await import('./blocks.ts')).blocks,
+  dearest: async () => (await import('./dearest.ts')).dearest,
   executor: async () => (await import('./executor.ts')).executor,
   metering: async () => (await import('./metering.ts')).metering,
   languages: async () => (await import('./languages.ts')).programLanguages,
@@ -31,6 +35,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   errors: async () => (await import('./errors.ts')).errorRates,
   rules: async () => (await import('./rules.ts')).rulesUnderStress,
   machines: async () => (await import('./machines.ts')).machines,
+  messages: async () => (await import('./messages.ts')).messages,
   scale: async () => (await import('./scale.ts')).scale,
   collections: async () => (await import('./collections.ts')).collections,
   replicating: async () => (await import('./replicating.ts')).replicating,

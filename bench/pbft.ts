@@ -10,14 +10,22 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { nativeKeys, nativeSha256, nativeSuite } from '../node/crypto.ts';
+import type { ChildPool } from '../node/executor/pool.ts';
 import { hex, unhex, utf8 } from '../protocol/brand.ts';
 import { faultyMax, quorum } from '../protocol/consensus/seats.ts';
 import { madeBy } from '../protocol/machine/capability.ts';
 import { stepCall } from '../protocol/machine/step.ts';
-import { batchFuelMax } from '../protocol/machine/turn.ts';
+import { batchFuelMax, turnBatchCountMax, turnResultCodec } from '../protocol/machine/turn.ts';
 import { type CarriedValue, jsonValue, plainMessage } from '../protocol/machine/value.ts';
 import { devSeatSeed } from '../protocol/receipt/dev.ts';
-import type { MeasuredNetwork } from './network.ts';
+
+export type TextbookParts = {
+  readonly seats: number;
+  readonly executor: ChildPool;
+  readonly scratch: string;
+  /** Whether a seat has 64 steps run in one request to its sandbox, as a turn does, or one. */
+  readonly isBatched: boolean;
+};
 
 export type Textbook = {
   /** Orders a batch of increments. Returns the count once f + 1 seats have it. */
@@ -32,10 +40,9 @@ type Said = {
 };
 
 export async function startTextbook(
-  { nodes, executor, scratch }: MeasuredNetwork,
+  { seats, executor, scratch, isBatched }: TextbookParts,
   program: Uint8Array,
 ): Promise<Textbook> {
-  const seats = nodes.length;
   const programPath = join(scratch, 'textbook.wasm');
   await writeFile(programPath, program);
   // The last key is the client's.
@@ -69,6 +76,22 @@ export async function startTextbook(
     if (output?.kind !== 'done') throw new Error('the step fails');
     return output.update.writes[0]!.value!;
   };
+  /** Returns the count after the first of so many steps, and how many those were. */
+  const steps = async (count: CarriedValue, most: number): Promise<[CarriedValue, number]> => {
+    if (!isBatched) return [await step(count), 1];
+    const address = keys[0]!.publicKey;
+    const messages = [plainMessage(madeBy(address, '', ''), 'add', jsonValue(1))];
+    const batch = { from: address, payer: address, budget: 10n ** 6n, messages, upgrade: null };
+    const entry = () => ({ value: count, deposit: 2n, envelope: null });
+    const owner = { address, isAccount: false, tokens: 10n ** 6n, entry, price: 1n };
+    const batches = new Array(Math.min(most, turnBatchCountMax)).fill(batch);
+    const run = { programPath, input: { owner, batches, timeMs: 0, rate: 1n }, ahead: ['count'] };
+    const ran = await executor.runTurn(run, AbortSignal.timeout(60_000));
+    const outcomes = ran.kind === 'ok' ? turnResultCodec.decode(ran.value) : [];
+    const last = outcomes.at(-1);
+    if (last?.kind !== 'applied') throw new Error('the steps fail');
+    return [last.update.writes[0]!.value!, outcomes.length];
+  };
   const lines: Socket[] = [];
   const broadcast = (line: string): void => {
     for (const socket of lines) socket.write(`${line}\n`);
@@ -78,7 +101,7 @@ export async function startTextbook(
   let answer = (_: number): void => undefined;
 
   const startSeat = async (seat: number) => {
-    const log = await open(join(scratch, `textbook-${seat}.log`), 'w');
+    const log = await open(join(scratch, `textbook-${isBatched}-${seat}.log`), 'w');
     const server = createServer().listen(0, '127.0.0.1');
     await once(server, 'listening');
     lines.push(
@@ -93,7 +116,8 @@ export async function startTextbook(
         if (batch !== undefined) sizes.set(digest, batch.map(unseal).length);
         else if (counted(`${seat} ${kind} ${digest}`) !== quorum(seats)) continue;
         if (kind === 'commit') {
-          for (let left = sizes.get(digest)!; left > 0; left--) count = await step(count);
+          for (let [left, done] = [sizes.get(digest)!, 0]; left > 0; left -= done)
+            [count, done] = await steps(count, left);
           if (counted(count.text) === faultyMax(seats) + 1) answer(Number(count.text));
           continue;
         }
@@ -106,7 +130,7 @@ export async function startTextbook(
     };
     return { ended: run() };
   };
-  const running = await Promise.all(nodes.map((_, seat) => startSeat(seat)));
+  const running = await Promise.all(Array.from({ length: seats }, (_, seat) => startSeat(seat)));
   let serial = 0;
   return {
     add: (requests) =>

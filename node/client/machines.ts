@@ -60,6 +60,8 @@ const invitationPrices = 64n;
 const answerMsMax = 240_000;
 /** Unanswered messages to one machine: three full turns, and room for others in its inbox. */
 const unansweredCountMax = 3 * turnBatchCountMax;
+/** The same from rules 4 on, where one sender gets up to 768 places. */
+const sharedUnansweredMax = 512;
 /** Milliseconds after which a message counts no more among them: a machine may answer much later. */
 const unansweredMsMax = 10_000;
 /** Names whose capabilities are remembered. */
@@ -213,7 +215,9 @@ export async function openAccount(
   const placeAt = async (target: Uint8Array): Promise<() => void> => {
     if (builtInAt(target) !== null) return () => undefined;
     const name = hex(target);
-    const places = unanswered.get(name) ?? semaphore(unansweredCountMax);
+    const places =
+      unanswered.get(name) ??
+      semaphore(featuresOf(rules).sharedLanes ? sharedUnansweredMax : unansweredCountMax);
     unanswered.set(name, places);
     let give: (() => void) | null = await places.take(signal);
     return () => {

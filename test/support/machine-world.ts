@@ -1,8 +1,10 @@
 /** A bare ledger of version 3 or 4, whose programs are functions from the JSON of a step to its answer. */
+
 import { expect } from 'vitest';
 import { replyTo, unpacking } from '../../node/program/machine.ts';
 import { taskOutcome } from '../../node/runtime/ledger-task.ts';
 import { createMachineIndex } from '../../node/runtime/machine-index.ts';
+import { publicSeat } from '../../protocol/account/seat.ts';
 import { hex, utf8 } from '../../protocol/brand.ts';
 import { codec } from '../../protocol/codec/codec.ts';
 import type { BlockItem } from '../../protocol/ledger/block.ts';
@@ -91,14 +93,13 @@ export class MachineWorld extends LedgerWorld {
   /** The first epoch that begins from this height on has rules 4. */
   switchHeight = Number.POSITIVE_INFINITY;
 
-  constructor(seats = 4, seed = 1, changes: Partial<Genesis> = {}) {
-    const keys = fakeKeys(seed);
+  constructor(seats = 4, seed = 1, changes: Partial<Genesis> = {}, keys = fakeKeys(seed)) {
     const accounts = Array.from({ length: accountCount }, (_, at) => ({
       key: keys.account(at).publicKey,
       tokens: funds,
     }));
-    const { genesis, keys: own } = hiddenWorld(seats, seed, { version: 3, accounts, ...changes });
-    super(own, genesis);
+    const { genesis } = hiddenWorld(seats, seed, { version: 3, accounts, ...changes });
+    super(keys, { ...genesis, seats: genesis.seats.map((_, at) => publicSeat(keys.seat(at))) });
   }
 
   get store(): MachineStore {
@@ -273,8 +274,10 @@ export class MachineWorld extends LedgerWorld {
   }
 
   override claimOf(
-    ...[id, , , , drawId, lie]: Parameters<LedgerWorld['execute']>
+    ...lane: Parameters<LedgerWorld['execute']>
   ): ReturnType<LedgerWorld['claimOf']> {
+    const [id, , , , drawId, lie] = lane;
+    if (this.jobs.has(hex(id))) return super.claimOf(...lane);
     const honest = this.#results.get(hex(id)) ?? this.#run(id);
     this.#results.set(hex(id), honest);
     const update = { ...emptyUpdate, writes: [{ key: 'lie', value: jsonValue(true) }] };
