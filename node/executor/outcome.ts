@@ -26,7 +26,7 @@ export function subtaskTask(runs: readonly SubtaskRun[]): SubtaskTask {
   return {
     ...{ kind: 'subtasks', programPath, parameters },
     items: runs.length === 1 ? runs[0]!.items : runs.flatMap(({ items }) => items),
-    fuel: { item: fuel.item, combine: fuel.combine },
+    fuel: { item: fuel.item, combine: fuel.combine, ...(fuel.isRationed && { isRationed: true }) },
     plans: runs.map(({ plan }) => (plan instanceof Int32Array ? plan : Int32Array.from(plan))),
   };
 }

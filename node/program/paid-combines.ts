@@ -63,26 +63,38 @@ function combineModel({ measured, items }: MeasuredJob): CombineModel {
   const [least, most] = [Math.min(...fuels), Math.max(...fuels)];
   const span = large.argumentBytes - small.argumentBytes;
   // Samples of about one size do not tell what a call costs from what its bytes do.
-  const perByte =
-    4 * span >= large.argumentBytes ? (most - least) / span : most / large.argumentBytes;
-  const bytesOf = (count: number, each: number, power: number): number =>
-    Math.min(each * count ** Math.min(power, 1), valueBytesMax) + each;
+  const [rise, run] =
+    4 * span >= large.argumentBytes ? [most - least, span] : [most, large.argumentBytes];
+  // Between small values most of the difference can be that memory has grown.
+  const grown = memoryFuel(large.argumentBytes) - memoryFuel(large.argumentBytes - run);
+  const perByte = Math.max(rise - grown, rise / 3) / run;
+  const fuelAt = (bytes: number, known: number, slope: number): number =>
+    known +
+    slope * (bytes - large.argumentBytes) +
+    memoryFuel(bytes) -
+    memoryFuel(large.argumentBytes);
+  const bytesOf = (count: number, power: number): number =>
+    Math.min(mean * count ** Math.min(power, 1), valueBytesMax);
   const filled = sizes.length / sound.length;
   const largest = Math.max(...sizes);
   return {
     usual: (count) => {
-      const more = bytesOf(count * filled, mean, growth) - large.argumentBytes;
-      return filled * Math.max(least, Number(large.fuel) + perByte * more);
+      const bytes = bytesOf(count * filled, growth) + mean;
+      return filled * Math.max(least, fuelAt(bytes, Number(large.fuel), perByte));
     },
     worst: (count) => {
-      const bytes = Math.max(bytesOf(count, largest, 2 * growth), large.argumentBytes);
-      const doublings = Math.log2(bytes / Math.max(large.argumentBytes, firstMemoryBytes));
-      const memory = Math.max(0, Math.ceil(doublings)) * doublingFuel;
-      return most + Math.max(perByte, 1) * (bytes - large.argumentBytes) + memory;
+      const grows = growth > 0 ? bytesOf(count, 2 * growth) : 0;
+      const bytes = Math.max(grows + 2 * largest, large.argumentBytes);
+      return fuelAt(bytes, most, Math.max(perByte, 1));
     },
     isSteady: items.bytes === null && new Set([...sizes, ...made]).size === 1,
     dearestItem,
   };
+}
+
+/** What it costs to grow memory for so many bytes. */
+function memoryFuel(bytes: number): number {
+  return Math.log2(Math.max(1, bytes / firstMemoryBytes)) * doublingFuel;
 }
 
 /** The fuel of a left fold over so many subtasks of `size` items. */
@@ -142,10 +154,11 @@ export function paidTerms(question: PaidQuestion): PaidTerms {
     if (other.weight < best.weight) best = other;
   }
   const { subtasks, combine, fuel } = best;
-  // A job can be drawn with one lane. Room that adds no more to the escrow than the items do is taken.
+  // A job can be drawn with one lane.
   const needed = growingRoom * foldFuel(model.worst, subtasks, Math.ceil(count / subtasks));
-  const cheap = (count * Number(limits.item)) / Math.max(1, foldCountMax(subtasks, seats));
-  const roomy = within(Math.max(needed, cheap), fuelFoldMax);
+  // For values that no sample has shown, the folds get that share of the items' escrow.
+  const spare = (share * count * Number(limits.item)) / Math.max(1, foldCountMax(subtasks, seats));
+  const roomy = within(Math.max(needed, spare), fuelFoldMax);
   const fold = wished.fold ?? (isUnknown ? limits.fold : roomy);
   return { subtasks, limits: { ...limits, combine, fold }, combineFuel: BigInt(Math.round(fuel)) };
 }

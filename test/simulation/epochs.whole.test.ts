@@ -67,3 +67,12 @@ test('a disk that forgets votes is caught: its seat signs twice', () => {
   });
   expect(found.join('\n')).toMatch(/I10 equivocation/);
 });
+
+test('under rules 4 no honest seat is convicted, however often it crashes and starts again', () => {
+  const chaos = { untilMs: 12_000, crashPerEffects: 20, triggerPercent: 40 };
+  for (const seed of [0, 2, 4, 6]) {
+    const one = { ...epochCaseOf(seed, 4), seats: 4, role: 'none', weather: 'lossy' } as const;
+    const outcome = runEpochs(one, epochWorld(one, { version: 4, chaos, skewMs: 300 }));
+    expect(outcome, `seed ${seed}`).toMatchObject({ violations: [], convictions: 0 });
+  }
+}, 60_000);

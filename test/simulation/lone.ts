@@ -1,4 +1,5 @@
 /** Keep one replica alone in a laboratory that holds every seat's keys. */
+
 import { nativeSha256 } from '../../node/crypto.ts';
 import { hex } from '../../protocol/brand.ts';
 import {
@@ -13,6 +14,7 @@ import { leaderOf, quorum } from '../../protocol/consensus/seats.ts';
 import { type Digest, installSha256, zeroDigest } from '../../protocol/crypto/hash.ts';
 import type { BlockItem } from '../../protocol/ledger/block.ts';
 import { type ChainState, genesisChain } from '../../protocol/ledger/chain.ts';
+import type { Genesis } from '../../protocol/ledger/genesis.ts';
 import {
   type Header,
   headerHash,
@@ -70,8 +72,13 @@ export type Laboratory = {
   ) => Certificate;
 };
 
-export function laboratory(seats = 4, seed = 1, version = 1): Laboratory {
-  const network = simulatedNetwork(seats, seed, version);
+export function laboratory(
+  seats = 4,
+  seed = 1,
+  version = 1,
+  changes: Partial<Genesis> = {},
+): Laboratory {
+  const network = simulatedNetwork(seats, seed, version, changes);
   const { rules, keys } = network;
   const leader = (view: number): number =>
     leaderOf({ network: rules.network, leaderSeed: rules.leaderSeed, epoch: 0, view, seats });

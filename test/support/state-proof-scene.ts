@@ -87,8 +87,12 @@ export function othersThan(...own: readonly string[]): Readonly<Record<string, s
 }
 
 /** A proof of the entry `epoch`, whose header a quorum signs after it was changed. */
-export function resigned(world: LedgerWorld, change: Partial<Header>): StateProof {
+export function resigned(
+  world: LedgerWorld,
+  change: Partial<Header>,
+  voters?: readonly number[],
+): StateProof {
   const proof = proofOf(world, stateKeys.epoch());
   const final = { ...proof.final, ...change };
-  return { ...proof, final, votes: votesFor(world, final) };
+  return { ...proof, final, votes: votesFor(world, final, voters && { voters }) };
 }

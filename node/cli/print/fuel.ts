@@ -256,11 +256,12 @@ export function billOf(
 ): Bill | null {
   if (lanes === null || record === null) return null;
   const mapFuel = lanes.reduce((sum, { claim }) => sum + claim.mapFuel, 0n);
+  const isPaid = (record.fuelFold ?? 0n) > 0n;
   const fuels = lanes.map(({ claim, lane }) =>
-    claimFuel(claim, hiddenRules(zeroDigest, record, parameters, lane)),
+    isPaid ? claimFuel(claim, hiddenRules(zeroDigest, record, parameters, lane)) : claim.mapFuel,
   );
   const each = lanes.map((lane, at) => lanePrice(lane, fuels[at]!, record));
-  const all = (record.fuelFold ?? 0n) > 0n ? { paidFuel: total(fuels) } : {};
+  const all = isPaid ? { paidFuel: total(fuels) } : {};
   const paid = contracts === 'none' ? 0n : each.reduce((sum, tokens) => sum + tokens, 0n);
   const entryFee = entryFeeOf(record.items, record.fee, leastFee);
   const isExact = entryFee === entryFeeOf(record.items, leastFee, leastFee);

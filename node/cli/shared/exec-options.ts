@@ -53,7 +53,8 @@ export const execOptions = {
   ...jobOptions,
   subtasks: {
     ...jobOptions.subtasks,
-    describe: 'Number of subtasks. Default: one per item, at most 256; 64 or more for outputs.',
+    describe:
+      'Number of subtasks. Default: one per item, at most 256; 64 for outputs; more if needed or cheaper.',
   },
   out: {
     ...jobOptions.out,
