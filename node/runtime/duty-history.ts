@@ -1,5 +1,6 @@
 /** The history of a seat's duties: one row per draw, with its outcome. */
 
+import { jobFaultCode, unlessFault } from '../../protocol/ledger/item-fault.ts';
 import { concatBytes, hex, sameBytes, unhex } from '../../protocol/brand.ts';
 import { uint64 } from '../../protocol/crypto/hash.ts';
 import type { HiddenLane } from '../../protocol/lane/hidden/lane.ts';
@@ -55,12 +56,17 @@ export function dutyChanges(
     const shown = paidTo(seat, lanes.flatMap(paidSlots), payments);
     for (const [number, lane] of lanes.entries())
       dutyRows({ id, record, number, lane, paid: shown }, rules, seat).forEach(put);
-    const unshown = hidden.flatMap((lane, number) =>
-      paidHiddenSlots(lane, hiddenRules(id, record, parameters, number)),
-    );
-    const paid = paidTo(seat, unshown, payments);
-    for (const [number, lane] of hidden.entries())
-      hiddenRows({ id, record, number, lane, paid }, parameters, seat).forEach(put);
+    const putHidden = (): void => {
+      const unshown = hidden.flatMap((lane, number) =>
+        paidHiddenSlots(lane, hiddenRules(id, record, parameters, number)),
+      );
+      const paid = paidTo(seat, unshown, payments);
+      for (const [number, lane] of hidden.entries())
+        hiddenRows({ id, record, number, lane, paid }, parameters, seat).forEach(put);
+    };
+    // Its lanes may run into the bug that the ledger has just survived.
+    if (record.reason === jobFaultCode) unlessFault(putHidden, () => undefined, 'F24');
+    else putHidden();
   }
   const old = new StateCursor(before.map);
   const putChanged = (known: readonly DutyRow[], rows: readonly DutyRow[]): void => {

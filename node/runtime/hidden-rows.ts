@@ -1,5 +1,6 @@
 /** Describes what became of a seat's draws in networks of version 2, whose lanes hide their claims. */
 
+import { jobFaultCode } from '../../protocol/ledger/item-fault.ts';
 import {
   acceptedClaim,
   type HiddenLane,
@@ -100,6 +101,7 @@ function payText(
   rules: HiddenRules,
 ): string | null {
   if (paid === null) return null;
+  if (record.reason === jobFaultCode) return 'not paid: the job ran into a bug, and was voided';
   const tokens = paid.get(slot);
   const claim = acceptedClaim(lane);
   const fuel = claimFuel(claim, rules);

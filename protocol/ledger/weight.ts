@@ -18,6 +18,8 @@ export const blockWeightMax = 50_000;
 /** Of a block up to its last item; of its transactions, and of any one item. */
 export const itemsWeightMax = 42_000;
 export const transactionsWeightMax = 30_000;
+/** Up to which ended tasks go before the items. Else machines could keep all statements out. */
+export const earlyWeightMax = 30_000;
 /** What each backlog may add to a full block, so that none waits for ever. */
 const backlogShare = 4_000;
 

@@ -19,10 +19,10 @@ const plainFactor = 16n;
 const usualWeight = transactionsWeightMax / 2;
 const usualMs = 200;
 /** The price doubles with each eighth of this, which are 16 full blocks. */
-const excessMax = 8 * 16 * usualWeight;
+export const excessMax = 8 * 16 * usualWeight;
 const excessCodec = codec('excess', 8, uint(excessMax - 1, 1));
 
-function excessOf(cursor: StateCursor) {
+export function excessOf(cursor: StateCursor) {
   return cursor.place(excessCodec, utf8('excess'));
 }
 

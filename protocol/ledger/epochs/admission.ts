@@ -20,7 +20,7 @@ const admissionsCodec = codec(
 );
 
 /** By owner, the keys of the seats that it admits. */
-function admissions(cursor: StateCursor) {
+export function admissions(cursor: StateCursor) {
   return cursor.place(admissionsCodec, utf8('admissions'));
 }
 

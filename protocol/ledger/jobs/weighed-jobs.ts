@@ -73,13 +73,14 @@ export function endWeighedJobs(
   return [...ended, ...voided];
 }
 
-/** It asks no contract and keeps nothing of the lanes, so that it cannot fail itself. */
+/** It asks no contract and its record keeps nothing of the lanes, so that it cannot fail itself. */
 function voidJob(cursor: StateCursor, id: Uint8Array, ended: number): EndedJob {
   const before = cursor.job(id)!;
   const { submitter, escrow, plan } = before;
-  for (let lane = 0; lane < (plan?.lanes ?? 0); lane++) cursor.setLane(id, lane, null);
+  const hidden = Array.from({ length: plan?.lanes ?? 0 }, (_, lane) => cursor.hidden(id, lane)!);
+  for (const lane of hidden.keys()) cursor.setLane(id, lane, null);
   cursor.setTokens(submitter, cursor.tokens(submitter) + escrow);
   const record = { ...before, state: 'voided', reason: jobFaultCode, escrow: 0n, ended } as const;
   cursor.setJob(id, record);
-  return { id, record, lanes: [], hidden: [], payments: [] };
+  return { id, record, lanes: [], hidden, payments: [] };
 }

@@ -243,13 +243,14 @@ export function drawRandom(
   beacon: Uint8Array,
   isOld: (height: number) => boolean,
   most = waitingCountMax,
+  send: typeof sendHeld = sendHeld,
 ): number {
   const waiting = ledger.random().get() ?? [];
   const young = waiting.findIndex(({ height }, at) => at >= most || !isOld(height));
   if (waiting.length === 0 || young === 0) return 0;
   ledger.random().set(young < 0 ? null : waiting.slice(young));
   for (const { answer } of young < 0 ? waiting : waiting.slice(0, young))
-    sendHeld(ledger, answer, jsonValue(hex(hash('random', beacon, answer))));
+    send(ledger, answer, jsonValue(hex(hash('random', beacon, answer))));
   return young < 0 ? waiting.length : young;
 }
 

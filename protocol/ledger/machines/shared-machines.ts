@@ -1,6 +1,6 @@
 /** Machines from version 4 on: all that they do at the ends of a block, within its weight. */
 import { mark } from '../../assert.ts';
-import { jsonValue } from '../../machine/value.ts';
+import { type CarriedValue, jsonValue } from '../../machine/value.ts';
 import { turnWeight } from '../../machine/weight.ts';
 import type { LedgerRules } from '../chain.ts';
 import type { BlockContext } from '../context.ts';
@@ -12,10 +12,11 @@ import {
   behind,
   blockWeightMax,
   catchUp,
-  itemsWeightMax,
+  earlyWeightMax,
   jobWeight,
 } from '../weight.ts';
-import { failureOf } from './delivery.ts';
+import { abandonTurn, dropBatch } from './faults.ts';
+import { inTurnOrder, waitingAt } from './inbox.ts';
 import {
   dequeue,
   drawRandom,
@@ -37,14 +38,7 @@ import {
   readLane,
   turnsOf,
 } from './shared-turns.ts';
-import {
-  type ComputeTask,
-  changeMachine,
-  type MachineLedger,
-  type MachineStore,
-  machineLedger,
-} from './store.ts';
-import { becomeIdle } from './turns.ts';
+import { type ComputeTask, type MachineLedger, type MachineStore, machineLedger } from './store.ts';
 
 /** Of an answer of `clock` or `random`, and of beginning or ending a job of `compute`. */
 const answerWeight = 100;
@@ -56,7 +50,7 @@ export function beginSharedMachines(
   block: BlockContext,
   rules: LedgerRules,
 ): void {
-  applyFinished(machineLedger(cursor, block, rules), itemsWeightMax, 1);
+  applyFinished(machineLedger(cursor, block, rules), earlyWeightMax, 1);
 }
 
 /** Ends a block: applies the tasks that have ended, sends what is due, and orders new tasks. */
@@ -119,21 +113,22 @@ function applyTask(ledger: MachineLedger, id: Uint8Array, take: (weight: number)
   ledger.count('turns', -1);
 }
 
-/** After a bug. The batches of a suspended machine fail when its next turn begins, and cost nothing. */
+/** After a bug. Its batches pay nothing. */
 function abandonTask(ledger: MachineLedger, id: Uint8Array): void {
   const task = ledger.task(id).get()!;
   if (task.kind === 'compute' || task.kind === 'finish') {
-    survives(ledger.cursor, () => failComputation(ledger, task, jobFaultCode));
-    return;
+    if (survives(ledger.cursor, () => failComputation(ledger, task, jobFaultCode))) return;
+    dropBatch(ledger, task.answer);
+    ledger.count('computations', -1);
+  } else {
+    for (const { machine, batches } of turnsOf(task)) abandonTurn(ledger, machine, batches[0]!);
+    ledger.count('turns', -1);
   }
-  for (const { machine } of turnsOf(task)) suspend(ledger, machine);
   ledger.task(id).set(null);
-  ledger.count('turns', -1);
 }
 
-function suspend(ledger: MachineLedger, address: Uint8Array): void {
-  changeMachine(ledger, address, { suspended: true, lastFailure: failureOf(jobFaultCode) });
-  becomeIdle(ledger, address);
+function sendOrDrop(ledger: MachineLedger, answer: number, value: CarriedValue): void {
+  if (!survives(ledger.cursor, () => sendHeld(ledger, answer, value))) dropBatch(ledger, answer);
 }
 
 /** Of `random` and `clock`. @see spec/protocol/four.md F39 */
@@ -143,17 +138,16 @@ function sendAnswers(ledger: MachineLedger, block: BlockContext): void {
   const load = cursor.load!;
   const limit = backlogLimit(cursor);
   const room = (): number => Math.floor((limit - load.weight) / answerWeight);
-  survives(cursor, () => {
-    const sent = drawRandom(ledger, block.beacon, isOldFor(ledger, block), Math.floor(room() / 2));
-    load.weight += sent * answerWeight;
-  });
+  const most = Math.floor(room() / 2);
+  const drawn = drawRandom(ledger, block.beacon, isOldFor(ledger, block), most, sendOrDrop);
+  load.weight += drawn * answerWeight;
   const [since, now] = [block.parent.timeMs, timeMs].map((ms) => Math.floor(ms / 1_000));
   catchUp(behind(cursor, 'wakes'), since!, now!, (second) => {
     const due = ledger.wake(second).get() ?? [];
     const sent = due.slice(0, room());
     if (sent.length > 0)
       ledger.wake(second).set(sent.length < due.length ? due.slice(sent.length) : null);
-    for (const answer of sent) survives(cursor, () => sendHeld(ledger, answer, jsonValue(timeMs)));
+    for (const answer of sent) sendOrDrop(ledger, answer, jsonValue(timeMs));
     load.weight += sent.length * answerWeight;
     return sent.length === due.length;
   });
@@ -181,7 +175,7 @@ function orderTasks(ledger: MachineLedger, block: BlockContext): void {
       turn = planTurn(ledger, name, limit);
     };
     if (!survives(cursor, plan)) {
-      suspend(ledger, name);
+      abandonTurn(ledger, name, inTurnOrder(waitingAt(ledger, name))[0]!.batch);
       load.weight += turnWeight;
     } else if (turn !== null) {
       const next = turn;
@@ -195,7 +189,7 @@ function orderTasks(ledger: MachineLedger, block: BlockContext): void {
   }
   for (const lane of lanes)
     if (!survives(cursor, () => orderLane(ledger, block, lane)))
-      for (const { turn } of lane) suspend(ledger, turn.machine);
+      for (const { turn } of lane) abandonTurn(ledger, turn.machine, turn.batches[0]!);
 }
 
 /** Whether machines have work that waits for a block. */

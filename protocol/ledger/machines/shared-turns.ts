@@ -27,6 +27,7 @@ import { planOf } from '../jobs/draw.ts';
 import { openJob } from '../jobs/order.ts';
 import type { JobRecord } from '../jobs/record.ts';
 import { failureOf } from './delivery.ts';
+import { failAtFault } from './faults.ts';
 import { inTurnOrder, removeWaiting, waitingAt, waitingCount } from './inbox.ts';
 import {
   type BatchFailure,
@@ -88,7 +89,6 @@ export function planTurn(
   const plan = planOf({ ...terms, tier: 'ledger', subtasks: 1 }, rules.seats.length, 0);
   const rate = price * BigInt(plan.perLane);
   const order = inTurnOrder(waitingAt(ledger, address));
-  load.weight += turnWeight + waitingWeight * order.length;
   const batches: number[] = [];
   const refused = new Map<number, BatchFailure>();
   let weight = turnWeight;
@@ -104,6 +104,8 @@ export function planTurn(
     weight += own;
     load.weight += failure === null ? Math.floor(own / 8) : own;
   }
+  // Only now: a long inbox would use up the share of a full block, and its turns be of one batch.
+  load.weight += turnWeight + waitingWeight * order.length;
   // What goes back may come to this inbox. It is not empty yet, so the machine joins no queue for that.
   for (const [number, failure] of refused)
     fail(ledger, address, takeBatch(ledger, number), failure);
@@ -286,11 +288,11 @@ function applyTurn(
     const isSound = survives(ledger.cursor, () => {
       applied = applyOutcome(ledger, address, takeBatch(ledger, number), outcome, rate);
     });
+    taken.add(number);
     if (!isSound) {
-      changeMachine(ledger, address, { suspended: true, lastFailure: failureOf(jobFaultCode) });
+      failAtFault(ledger, address, number);
       break;
     }
-    taken.add(number);
     paid += applied.cost;
     if (!applied.goesOn) break;
   }
