@@ -1,6 +1,5 @@
 /** The history of a seat's duties: one row per draw, with its outcome. */
 
-import { jobFaultCode, unlessFault } from '../../protocol/ledger/item-fault.ts';
 import { concatBytes, hex, sameBytes, unhex } from '../../protocol/brand.ts';
 import { uint64 } from '../../protocol/crypto/hash.ts';
 import type { HiddenLane } from '../../protocol/lane/hidden/lane.ts';
@@ -13,6 +12,7 @@ import {
 } from '../../protocol/lane/revealed/lane.ts';
 import { laneFuel } from '../../protocol/lane/revealed/phases.ts';
 import type { ChainState, LedgerRules } from '../../protocol/ledger/chain.ts';
+import { jobFaultCode, unlessFault } from '../../protocol/ledger/item-fault.ts';
 import { type EndedJob, paidSlots } from '../../protocol/ledger/jobs/end.ts';
 import { paidHiddenSlots } from '../../protocol/ledger/jobs/hidden-jobs.ts';
 import { rulesOfLane } from '../../protocol/ledger/jobs/order.ts';

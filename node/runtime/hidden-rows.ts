@@ -1,6 +1,5 @@
 /** Describes what became of a seat's draws in networks of version 2, whose lanes hide their claims. */
 
-import { jobFaultCode } from '../../protocol/ledger/item-fault.ts';
 import {
   acceptedClaim,
   type HiddenLane,
@@ -10,6 +9,7 @@ import {
 import { type HiddenVerdict, hiddenVerdicts } from '../../protocol/lane/hidden/votes.ts';
 import { claimFuel } from '../../protocol/lane/lane.ts';
 import type { NetworkParameters } from '../../protocol/ledger/genesis.ts';
+import { jobFaultCode } from '../../protocol/ledger/item-fault.ts';
 import { hiddenRules, type JobRecord } from '../../protocol/ledger/jobs/record.ts';
 import { type DutyRow, type DutyStatus, lawlessWhy } from './duty-row.ts';
 
