@@ -31,6 +31,8 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   commands: async () => (await import('./commands.ts')).commands,
   sql: async () => (await import('./sql.ts')).sql,
   hostile: async () => (await import('./hostile.ts')).hostile,
+  compiling: async () => (await import('./compiling.ts')).compiling,
+  noise: async () => (await import('./noise.ts')).inputNoise,
   processes: async () => (await import('./processes.ts')).processes,
   errors: async () => (await import('./errors.ts')).errorRates,
   rules: async () => (await import('./rules.ts')).rulesUnderStress,

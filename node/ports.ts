@@ -167,6 +167,11 @@ export type SubtaskRun = {
   readonly items: readonly ItemSource[];
   /** Postfix fold plan over places: a number >= 0 maps that item and pushes it, -1 combines two. */
   readonly plan: readonly number[] | Int32Array;
+  /**
+   * The seed of 32 bytes from which a program with `anw_encode` encodes the items; each then counts
+   * its whole limit. Without it they are mapped as they are.
+   */
+  readonly noise?: Uint8Array | undefined;
   /** Units of fuel that each item, and each combine, may use. */
   readonly fuel: {
     readonly item: bigint;
@@ -312,6 +317,23 @@ export type Executor = {
     question: CheckQuestion,
     signal: AbortSignal,
     fuel?: bigint,
+  ) => Promise<CallOutcome>;
+  /**
+   * Comes to `local` with `inadmissible` if this rewriter refuses the program. All other calls run
+   * what any rewriter admits.
+   */
+  readonly admit?: (
+    programPath: string,
+    rewriter: number,
+    signal: AbortSignal,
+    turn?: string,
+  ) => Promise<CallOutcome>;
+  /** `anw_encode`, `anw_map` and `anw_decode` on one item, within one limit of fuel. */
+  readonly mapEncoded?: (
+    programPath: string,
+    question: Omit<CheckQuestion, 'value'>,
+    signal: AbortSignal,
+    fuel: bigint,
   ) => Promise<CallOutcome>;
   /**
    * All steps of a machine's turn: `value` is its encoded result, `fuel` that of its batches. It never

@@ -40,9 +40,14 @@ export const twins = {
   'nqueens-as': { of: 'nqueens', language: 'as', version: '1.0.0', cut: { kind: 'whole' } },
 } as const satisfies Record<string, Example & { readonly of: keyof typeof programs }>;
 
-const builds: Readonly<Record<string, Example>> = { ...programs, ...twins };
+/** Programs with noise on the input, which need rules 4. Their values are those of the plain ones. */
+export const masked = {
+  'matmul-masked': { language: 'c', version: '1.0.0', ...numbers, shared: sharedC },
+} as const satisfies Record<string, Example>;
 
-export type ProgramName = keyof typeof programs | keyof typeof twins;
+const builds: Readonly<Record<string, Example>> = { ...programs, ...twins, ...masked };
+
+export type ProgramName = keyof typeof programs | keyof typeof twins | keyof typeof masked;
 
 /** Where a program lies. */
 export function programPath(name: ProgramName): string {

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { packForm } from '../../protocol/input/form.ts';
 import { type Manifest, packProgram } from '../../protocol/wasm/manifest.ts';
-import { judgeProgram } from '../executor/program.ts';
+import { judgeForAny } from '../executor/program.ts';
 import { rejected } from '../program/error.ts';
 import { programOutput } from '../program/output.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../temporary.ts';
@@ -33,7 +33,7 @@ export async function buildProgram(
     const rule = takesFiles ? ({ kind: 'whole' } as const) : cut;
     const packed = packProgram(module, { abi: 1, name, version, cut: rule });
     const bytes = packForm(packed, takesFiles ? { kind: 'files' } : input);
-    const judgement = judgeProgram(bytes);
+    const judgement = judgeForAny(bytes);
     if (judgement.kind === 'rejected') throw rejected(name, judgement);
     return bytes;
   } finally {

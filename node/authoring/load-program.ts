@@ -5,9 +5,10 @@ import { readdir, readFile, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
+import { largeRewriterVersion } from '../../protocol/params.ts';
 import { limitBytes } from '../../protocol/wasm/admit.ts';
 import { ProgramError } from '../../protocol/wasm/error.ts';
-import { judgeProgram } from '../executor/program.ts';
+import { admittedParts } from '../program/admitted.ts';
 import { ClientError, rejected } from '../program/error.ts';
 import type { Program } from '../program/program.ts';
 import { systemReason } from '../system-error.ts';
@@ -29,7 +30,7 @@ export async function loadProgram(
   let bytes: Uint8Array;
   try {
     const { size } = await stat(file);
-    limitBytes(size);
+    limitBytes(size, largeRewriterVersion);
     bytes = new Uint8Array(await readFile(file));
   } catch (cause) {
     if (cause instanceof ProgramError) {
@@ -42,10 +43,8 @@ export async function loadProgram(
     throw new ClientError({ code: 'PROGRAM_NOT_FOUND', program, reason, meant: null }, { cause });
   }
   if (!file.endsWith('.wasm') && !isModule(bytes)) await refuseSource(program, file);
-  const judgement = judgeProgram(bytes);
-  if (judgement.kind === 'rejected') throw rejected(program, judgement);
-  const { exports, manifest } = judgement;
-  return { name, bundled: file === bundledProgram(name), bytes, exports, manifest };
+  const parts = admittedParts(bytes, (detail) => rejected(program, detail));
+  return { name, bundled: file === bundledProgram(name), ...parts };
 }
 
 /** For a module that is too large to be read, as commands are with their debugging information. */

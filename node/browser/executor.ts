@@ -14,8 +14,8 @@
  */
 import { itemFailureClasses } from '../../protocol/algebra/result.ts';
 import type { StepFailureClass } from '../../protocol/execution/evaluate.ts';
-import { wallGuardMs } from '../../protocol/execution/fuel.ts';
-import { valueBytesMax } from '../../protocol/params.ts';
+import { openingFuel, wallGuardMs } from '../../protocol/execution/fuel.ts';
+import { largeRewriterVersion, valueBytesMax } from '../../protocol/params.ts';
 import type { FoldOutcome, FoldWork } from '../../protocol/receipt/audit.ts';
 import { withTimeout } from '../async.ts';
 import type { WorkerAnswer, WorkerTask } from './worker.ts';
@@ -53,17 +53,18 @@ export async function foldAndRender(
   { workerSource, guard = wallGuardMs, startWorker }: PageSandbox,
 ): Promise<FoldOutcome> {
   if (work === null) return { kind: 'not-run', because: 'there is nothing to fold' };
-  const { program, parameters, values, fuel } = work;
+  const { program, rewriter = largeRewriterVersion, parameters, values, fuel } = work;
+  const opening = openingFuel(program.length);
   const url = URL.createObjectURL(new Blob([workerSource], { type: 'text/javascript' }));
   let worker: PageWorker | null = null;
   try {
     worker = startWorker === undefined ? new Worker(url) : startWorker(workerSource);
-    const toFold = { kind: 'fold', program, values, fuel } as const;
-    const folded = await ask(worker, toFold, guard(foldFuel(work)));
+    const toFold = { kind: 'fold', program, rewriter, values, fuel } as const;
+    const folded = await ask(worker, toFold, guard(foldFuel(work) + opening));
     if (folded.kind !== 'value') return withoutResult('fold', folded);
     const { value } = folded;
     const toShow = { kind: 'render', program, parameters, value, fuel: fuel.render } as const;
-    const shown = await ask(worker, toShow, guard(fuel.render));
+    const shown = await ask(worker, toShow, guard(fuel.render + opening));
     if (shown.kind !== 'value') return withoutResult('render', shown);
     return { kind: 'rendered', result: shown.value };
   } catch (error) {

@@ -1,12 +1,17 @@
 /** The web worker that folds and renders results, one task at a time. */
+
 import type { Folded, FoldFuel, StepFailureClass } from '../../protocol/execution/evaluate.ts';
+import { largeRewriterVersion } from '../../protocol/params.ts';
 import type { FoldWork } from '../../protocol/receipt/audit.ts';
 import type { CallResult } from '../executor/instance.ts';
-import { fold, openProgram, render } from '../executor/program.ts';
+import { fold, openProgram, render, requireRewriter } from '../executor/program.ts';
 
 /** The tasks of a worker: the two halves of {@link FoldWork}, with the fuel of each. */
 export type WorkerTask =
-  | ({ readonly kind: 'fold'; readonly fuel: FoldFuel } & Pick<FoldWork, 'program' | 'values'>)
+  | ({ readonly kind: 'fold'; readonly fuel: FoldFuel } & Pick<
+      FoldWork,
+      'program' | 'rewriter' | 'values'
+    >)
   | ({
       readonly kind: 'render';
       readonly value: Uint8Array;
@@ -22,7 +27,12 @@ export type WorkerAnswer =
 function run(task: WorkerTask): Folded<CallResult> {
   // A receipt does not prove that its program was admitted.
   const program = openProgram(task.program);
-  if (task.kind === 'fold') return fold(program, task.values, task.fuel);
+  if (task.kind === 'fold')
+    return fold(
+      requireRewriter(program, task.rewriter ?? largeRewriterVersion),
+      task.values,
+      task.fuel,
+    );
   const shown = render(program, task.parameters, task.value, task.fuel);
   return shown.ok ? shown : { ...shown, limit: task.fuel };
 }

@@ -10,17 +10,22 @@ import { filesInput, type InputFile } from '../program/input.ts';
 import { SqlError } from '../sql/error.ts';
 import { sqlQuestionOf } from '../sql/question.ts';
 
-/** @param keep - Gets each item, for a reader who wants to execute some again. */
+/**
+ * @param keep - Gets each item, for a reader who wants to execute some again.
+ * @param supplied - The program, if the receipt only names it.
+ */
 export async function readInputCopy(
   receiptBytes: Uint8Array,
   files: readonly InputFile[],
   signal?: AbortSignal,
   keep?: (item: Uint8Array) => Promise<void>,
+  supplied?: Uint8Array,
 ): Promise<InputCopy> {
   const cids: Uint8Array[] = [];
-  const receipt = claimedJob(receiptBytes);
-  // The audit says what is wrong with either.
-  if (receipt === null || receipt.input.kind === 'generated') return { cids };
+  const receipt = claimedJob(receiptBytes, [supplied]);
+  // The audit says what is wrong with each.
+  if (receipt === null || receipt.lacking !== null || receipt.input.kind === 'generated')
+    return { cids };
   const { parameters, input } = receipt;
   try {
     const sql = sqlQuestionOf(receipt.program, parameters);

@@ -25,6 +25,7 @@ import {
 import { planFor, tolerableSeats } from '../../protocol/sampling/plan.ts';
 import { featuresOf } from '../../protocol/versions.ts';
 import type { Executor, Files } from '../ports.ts';
+import { rewriterFields } from '../program/admitted.ts';
 import { ClientError } from '../program/error.ts';
 import { sharedAmongWorkers } from '../program/expected-workers.ts';
 import { type FuelLimits, limitsOf } from '../program/fuel.ts';
@@ -93,6 +94,8 @@ export type PreparedJob = {
   /** How a smaller cut of the input changed the result; null if it did not, or was not tried. */
   readonly cutFault?: string | null;
   readonly programCid: Uint8Array;
+  /** Its bytes, for the audit of a receipt that lacks them. */
+  readonly program?: Uint8Array;
   /** Where its items lie in object stores. */
   readonly places?: Cid | undefined;
   /** The most that it may offer when it is submitted again. */
@@ -136,6 +139,7 @@ export async function prepareJob(
   const { program, input } = wish;
   const generated = isGenerated(wish);
   const given = checkParameters(wish.parameters);
+  const ofRewriter = rewriterFields(program, gateway.rules);
   const programCid = await gateway.putBlob(program.bytes, signal);
   const programPath = await gateway.file(programCid, signal);
   const wished = { ...wish.freeFuel, ...wish.fuel };
@@ -167,6 +171,7 @@ export async function prepareJob(
   const unpaid: Job = {
     version: protocolVersion,
     rewriter: rewriterVersion,
+    ...ofRewriter,
     costTable: costTableVersion,
     network: gateway.network as Digest,
     submitter: keys.publicKey,
@@ -204,7 +209,14 @@ export async function prepareJob(
   const inputBytes = list?.bytes ?? 0;
   const notes = [...(list?.notes ?? []), ...feeNotes(job.fee, wish.fee)];
   const told = { notes, reading: list?.reading ?? null, cutFault };
-  const rest = { ...told, programCid, measured, feeMax: fees.feeMax, renewals: 0 };
+  const rest = {
+    ...told,
+    programCid,
+    program: program.bytes,
+    measured,
+    feeMax: fees.feeMax,
+    renewals: 0,
+  };
   return { ...named, items: items.count, inputBytes, places: wish.supplied?.places, ...rest };
 }
 

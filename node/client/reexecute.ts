@@ -1,11 +1,19 @@
 /** Re-executes subtasks of a receipt on this machine, from the reader's own copy of the input. */
-import { randomUUID } from 'node:crypto';
+
+import { randomBytes, randomUUID } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { SubtaskResult } from '../../protocol/algebra/result.ts';
 import { subtaskWorkStretches } from '../../protocol/algebra/work.ts';
+import { mark } from '../../protocol/assert.ts';
 import type { Job } from '../../protocol/job/job.ts';
 import type { Audit } from '../../protocol/receipt/audit.ts';
-import type { ReexecutedSubtask, ReexecutionTask } from '../../protocol/receipt/reexecution.ts';
+import {
+  type ReexecutedSubtask,
+  type ReexecutionTask,
+  sameResult,
+} from '../../protocol/receipt/reexecution.ts';
+import { readModule } from '../../protocol/wasm/outline.ts';
 import { unhurried } from '../async.ts';
 import type { Executor, ItemSource } from '../ports.ts';
 
@@ -27,9 +35,28 @@ export async function reexecute(
   const programPath = join(parts.scratch, `${randomUUID()}.wasm`);
   await writeFile(programPath, receipt.program);
   const outcomes: (ReexecutedSubtask | null)[] = [];
-  for (const task of tasks)
-    outcomes.push(await runTask(task, programPath, receipt.job.job, sources, parts));
+  const { job } = receipt.job;
+  const admitted = await parts.executor.admit?.(programPath, job.rewriter, parts.signal);
+  if (admitted?.kind === 'local') return tasks.map(() => null);
+  for (const task of tasks) {
+    const outcome = await runTask(task, programPath, job, sources, parts);
+    outcomes.push(
+      outcome && isUndecided(task.expected, outcome.result, receipt.program) ? null : outcome,
+    );
+  }
   return outcomes;
+}
+
+/**
+ * The reader has noise of his own, and an encoding may fit a limit for some seeds only.
+ * @see spec/protocol/four.md F56
+ */
+function isUndecided(claimed: SubtaskResult, own: SubtaskResult, program: Uint8Array): boolean {
+  const isAtLimit = (one: SubtaskResult): boolean =>
+    !one.ok && (one.class === 'out-of-fuel' || one.class === 'too-deep');
+  if (sameResult(claimed, own) || !(isAtLimit(claimed) || isAtLimit(own))) return false;
+  mark('F56');
+  return readModule(program).exports.some(({ name }) => name === 'anw_encode');
 }
 
 async function runTask(
@@ -52,7 +79,7 @@ async function runTask(
     if (item > first) plan.push(-1);
   }
   const fuel = { item: fuelItem, combine: fuelCombine };
-  const run = { programPath, parameters, items, plan, fuel };
+  const run = { programPath, parameters, items, plan, noise: randomBytes(32), fuel };
   const outcome = await executor.runSubtask(run, signal);
   if (outcome.kind === 'local') return null;
   const { states, hashes, folds, mapFuel } = outcome;

@@ -27,8 +27,8 @@ import { lossExponentMax, lossExponentMin } from '../../protocol/params.ts';
 import { devAccount } from '../../protocol/receipt/dev.ts';
 import { isDevGenesis, parseTrust, type Trust } from '../../protocol/receipt/trust.ts';
 import { defaultAdversary } from '../../protocol/sampling/plan.ts';
-import { judgeProgram } from '../executor/program.ts';
 import { type FiledExecutor, threadExecutor } from '../executor/thread.ts';
+import { admittedParts } from '../program/admitted.ts';
 import { ClientError, rejected } from '../program/error.ts';
 import { refuseForeseen, refuseUnkept } from '../program/forecast.ts';
 import { limitsOf, usualFee } from '../program/fuel.ts';
@@ -122,6 +122,7 @@ export async function finishJob(
     files,
     suite,
     signal,
+    programOf: async () => prepared.program ?? null,
   });
   return { ...ended, audited: { ...settled, receipt } };
 }
@@ -358,10 +359,8 @@ function outcomeOf({ record, audited }: AuditedJob): JobOutcome {
 
 /** @throws ClientError PROGRAM_REJECTED */
 export function admittedProgram(bytes: Uint8Array): Program {
-  const judgement = judgeProgram(bytes);
-  if (judgement.kind === 'rejected') throw rejected('the program', judgement);
-  const { exports, manifest } = judgement;
-  return { name: manifest.name || 'the program', bundled: false, bytes, exports, manifest };
+  const parts = admittedParts(bytes, (detail) => rejected('the program', detail));
+  return { name: parts.manifest.name || 'the program', bundled: false, ...parts };
 }
 
 function parametersOf(params: JobRequest['params']): string {

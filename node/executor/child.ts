@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
 import { recent } from '../../protocol/lru.ts';
-import { itemBytesMax } from '../../protocol/params.ts';
+import { itemBytesMax, largeRewriterVersion } from '../../protocol/params.ts';
 import { limitBytes } from '../../protocol/wasm/admit.ts';
 import { engine, type Module } from './engine.ts';
 import { examineEngine } from './engine-vectors.ts';
@@ -40,7 +40,7 @@ const unreadable = (reason: string): HostFailure => new HostFailure('killed', re
 function programAt(path: string): OpenedProgram {
   const known = programs.get(digests.get(path) ?? '');
   if (known !== undefined) return known;
-  const bytes = read(path, limitBytes, (size, readInto) => {
+  const bytes = read(path, limitProgram, (size, readInto) => {
     const target = new Uint8Array(size);
     readInto(target);
     return target;
@@ -142,6 +142,10 @@ function withItem(item: TaskItem, use: (item: Item) => CallResult): CallResult {
     return use({ bytes, readInto: (target) => readAt(sharedFile(path), path, start, target) });
   }
   return read(item, limitItem, (bytes, readInto) => use({ bytes, readInto }));
+}
+
+function limitProgram(bytes: number): void {
+  limitBytes(bytes, largeRewriterVersion);
 }
 
 function limitItem(bytes: number, path: string): void {

@@ -5,6 +5,7 @@ import type {
   CallOutcome,
   Executor,
   FailureClass,
+  ItemSource,
   LocalFailureClass,
   SubtaskOutcome,
   SubtaskRun,
@@ -28,8 +29,12 @@ export function subtaskTask(runs: readonly SubtaskRun[]): SubtaskTask {
     items: runs.length === 1 ? runs[0]!.items : runs.flatMap(({ items }) => items),
     fuel: { item: fuel.item, combine: fuel.combine, ...(fuel.isRationed && { isRationed: true }) },
     plans: runs.map(({ plan }) => (plan instanceof Int32Array ? plan : Int32Array.from(plan))),
+    noises: runs.map(({ noise }) => noise ?? null),
   };
 }
+
+/** Nothing runs: this only gives a busy machine a minute to open the program. */
+const admitFuel = 2n ** 30n;
 
 /**
  * The single calls of an executor, each as a task.
@@ -38,8 +43,21 @@ export function subtaskTask(runs: readonly SubtaskRun[]): SubtaskTask {
 export function executorCalls(
   call: (task: CallTask, signal: AbortSignal, turn?: string) => Promise<CallOutcome>,
   place: (path: string) => string,
-): Pick<Executor, 'fold' | 'render' | 'count' | 'sample' | 'check'> {
+): Required<
+  Omit<Executor, 'width' | 'runSubtask' | 'runSubtasks' | 'runTurn' | 'runSharedLane' | 'close'>
+> {
+  const sourceOf = (item: ItemSource): string | bigint => {
+    assert(item.kind !== 'stored', 'stored items are fetched before they reach a sandbox');
+    return item.kind === 'file' ? place(item.path) : BigInt(item.index);
+  };
   return {
+    admit: (path, rewriter, signal, turn) =>
+      call({ kind: 'admit', programPath: place(path), rewriter, fuel: admitFuel }, signal, turn),
+    mapEncoded: (path, { item, parameters, seed }, signal, fuel) =>
+      call(
+        { kind: 'encoded', programPath: place(path), parameters, item: sourceOf(item), seed, fuel },
+        signal,
+      ),
     fold: (path, values, fuel, signal, turn) =>
       call({ kind: 'fold', programPath: place(path), values, fuel }, signal, turn),
     render: (path, parameters, value, fuel, signal) =>
@@ -49,9 +67,7 @@ export function executorCalls(
     sample: (path, seed, signal, fuel = fuelCallMax) =>
       call({ kind: 'sample', programPath: place(path), seed, fuel }, signal),
     check: (path, { item, parameters, value, seed }, signal, fuel = fuelCallMax) => {
-      assert(item.kind !== 'stored', 'stored items are fetched before they reach a sandbox');
-      const source = item.kind === 'file' ? place(item.path) : BigInt(item.index);
-      const question = { parameters, item: source, value, seed };
+      const question = { parameters, item: sourceOf(item), value, seed };
       return call({ kind: 'check', programPath: place(path), ...question, fuel }, signal);
     },
   };
@@ -72,7 +88,7 @@ export function answers(task: Task, result: TaskResult): boolean {
 function isAnswer(task: Task, result: TaskResult): boolean {
   if (result.kind === 'local')
     return localClasses.includes(result.class) && typeof result.reason === 'string';
-  // What calls used is at most twice their limits: X93 lets a call be made again.
+  // What calls used is at most twice their limits: X93 lets a call be made again. F55 maps an item twice.
   switch (task.kind) {
     case 'examine':
       return result.kind === 'examined';
@@ -125,7 +141,7 @@ function isSubtaskAnswer(task: SubtaskTask, count: number, result: SubtaskResult
     isUsed(result.spent.combineMax, task.fuel.combine) &&
     isUsed(result.spent.combineSum, BigInt(count) * task.fuel.combine) &&
     Number.isSafeInteger(result.spent.memoryBytesMax) &&
-    isUsed(result.spent.used, 2n * BigInt(count) * (task.fuel.item + task.fuel.combine)) &&
+    isUsed(result.spent.used, 2n * BigInt(count) * (2n * task.fuel.item + task.fuel.combine)) &&
     (result.said === null || typeof result.said === 'string') &&
     (complete || (result.value === null && result.folds === null))
   );

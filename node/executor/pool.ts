@@ -17,11 +17,14 @@
  * A program that fails gives the same outcome on every machine; a failure of this machine is
  * reported as `local` and never counts against the program.
  */
+import { statSync } from 'node:fs';
 import { availableParallelism, totalmem } from 'node:os';
 import { resolve as absolute } from 'node:path';
-import { wallGuardMs } from '../../protocol/execution/fuel.ts';
+import { openingFuel, wallGuardMs } from '../../protocol/execution/fuel.ts';
+import { recent } from '../../protocol/lru.ts';
 import { laneFuelUsedMax } from '../../protocol/machine/shared-lane.ts';
 import { batchFuelMax } from '../../protocol/machine/turn.ts';
+import { largeProgramBytesMax } from '../../protocol/params.ts';
 import { rotation } from '../fair-queue.ts';
 import type { Executor, TurnRun } from '../ports.ts';
 import { callOutcome, executorCalls, subtaskOutcomes, subtaskTask } from './outcome.ts';
@@ -85,6 +88,21 @@ export function usualHaltedBytesMax(): number {
   return Math.max(bytes / 4, Math.min(bytes / 2, 1024 ** 3));
 }
 
+/** By path, which always has the same program. */
+const openingFuels = recent<bigint>(1_024);
+
+function openingFuelAt(path: string): bigint {
+  const known = openingFuels.get(path);
+  if (known !== undefined) return known;
+  try {
+    const fuel = openingFuel(Math.min(statSync(path).size, largeProgramBytesMax));
+    openingFuels.set(path, fuel);
+    return fuel;
+  } catch {
+    return 0n; // The child says why it cannot be read.
+  }
+}
+
 function commandFor(hardening: Hardening, readable: readonly string[]): ChildCommand {
   try {
     return childCommand(hardening, readable);
@@ -122,14 +140,14 @@ export async function createExecutor(options: ExecutorOptions): Promise<ChildPoo
   const call = async (task: CallTask, signal: AbortSignal, turn = task.programPath) => {
     // A fold may be long and yet go on: each combine is watched by itself.
     const each = task.kind === 'fold' ? 'step' : 'task';
-    const wallMs = guard(callLimits(task).each);
+    const wallMs = guard(callLimits(task).each + openingFuelAt(task.programPath));
     return callOutcome(await submit(task, { wallMs, each }, signal, turn));
   };
   const runSubtasks: ChildPool['runSubtasks'] = async (runs, signal) => {
     const given = subtaskTask(runs);
     const task = { ...given, programPath: absolute(given.programPath) };
     const { item, combine } = task.fuel;
-    const wallMs = guard(item > combine ? item : combine);
+    const wallMs = guard((item > combine ? item : combine) + openingFuelAt(task.programPath));
     const turn = runs[0]!.turn ?? task.programPath;
     return subtaskOutcomes(await submit(task, { wallMs, each: 'step' }, signal, turn));
   };

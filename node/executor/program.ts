@@ -1,11 +1,17 @@
 /** A program as a child process runs it: map, combine, fold, render, count, check. */
 import { assert, mark } from '../../protocol/assert.ts';
 import { type Folded, type FoldFuel, foldValues } from '../../protocol/execution/evaluate.ts';
-import { itemBytesMax, valueBytesMax } from '../../protocol/params.ts';
+import {
+  itemBytesMax,
+  largeRewriterVersion,
+  rewriterVersion,
+  valueBytesMax,
+} from '../../protocol/params.ts';
 import type { ProgramExports } from '../../protocol/wasm/abi.ts';
 import { type Admission, admitProgram } from '../../protocol/wasm/admit.ts';
 import type { ProgramErrorDetail } from '../../protocol/wasm/error.ts';
 import { instrument } from '../../protocol/wasm/instrument.ts';
+import { limitsOfRewriter } from '../../protocol/wasm/limits.ts';
 import { engine, type Module, validateModule } from './engine.ts';
 import {
   type Argument,
@@ -20,13 +26,17 @@ import { renewable, renewInstances } from './instance-reset.ts';
 import { functionNames } from './trap-place.ts';
 
 /** An admitted, rewritten and compiled program. */
-export type OpenedProgram = Callable & { readonly exports: ProgramExports };
+export type OpenedProgram = Callable & {
+  readonly exports: ProgramExports;
+  /** Why rewriter 1 refuses it; absent if that admits it. */
+  readonly firstRefusal?: ProgramErrorDetail | undefined;
+};
 
-/** Length of the random seed for `anw_check` and `anw_sample`. */
+/** Length of the seeds that programs get. */
 const seedBytes = 32;
 
 /**
- * Admits, rewrites and compiles a program; takes about a second for the largest.
+ * Admits a program by any rewriter, rewrites and compiles it; takes seconds for the largest.
  * @param compileBaseline - Compiles a module without optimization, if the host supports it.
  * @throws {@link HostFailure} `inadmissible`, with the code and the reason.
  * @see spec/protocol/execution.md X75
@@ -35,17 +45,27 @@ export function openProgram(
   bytes: Uint8Array,
   compileBaseline?: (bytes: Uint8Array) => Module,
 ): OpenedProgram {
-  const judgement = judgeProgram(bytes);
+  const judgement = judgeForAny(bytes);
   if (judgement.kind === 'rejected') throw inadmissible(judgement);
-  const { exports, setupFuel, rewritten } = judgement;
+  const { exports, setupFuel, rewritten, firstRefusal } = judgement;
   const nameOf = functionNames(bytes);
   const renewed = renewable(rewritten);
   const module = compiled(renewed?.bytes ?? rewritten);
   if (renewed !== null) renewInstances(module, renewed.globals);
-  const program = { module, exports, setupFuel, nameOf };
+  const program = { module, exports, setupFuel, nameOf, firstRefusal };
   if (compileBaseline === undefined) return program;
   let baseline: Module | null = null;
   return { ...program, baseline: () => (baseline ??= compileBaseline(rewritten)) };
+}
+
+/**
+ * Whoever runs a program for a job or a machine asks this first.
+ * @throws {@link HostFailure} `inadmissible` if it needs a later rewriter.
+ */
+export function requireRewriter(program: OpenedProgram, rewriter: number): OpenedProgram {
+  const { firstRefusal } = program;
+  if (firstRefusal === undefined || rewriter === largeRewriterVersion) return program;
+  throw inadmissible(firstRefusal);
 }
 
 /** The failure for a program that is refused. */
@@ -83,6 +103,50 @@ export function mapItem(
       ...{ valueBytesMax, fuel: left },
     }),
   );
+}
+
+/**
+ * Encodes an item, maps it and decodes the value: each in an instance of its own, within one limit.
+ * @see spec/protocol/four.md F54
+ */
+export function mapEncoded(
+  program: OpenedProgram,
+  { parameters, item, seed }: Omit<Question, 'value'>,
+  fuel: bigint,
+): CallResult {
+  assert(seed.length === seedBytes, 'a seed has 32 bytes');
+  if (program.exports.encodes !== true) return missing('the program has no anw_encode');
+  mark('F54');
+  return withItem(program, parameters, item, fuel, (argument, limit) => {
+    let used = 0n;
+    const call = (name: string, given: Argument, most: number, noise = {}): CallResult => {
+      const made = callProgram(program, {
+        ...{ name, arguments: [parameters, given], ...noise },
+        ...{ valueBytesMax: most, fuel: limit - used },
+      });
+      if (made.ok) used += made.fuel;
+      return made.ok ? { ...made, fuel: used } : made;
+    };
+    const encoded = call('anw_encode', argument, itemBytesMax, { seed });
+    const mapped = encoded.ok ? call('anw_map', encoded.value, valueBytesMax) : encoded;
+    return mapped.ok ? call('anw_decode', mapped.value, valueBytesMax, { seed }) : mapped;
+  });
+}
+
+/**
+ * Maps an item as a seat does if the program encodes. What differs from seed to seed must not reach a
+ * claim: neither the fuel, nor whether and how the encoding fails.
+ * @see spec/protocol/four.md F55
+ */
+export function mapWithNoise(
+  program: OpenedProgram,
+  question: Omit<Question, 'value'>,
+  fuel: bigint,
+): CallResult {
+  mark('F55');
+  const decoded = mapEncoded(program, question, fuel);
+  const mapped = decoded.ok ? decoded : mapItem(program, question.parameters, question.item, fuel);
+  return mapped.ok ? { ...mapped, fuel } : mapped;
 }
 
 function withItem(
@@ -211,18 +275,29 @@ export type ProgramAdmission =
   | Rejection;
 
 /**
- * Makes all checks of a program before it runs. Never throws; takes about a tenth of a second for
- * the largest.
+ * Makes all checks of a program before it runs. Never throws.
  * @see spec/protocol/execution.md X75
  */
-export function judgeProgram(bytes: Uint8Array): ProgramAdmission {
+export function judgeProgram(bytes: Uint8Array, rewriter = rewriterVersion): ProgramAdmission {
   // Our own limits first, because the engine could run out of memory while validating larger
   // modules.
-  const made = instrument(bytes);
-  const admission = admitProgram(bytes, {
-    validate: (module) => made.kind === 'rejected' || validateModule(module),
-  });
+  const made = instrument(bytes, { limits: limitsOfRewriter(rewriter) });
+  const validate = (module: Uint8Array) => made.kind === 'rejected' || validateModule(module);
+  const admission = admitProgram(bytes, { validate }, rewriter);
   if (admission.kind === 'ok' && made.kind === 'ok') return { ...admission, rewritten: made.bytes };
   mark('X75');
   return admission.kind === 'rejected' ? admission : (made as Rejection);
+}
+
+/** The refusals of rewriter 1 that rewriter 2 may not share. */
+const widened = /^PROGRAM_(TOO_LARGE|LIMIT|UNKNOWN_EXPORT)$/;
+
+/** The judgement of rewriter 1; or that of rewriter 2, with the reason why the first refused. */
+export function judgeForAny(
+  bytes: Uint8Array,
+): ProgramAdmission & { readonly firstRefusal?: ProgramErrorDetail } {
+  const first = judgeProgram(bytes);
+  if (first.kind === 'ok' || !widened.test(first.code)) return first;
+  const second = judgeProgram(bytes, largeRewriterVersion);
+  return second.kind === 'ok' ? { ...second, firstRefusal: first } : second;
 }

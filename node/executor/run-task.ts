@@ -11,9 +11,12 @@ import {
   fold,
   type Item,
   inadmissible,
+  mapEncoded,
   mapItem,
+  mapWithNoise,
   type OpenedProgram,
   render,
+  requireRewriter,
   sample,
 } from './program.ts';
 import {
@@ -98,10 +101,11 @@ function runSubtasks(
   const untilMs = performance.now() + togetherMsMax;
   let first = 0;
   let bytes = 0;
-  for (const plan of task.plans) {
+  for (const [at, plan] of task.plans.entries()) {
     const before = first;
     const own = { count: (plan.length + 1) / 2, at: (place: number) => items.at(before + place) };
-    const result = runSubtask(task, plan, program, own, host);
+    const noise = (program.exports.encodes && task.noises?.[at]) || null;
+    const result = runSubtask(task, { plan, noise }, program, own, host);
     results.push(result);
     first += own.count;
     bytes += result.value?.length ?? 0;
@@ -112,7 +116,7 @@ function runSubtasks(
 
 function runSubtask(
   { parameters, fuel }: SubtaskTask,
-  plan: Int32Array,
+  { plan, noise }: { readonly plan: Int32Array; readonly noise: Uint8Array | null },
   program: OpenedProgram,
   items: TaskItems,
   { withItem, sha256, step, workedNs }: TaskHost,
@@ -128,7 +132,13 @@ function runSubtask(
     map: (place) => {
       const startMs = performance.now();
       const mapped = withItem(items.at(place), (item) =>
-        mapItem(program, parameters, item, fuel.item),
+        noise === null
+          ? mapItem(program, parameters, item, fuel.item)
+          : mapWithNoise(
+              program,
+              { parameters, item, seed: sha256(placed(noise, place)) },
+              fuel.item,
+            ),
       );
       slowestItemMs = Math.max(slowestItemMs, performance.now() - startMs);
       spent.itemMax = larger(spent.itemMax, mapped.ok ? mapped.fuel : fuel.item);
@@ -156,6 +166,11 @@ function runSubtask(
   return { ...result, slowestItemMs, said: said.item ?? said.combine ?? null };
 }
 
+/** What is hashed to the seed of an item: the seed of its subtask, and its place there. */
+function placed(noise: Uint8Array, place: number): Uint8Array {
+  return Uint8Array.of(...noise, place >> 24, place >> 16, place >> 8, place);
+}
+
 function call(task: CallTask, program: OpenedProgram, host: TaskHost): Folded<CallResult> {
   if (task.kind === 'fold') return fold(program, task.values, task.fuel, host.step);
   const result = callOnce(task, program, host);
@@ -173,6 +188,11 @@ function callOnce(
       return render(program, task.parameters, task.value, fuel);
     case 'count':
       return count(program, task.parameters, fuel);
+    case 'admit':
+      requireRewriter(program, task.rewriter);
+      return { ok: true, value: new Uint8Array(0), fuel: 0n };
+    case 'encoded':
+      return withItem(task.item, (item) => mapEncoded(program, { ...task, item }, fuel));
     case 'sample':
       return sample(program, task.seed, fuel);
     case 'check':

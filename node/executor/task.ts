@@ -16,6 +16,8 @@ export type SubtaskTask = {
   readonly items: readonly ItemSource[];
   /** One a subtask. */
   readonly plans: readonly Int32Array[];
+  /** Likewise: the noise seed, or null for a subtask whose items are mapped as they are. */
+  readonly noises?: readonly (Uint8Array | null)[];
   readonly fuel: { readonly item: bigint; readonly combine: bigint; readonly isRationed?: true };
 };
 
@@ -56,6 +58,13 @@ type FoldTask = {
 type SingleTask = { readonly programPath: string; readonly fuel: bigint } & (
   | { readonly kind: 'render'; readonly parameters: Uint8Array; readonly value: Uint8Array }
   | { readonly kind: 'count'; readonly parameters: Uint8Array }
+  | { readonly kind: 'admit'; readonly rewriter: number }
+  | {
+      readonly kind: 'encoded';
+      readonly parameters: Uint8Array;
+      readonly item: string | bigint;
+      readonly seed: Uint8Array;
+    }
   | { readonly kind: 'sample'; readonly seed: Uint8Array }
   | {
       readonly kind: 'check';

@@ -24,8 +24,8 @@ import {
   fuelMax,
   itemBytesMax,
   itemCountMax,
+  largeRewriterVersion,
   parameterBytesMax,
-  rewriterVersion,
   smallBlobBytesMax,
   valueBytesMax,
 } from '../../protocol/params.ts';
@@ -36,8 +36,8 @@ import type { DoneOutcome } from '../storage/lane-journal.ts';
 
 /** A seat and its workers must have the same. Increase `messages` when a codec below changes. */
 export const fleetVersions = {
-  messages: 1,
-  rewriter: rewriterVersion,
+  messages: 2,
+  rewriter: largeRewriterVersion,
   costTable: costTableVersion,
 };
 
@@ -134,7 +134,11 @@ export const taskCodec = codec(
     parameters: bytesUpTo(parameterBytesMax),
     fuel: struct({ item: bigUint(fuelCallMax), combine: bigUint(fuelCallMax) }),
     runs: list(
-      struct({ items: list(itemShape, itemCountMax, 1), plan: bytesUpTo(8 * itemCountMax) }),
+      struct({
+        items: list(itemShape, itemCountMax, 1),
+        plan: bytesUpTo(8 * itemCountMax),
+        noise: nullable(fixedBytes(digestBytes)),
+      }),
       groupCountMax,
       1,
     ),

@@ -37,7 +37,7 @@ export async function readSource(
   }
 }
 
-/** A task has the program, the items and their order: nothing of the seat's keys or salts. */
+/** A task has the program, the items, their order and noise: nothing of the seat's keys or salts. */
 export async function packTask(
   program: Uint8Array,
   runs: readonly SubtaskRun[],
@@ -73,7 +73,11 @@ export async function packTask(
         items[items.length - 1] = { ...last, count: last.count + 1 };
       else items.push({ kind: 'range', first: item.index, count: 1 });
     }
-    packed.push({ items, plan: new Uint8Array(Int32Array.from(run.plan).buffer) });
+    packed.push({
+      items,
+      plan: new Uint8Array(Int32Array.from(run.plan).buffer),
+      noise: run.noise ?? null,
+    });
   }
   return { runs, blobs, body: taskCodec.encode({ program, parameters, fuel, runs: packed }) };
 }
@@ -113,7 +117,8 @@ export async function withSubtasks<T>(
         return item;
     }
   };
-  const runs = task.runs.map(({ items, plan }) => ({
+  const runs = task.runs.map(({ items, plan, noise }) => ({
+    ...(noise && { noise }),
     ...{ programPath, parameters: task.parameters, fuel: task.fuel },
     items: items.flatMap(sourcesOf),
     plan: new Int32Array(new Uint8Array(plan).buffer),

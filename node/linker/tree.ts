@@ -1,7 +1,7 @@
 /** Parses a function body into instructions and the blocks that they are in. */
 
 import { passOver, readBlockType, readOpcode } from '../../protocol/wasm/immediates.ts';
-import { protocolLimits } from '../../protocol/wasm/limits.ts';
+import { largeLimits } from '../../protocol/wasm/limits.ts';
 import { form, forms } from '../../protocol/wasm/opcodes.ts';
 import type { ParsedModule } from '../../protocol/wasm/parse.ts';
 import { Reader } from '../../protocol/wasm/reader.ts';
@@ -36,7 +36,7 @@ export type ParsedBody = {
 };
 
 /** The limits of programs, without those that the published engine exceeds before it is changed. */
-export const generous = { ...protocolLimits, nesting: 100_000, chainDepth: 1e9 };
+export const generous = { ...largeLimits, nesting: 100_000, chainDepth: 1e9 };
 
 /** @param at - Index of the body in the module. */
 export function readBody(bytes: Uint8Array, module: ParsedModule, at: number): ParsedBody {

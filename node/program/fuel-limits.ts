@@ -42,6 +42,7 @@ export function chooseLimits(wished: Partial<FuelLimits>, measured: Measured): F
   return {
     item:
       wished.item ??
+      measured.paidItem ??
       largest(bounded(most(returned), itemRoom, itemFuelMin), largest(most(failed), unseen)),
     combine: combined,
     // Less than the maximum, because a combine that never ends uses all of it on every seat.

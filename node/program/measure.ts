@@ -1,6 +1,6 @@
 /** Measures a job: runs a few items, then combines and renders their values. */
 import { placeStates } from '../../protocol/execution/evaluate.ts';
-import { itemCountMax, slowItemMsMax } from '../../protocol/params.ts';
+import { fuelCallMax, itemCountMax, slowItemMsMax } from '../../protocol/params.ts';
 import type { FailureClass, Files, ItemSource, LocalFailureClass } from '../ports.ts';
 import { ClientError } from './error.ts';
 import { failingLines } from './failing-lines.ts';
@@ -90,6 +90,8 @@ export type Measured = {
   readonly combineMs: number;
   /** The rendering of the folded value; null if there was nothing to render. */
   readonly render: MeasuredRender | null;
+  /** Only for a program that encodes: the limit of an item, at which each is paid. */
+  readonly paidItem?: bigint;
   /** Why this machine could not finish the measurement; null if it did. */
   readonly unrun: { readonly class: LocalFailureClass; readonly reason: string } | null;
 };
@@ -133,7 +135,10 @@ export async function measureJob(
   const done = (unrun: Measured['unrun'], rest: Partial<Measured> = {}): Measured => {
     const sorted = measured.toSorted((a, b) => a.index - b.index);
     const unmeasured = { combine: null, combineMs: 0, render: null };
-    return { limits, items: sorted, ...unmeasured, unrun, ...rest };
+    const paid = sandboxed.program.exports.encodes && {
+      paidItem: wished.item ?? tightLimit(sorted),
+    };
+    return { limits, items: sorted, ...unmeasured, ...paid, unrun, ...rest };
   };
   const { sure, others } = measuredIndices(items);
   let [fuel, bytes, failed, isOver] = [0n, 0, false, false];
@@ -158,6 +163,14 @@ export async function measureJob(
   }
   await findLines(sandboxed, items, measured);
   return done(null, await measureValues(sandboxed, values, limits));
+}
+
+/** Twice the most that was used. An item whose encoding needs more is still mapped as it is. */
+function tightLimit(items: readonly MeasuredItem[]): bigint {
+  if (items.length === 0) return measureFuel;
+  const wanted = items.map((item) => (item.class === null ? 2n * item.fuel : item.fuel));
+  const most = wanted.sort(rising).at(-1)!;
+  return most < fuelCallMax ? most : fuelCallMax;
 }
 
 /** Selects the items to measure. */
@@ -215,7 +228,29 @@ async function measureItem(
   const place = failure === null ? null : await placeOf(items, source, index, sandboxed.files);
   const { mapFuel, slowestItemMs: ms, value, said = null, spent } = outcome;
   const used = { fuel: mapFuel, ms, memoryBytes: spent.memoryBytesMax, valueBytes: value?.length };
-  return { item: { index, bytes, class: failure, said, place, lines: null, ...used }, value };
+  const noisy = failure === null ? await measureEncoded(sandboxed, source, used) : {};
+  return {
+    item: { index, bytes, class: failure, said, place, lines: null, ...used, ...noisy },
+    value,
+  };
+}
+
+/** What an item takes on a seat, if the program encodes it. */
+async function measureEncoded(
+  { program, executor, programPath, parameters, signal }: SandboxedProgram,
+  item: ItemSource,
+  plain: Pick<MeasuredItem, 'fuel' | 'ms'>,
+): Promise<Partial<MeasuredItem>> {
+  if (program.exports.encodes !== true) return {};
+  const seed = crypto.getRandomValues(new Uint8Array(32));
+  const outcome = await executor.mapEncoded?.(
+    programPath,
+    { parameters, item, seed },
+    signal,
+    measureFuel,
+  );
+  if (outcome?.kind !== 'ok' || outcome.fuel < plain.fuel) return {};
+  return { fuel: outcome.fuel, ms: outcome.wallMs };
 }
 
 /** Searches the failing item with the lowest index for the lines that make it fail. */
@@ -348,13 +383,14 @@ function rising(a: bigint, b: bigint): number {
  * have bytes, else per item. Null if there are none. Exact if all items are alike.
  */
 export function expectedFuel(
-  { items: measured }: Measured,
+  { items: measured, paidItem }: Measured,
   { count, bytes }: Pick<JobItems, 'count' | 'bytes'>,
 ): bigint | null {
   const sound = measured.filter((item) => item.class === null);
   const fuel = sound.reduce((sum, item) => sum + item.fuel, 0n);
   const seen = sound.reduce((sum, item) => sum + (item.bytes ?? 0), 0);
   if (sound.length === 0) return null;
+  if (paidItem !== undefined) return paidItem * BigInt(count);
   return bytes === null || seen === 0
     ? (fuel * BigInt(count)) / BigInt(sound.length)
     : (fuel * BigInt(bytes)) / BigInt(seen);

@@ -26,6 +26,8 @@ export type SandboxedProgram = {
     readonly bytes: Uint8Array;
     readonly exports: ProgramExports;
     readonly manifest: Manifest;
+    /** Only in a program that needs rewriter 2: its error where there is only the first. */
+    readonly firstRefusal?: ((advice: string) => Error) | undefined;
   };
   /** Where the sandbox reads it. */
   readonly programPath: string;

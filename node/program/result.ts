@@ -1,5 +1,8 @@
 /** Audits the receipt of a job on the client, and renders its result. */
+
 import type { CryptoSuite } from '../../protocol/crypto/suite.ts';
+import type { Cid } from '../../protocol/merkle/cid.ts';
+import { largeRewriterVersion } from '../../protocol/params.ts';
 import {
   type Audit,
   auditReceipt,
@@ -28,14 +31,29 @@ export async function settleReceipt(
     readonly files: Files;
     readonly suite: CryptoSuite;
     readonly signal: AbortSignal;
+    /** Gets a program that the receipt only names; null if it cannot be had. */
+    readonly programOf?: (cid: Cid) => Promise<Uint8Array | null>;
   },
 ): Promise<SettledReceipt> {
-  const audit = auditReceipt(bytes, trust, { suite: parts.suite, nowMs: Date.now() });
+  const audit = await auditSupplied(bytes, trust, parts);
   let foldReason: string | null = null;
   const fold = await foldWork(audit, parts, (reason) => {
     foldReason = reason;
   });
   return { audit, fold, foldReason, conclusion: concludeAudit(audit, { fold }) };
+}
+
+/** An audit for which a program is fetched, once the receipt has proved which one it needs. */
+export async function auditSupplied(
+  bytes: Uint8Array,
+  trust: Trust | null,
+  { suite, programOf }: Pick<Parameters<typeof settleReceipt>[2], 'suite' | 'programOf'>,
+): Promise<Audit> {
+  const options = { suite, nowMs: Date.now() };
+  const audit = auditReceipt(bytes, trust, options);
+  if (!audit.findings.some(({ code }) => code === 'AUDIT_PROGRAM_NEEDED')) return audit;
+  const supplied = await programOf?.(audit.job!.program as Cid);
+  return supplied ? auditReceipt(bytes, trust, { ...options, supplied }) : audit;
 }
 
 /** Folds and renders what an audit asks for. */
@@ -64,7 +82,7 @@ async function foldAndRender(
   signal: AbortSignal,
   tell: (reason: string) => void,
 ): Promise<FoldOutcome> {
-  const { parameters, values, fuel } = work;
+  const { rewriter = largeRewriterVersion, parameters, values, fuel } = work;
   const { combine, fold } = fuel;
   const unrenderable = (
     step: 'fold' | 'render',
@@ -73,6 +91,8 @@ async function foldAndRender(
     tell(failed.reason);
     return { kind: 'unrenderable', step, class: failed.class, limit: failed.fuel };
   };
+  const admitted = await executor.admit?.(programPath, rewriter, signal);
+  if (admitted?.kind === 'local') return { kind: 'not-run', because: admitted.reason };
   const folded = await executor.fold(programPath, values, { combine, fold }, signal);
   if (folded.kind === 'local') return { kind: 'not-run', because: folded.reason };
   if (folded.kind === 'failed') return unrenderable('fold', folded);

@@ -1,4 +1,5 @@
 /** Entry of the package `anwansi/replicate/prove`: jobs over the cuts of a collection, and their results. */
+
 import { mark } from '../../protocol/assert.ts';
 import { hex, sameBytes, utf8 } from '../../protocol/brand.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
@@ -11,6 +12,7 @@ import { cidDigest } from '../../protocol/merkle/cid.ts';
 import { listBlob } from '../../protocol/merkle/list-blob.ts';
 import { type Assurance, assuranceSentence } from '../../protocol/receipt/assurance.ts';
 import { auditReceipt, concludeAudit } from '../../protocol/receipt/audit.ts';
+import { programAmong } from '../../protocol/receipt/named-program.ts';
 import { isSameExample } from '../../protocol/receipt/question.ts';
 import { receiptBytesMax } from '../../protocol/receipt/receipt.ts';
 import { parseTrust, type Trust } from '../../protocol/receipt/trust.ts';
@@ -169,12 +171,18 @@ async function audited(
   mark('P21');
   const { trust, executor = threadExecutor(), signal = new AbortController().signal } = options;
   // Before the signatures, which take longer.
-  const carried = auditReceipt(receipt, null).receipt?.program ?? new Uint8Array();
+  const read = auditReceipt(receipt, null).receipt;
+  if (read === null) return null;
+  const carried = programAmong(read.job.job, options.programs) ?? read.program;
   const program = options.programs.find(
     (one) => sameBytes(one, carried) || isSameExample(one, carried),
   );
   if (program === undefined) return null;
-  const audit = auditReceipt(receipt, trust, { suite: portableSuite, nowMs: Date.now() });
+  const audit = auditReceipt(receipt, trust, {
+    suite: portableSuite,
+    nowMs: Date.now(),
+    supplied: carried,
+  });
   const { job, work, assurance } = audit;
   if (work === null || assurance === null || job?.input.kind !== 'list') return null;
   try {

@@ -18,7 +18,7 @@ import {
   readListStretches,
 } from '../../protocol/merkle/blob.ts';
 import { cidDigest, listCid } from '../../protocol/merkle/cid.ts';
-import { inlineValueBytesMax, programBytesMax } from '../../protocol/params.ts';
+import { inlineValueBytesMax } from '../../protocol/params.ts';
 import type { Duty } from '../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../protocol/replica/input.ts';
 import { type Resumable, stretchHashCount } from '../../protocol/steps.ts';
@@ -28,6 +28,7 @@ import type { KeptOutputs } from '../storage/kept-outputs.ts';
 import type { DoneOutcome, LaneJournal } from '../storage/lane-journal.ts';
 import { laneFold } from './lane-fold.ts';
 import { laneOutputs } from './lane-outputs.ts';
+import { bringProgram } from './lane-program.ts';
 import { runLedgerTask } from './ledger-task.ts';
 import { mindsOrder, sampleValues } from './order-check.ts';
 import { runSubtasks } from './subtask-runner.ts';
@@ -91,7 +92,7 @@ async function execute(
   signal: AbortSignal,
 ): Promise<LaneOutcome> {
   const { job } = duty.signed;
-  const programPath = await supply.bring(job.program, programBytesMax);
+  const programPath = await bringProgram(job, { ...parts, ...supply }, signal, hex(duty.job));
   if (duty.task !== undefined)
     return runLedgerTask(duty, { ...parts, ...supply, programPath, signal });
   const cids = await itemCids(duty, parts, supply, signal);
@@ -112,16 +113,19 @@ async function execute(
     cids === null
       ? { sources: (at) => calmly(generatedSources(rangeOf(at)), signal), executor: parts.executor }
       : supplyItems(duty, parts, supply, { cids, subtasks: subtasks.length, rangeOf }, signal);
+  const { beacon, wave, seat } = duty;
+  const seedOf = (at: number) =>
+    noiseSeed({ beacon, job: duty.job, subtask: subtasks[at]!, wave, seat });
   const planOf = (at: number) => {
     const { first, end } = rangeOf(at);
-    const { beacon, wave, seat } = duty;
-    const seed = noiseSeed({ beacon, job: duty.job, subtask: subtasks[at]!, wave, seat });
-    return calmly(foldPlanStretches(seed, end - first), signal);
+    return calmly(foldPlanStretches(seedOf(at), end - first), signal);
   };
   const prepare = async (at: number): Promise<SubtaskRun> => {
     const found = await sources(at);
     const plan = await planOf(at);
-    return { programPath, parameters: job.parameters, items: found, plan, fuel, turn };
+    // Only a program for rewriter 2 can encode.
+    const noise = job.programBytes === undefined ? {} : { noise: seedOf(at) };
+    return { programPath, parameters: job.parameters, items: found, plan, ...noise, fuel, turn };
   };
   const take = async (at: number, plan: SubtaskRun['plan'], outcome: DoneOutcome) => {
     const subtask = subtasks[at]!;

@@ -12,11 +12,12 @@ import { encodedTurns, type SharedTurn } from '../../protocol/machine/shared-lan
 import type { TurnInput } from '../../protocol/machine/turn.ts';
 import { textBytesMax } from '../../protocol/machine/value.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
-import { programBytesMax, valueBytesMax } from '../../protocol/params.ts';
+import { rewriterVersion, valueBytesMax } from '../../protocol/params.ts';
 import type { Duty } from '../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../protocol/replica/input.ts';
 import type { MachineSandbox } from '../program/machine.ts';
 import type { Blobs } from '../storage/blobs.ts';
+import { bringProgram } from './lane-program.ts';
 
 type TaskParts = MachineSandbox & {
   readonly blobs: Pick<Blobs, 'read'>;
@@ -38,7 +39,10 @@ export async function runLedgerTask(
   const paths = new Map([[hex(task.job.program), parts.programPath]]);
   for (const { program } of task.turns)
     if (!paths.has(hex(program)))
-      paths.set(hex(program), await parts.bring(program, programBytesMax));
+      paths.set(
+        hex(program),
+        await bringProgram({ program, rewriter: rewriterVersion }, parts, parts.signal, hex(job)),
+      );
   const turns = laneInput(store, task, state!.price).map((input, at) => ({
     input,
     programPath: paths.get(hex(task.turns[at]!.program))!,

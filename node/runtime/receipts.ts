@@ -22,6 +22,7 @@ import { ReceiptError } from '../../protocol/receipt/error.ts';
 import { neededHeights } from '../../protocol/receipt/heights.ts';
 import type { History } from '../../protocol/receipt/inclusion.ts';
 import { issueReceipt, type LanePiece } from '../../protocol/receipt/issue.ts';
+import { omitsProgram } from '../../protocol/receipt/named-program.ts';
 import { receiptCodec } from '../../protocol/receipt/receipt.ts';
 import { issueStateProof, stateProofCodec } from '../../protocol/receipt/state-proof.ts';
 import type { SealedBlock } from '../../protocol/replica/wire.ts';
@@ -143,6 +144,7 @@ async function programOf(
   signed: SignedJob,
   { blobs, fetch }: ReceiptParts,
 ): Promise<Uint8Array | null> {
+  if (omitsProgram(signed.job)) return null;
   await fetch(signed.job.program, programBytesMax);
   return blobs.read(signed.job.program);
 }

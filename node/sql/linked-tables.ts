@@ -6,7 +6,7 @@
  */
 import { joinBytes, sameBytes, utf8 } from '../../protocol/brand.ts';
 import { programBytesMax } from '../../protocol/params.ts';
-import { memoryPagesMax } from '../../protocol/wasm/admit.ts';
+import { memoryPagesMax } from '../../protocol/wasm/limits.ts';
 import { Reader } from '../../protocol/wasm/reader.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';
 import { SqlError } from './error.ts';

@@ -1,8 +1,8 @@
 /** Links commands with the shim of this installation, into programs that are admitted. */
 import { readFile, stat } from 'node:fs/promises';
-import { programBytesMax } from '../../protocol/params.ts';
+import { largeProgramBytesMax } from '../../protocol/params.ts';
 import { ProgramError, type ProgramErrorDetail } from '../../protocol/wasm/error.ts';
-import { judgeProgram } from '../executor/program.ts';
+import { admittedParts } from '../program/admitted.ts';
 import { ClientError } from '../program/error.ts';
 import type { Program } from '../program/program.ts';
 import { systemReason } from '../system-error.ts';
@@ -31,7 +31,9 @@ export async function readCommand(path: string, name: string): Promise<Uint8Arra
 }
 
 function refused({ code, reason }: ProgramErrorDetail): CommandError {
-  return code === 'PROGRAM_LIMIT' ? tooLarge(reason) : notWasi(reason);
+  return code === 'PROGRAM_LIMIT' || code === 'PROGRAM_TOO_LARGE'
+    ? tooLarge(reason)
+    : notWasi(reason);
 }
 
 /** @throws CommandError */
@@ -47,13 +49,10 @@ export async function commandProgram(
   } catch (error) {
     throw error instanceof ProgramError ? refused(error.detail) : error;
   }
-  if (bytes.length > programBytesMax)
+  if (bytes.length > largeProgramBytesMax)
     throw tooLarge(
       `linked${files.length > 0 ? ' with its files' : ''}, it has ${bytes.length} bytes; ` +
-        `a program may have ${programBytesMax}`,
+        `a program may have ${largeProgramBytesMax}`,
     );
-  const judgement = judgeProgram(bytes);
-  if (judgement.kind === 'rejected') throw refused(judgement);
-  const { exports, manifest } = judgement;
-  return { name: setting.name, bundled: false, bytes, exports, manifest };
+  return { name: setting.name, bundled: false, ...admittedParts(bytes, refused) };
 }

@@ -10,6 +10,7 @@ import { type Output, openOutput } from '../../node/cli/frame/output.ts';
 import { tellReceipt, tellStateProof } from '../../node/cli/print/audit.ts';
 import {
   type ProgramCopy,
+  readProgram,
   readProof,
   readTrust,
   refuseJobOptions,
@@ -26,9 +27,9 @@ import { readCommand } from '../../node/wasi/command.ts';
 import { linkedAgain } from '../../node/wasi/link.ts';
 import { programOrigin } from '../../node/wasi/origin.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
-import { programBytesMax } from '../../protocol/params.ts';
+import { largeProgramBytesMax } from '../../protocol/params.ts';
 import { concludeAudit } from '../../protocol/receipt/audit.ts';
-import { auditJobs, claimedJob } from '../../protocol/receipt/bundle.ts';
+import { auditJobs } from '../../protocol/receipt/bundle.ts';
 import { proofKindOf } from '../../protocol/receipt/kind.ts';
 import { auditStateProof } from '../../protocol/receipt/state-audit.ts';
 
@@ -46,6 +47,7 @@ It cannot execute subtasks again; \`anwansi verify --reexecute\` can.
   --trust FILE|dev  Trust file with the network and your policy; dev for a development network.
   --input PATH      Your copy of the input: files, folders or patterns, after the receipt.
   --program FILE    Your copy of the built program, or its folder; the job must have run it.
+                    Needed for a program above 4 MiB, which a receipt only names.
   --out FILE        Output file for the verified result; a folder if it consists of files.
   --source FILE     Output file for the source inside a JavaScript program.
   -v, --verbose     Print every check.
@@ -105,13 +107,17 @@ async function verify(args: readonly string[], output: Output): Promise<number> 
     refuseJobOptions(file, { input: path, program: values.program, source });
     return tellStateProof(auditStateProof(bytes, trust, clock), output);
   }
-  const ran = claimedJob(bytes)?.program ?? new Uint8Array();
+  const name = values.program;
+  const given = name === undefined ? null : { name, path: name };
+  const copyOf = async (ran: Uint8Array): Promise<ProgramCopy> => {
+    const copy = await readModule(name!, ran);
+    return { ...copy, bytes: keptLike(ran, copy.bytes, Buffer.from(keeperText, 'base64')) };
+  };
+  const { ran, supplied, copy: program } = await readProgram({ file, bytes }, given, copyOf);
   const files = path === null ? null : await findFiles(paths, { mayBeEmpty: takesFiles(ran) });
-  const copy = values.program === undefined ? null : await readModule(values.program, ran);
-  const keeper = Buffer.from(keeperText, 'base64');
-  const program = copy && { ...copy, bytes: keptLike(ran, copy.bytes, keeper) };
-  const input = files === null ? undefined : await readInputCopy(bytes, files);
-  const audit = auditJobs(bytes, trust, { ...clock, input, program: program?.bytes });
+  const input =
+    files === null ? undefined : await readInputCopy(bytes, files, undefined, undefined, supplied);
+  const audit = auditJobs(bytes, trust, { ...clock, input, program: program?.bytes, supplied });
   const fold = await foldAndRender(audit.work, { workerSource, startWorker: startThread });
   const audited = { audit, conclusion: concludeAudit(audit, { fold }) };
   const write = async (target: string, content: Uint8Array): Promise<void> => {
@@ -135,7 +141,7 @@ async function readModule(path: string, ran: Uint8Array): Promise<ProgramCopy> {
     const shim = Buffer.from(shimText, 'base64');
     return { name, bytes: linkedAgain(await readCommand(name, name), ran, shim) };
   }
-  if (!found.isFile() || found.size > programBytesMax)
+  if (!found.isFile() || found.size > largeProgramBytesMax)
     throw usageError(`${name} is no program`, hint);
   return { name, bytes: await readFile(name) };
 }

@@ -16,6 +16,7 @@ import { memoryFile } from '../../node/program/input.ts';
 import { savedText } from '../../node/saved-text.ts';
 import { linkedAgain } from '../../node/wasi/link.ts';
 import { moduleBytesMax } from '../../node/wasi/module.ts';
+import { programOrigin } from '../../node/wasi/origin.ts';
 import keeper from '../../programs/outputs/keeper-1.wasm';
 import shim from '../../programs/wasi/shim-1.wasm';
 import { hex, sameBytes, utf8 } from '../../protocol/brand.ts';
@@ -42,7 +43,8 @@ const proofBytesMax = 512 * 1024 * 1024;
 
 let proof: { readonly name: string; readonly bytes: Uint8Array } | null = null;
 let trust: { readonly name: string; readonly trust: Trust } | null = null;
-type Copies = { input?: File[]; program?: File };
+/** `supplied` is the program itself, for a receipt that only names it. */
+type Copies = { input?: File[]; program?: File; supplied?: File };
 let copies: Copies = {};
 /** They move into each report. */
 const buttons = byId('copies');
@@ -65,6 +67,7 @@ async function take(files: readonly File[], as?: keyof Copies): Promise<void> {
     if (fault !== null) notices.push(`${visible(file.name)} ${fault}.`);
   }
   // Copies belong to the receipt that they came with, or after.
+  await findSupplied(files, given);
   copies = proof === before ? { ...copies, ...given } : given;
   if (proof === null || proofKindOf(proof.bytes) === 'state-proof') {
     for (const { name } of Object.values(given).flat())
@@ -78,6 +81,19 @@ async function take(files: readonly File[], as?: keyof Copies): Promise<void> {
   if (isUseless) return;
   showTrust();
   await audit();
+}
+
+/** A command comes as two modules: the linked one that ran, and the original to compare. */
+async function findSupplied(files: readonly File[], given: Copies): Promise<void> {
+  if (given.program === undefined || !(proof && claimedJob(proof.bytes)?.lacking)) return;
+  for (const file of files.filter(
+    (one) => !given.input?.includes(one) && one.name !== proof!.name,
+  )) {
+    if (file.size > moduleBytesMax) continue;
+    const bytes = new Uint8Array(await file.arrayBuffer().catch(() => new ArrayBuffer(0)));
+    if (claimedJob(proof.bytes, [bytes])!.lacking === null) given.supplied = file;
+    else if (sameBytes(bytes.subarray(0, moduleMagic.length), moduleMagic)) given.program = file;
+  }
 }
 
 /** Why a file is of no use here; null if it was taken. What is nothing else is an input. */
@@ -147,7 +163,7 @@ async function audit(): Promise<void> {
   byId('report').replaceChildren(...report.sections);
   const question = byId('report').querySelector('.question');
   question?.append(buttons);
-  buttons.hidden = question === null;
+  buttons.hidden = question === null && !claimedJob(bytes)?.lacking;
   // If only the trust is missing, it is what to look at next.
   if (report.needsTrust) report.sections[0]!.after(byId('trust'));
   report.sections[0]!.focus();
@@ -159,22 +175,34 @@ async function reportOf(name: string, bytes: Uint8Array, given: Copies): Promise
   const clock = { nowMs: Date.now() };
   if (proofKindOf(bytes) === 'state-proof')
     return stateReport(auditStateProof(bytes, believed, clock));
+  const supplied = given.supplied && new Uint8Array(await given.supplied.arrayBuffer());
   const input =
     given.input &&
     (await readInputCopy(
       bytes,
       given.input.map((file) => memoryFile(file.name, file)),
+      undefined,
+      undefined,
+      supplied,
     ));
-  const module = given.program && new Uint8Array(await given.program.arrayBuffer());
-  const ran = module && claimedJob(bytes)?.program;
-  const program = module && ran ? keptLike(ran, linkedAgain(module, ran, shim), keeper) : module;
-  const found = auditJobs(bytes, believed, { ...clock, input, program });
+  const program = await comparedProgram(bytes, given, supplied);
+  const found = auditJobs(bytes, believed, { ...clock, input, program, supplied });
   const fold = await foldAndRender(found.work, { workerSource });
   return receiptReport(found, concludeAudit(found, { fold }), name, {
     input: given.input?.map((file) => file.name).join(', ') ?? null,
     program: given.program?.name ?? null,
     howToGive: { input: 'drop yours on this page', program: 'drop yours on this page to compare' },
   });
+}
+
+async function comparedProgram(bytes: Uint8Array, given: Copies, supplied: Uint8Array | undefined) {
+  if (given.program === undefined) return undefined;
+  // A linked command does not prove which module it was made of.
+  if (given.program === given.supplied)
+    return programOrigin(supplied!) === null ? supplied : undefined;
+  const module = new Uint8Array(await given.program.arrayBuffer());
+  const ran = claimedJob(bytes, [supplied])?.program;
+  return ran ? keptLike(ran, linkedAgain(module, ran, shim), keeper) : module;
 }
 
 function showTrust(): void {

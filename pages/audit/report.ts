@@ -42,6 +42,7 @@ const verdictWords = {
 const remedies: Readonly<Record<string, string>> = {
   AUDIT_NO_TRUST: 'Choose the trust file of its network.',
   AUDIT_OTHER_NETWORK: 'Choose the trust file of its network, if you trust that network.',
+  AUDIT_PROGRAM_NEEDED: 'Drop it on this page. It was saved beside the receipt, as RECEIPT.wasm.',
   AUDIT_FOLD_NOT_RUN: 'Try another browser, or the command line.',
 };
 /** What the verdict means, whichever check failed. */

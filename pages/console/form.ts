@@ -4,7 +4,7 @@ import type { RunEvent } from '../../node/client/run.ts';
 import { plainText } from '../../node/text.ts';
 import { unhex } from '../../protocol/brand.ts';
 import { seedBytes } from '../../protocol/crypto/signature.ts';
-import { programBytesMax } from '../../protocol/params.ts';
+import { largeProgramBytesMax } from '../../protocol/params.ts';
 import { arrange, byId, count, element, visible } from '../elements.ts';
 import type { JobPanel } from './job.ts';
 import type { WatchedNetwork } from './network.ts';
@@ -67,7 +67,7 @@ export function openForm(network: WatchedNetwork, panel: JobPanel): RunForm {
     const module = own.files?.[0];
     if (module === undefined) throw new Error('Choose your program first.');
     // One byte too many is enough to have it refused for its size.
-    const built = new Uint8Array(await module.slice(0, programBytesMax + 1).arrayBuffer());
+    const built = new Uint8Array(await module.slice(0, largeProgramBytesMax + 1).arrayBuffer());
     return [{ program: built, input: chosen, params: values[0]!.trim() }, titled(module.name)];
   };
 

@@ -16,7 +16,7 @@ export type ReceiptPanel = {
 /** @param reported - Called when there is a report, which also has the facts about the job */
 export function openReceipt(
   id: string,
-  { node }: WatchedNetwork,
+  { node, access }: WatchedNetwork,
   signal: AbortSignal,
   reported: () => void,
 ): ReceiptPanel {
@@ -36,7 +36,7 @@ export function openReceipt(
 
   const audit = async (receipt: Uint8Array): Promise<void> => {
     const trust = await node.trust();
-    const task = { kind: 'audit', receipt, trust } as const;
+    const task = { kind: 'audit', access, receipt, trust } as const;
     const { audit: found, conclusion } = await perform(task, 'audited', { signal });
     const name = job === null ? 'job' : jobTitle(job).replaceAll(/[^\p{L}\p{N}.-]+/gu, '-');
     save.download = `${name}.receipt`;

@@ -1,5 +1,6 @@
 /** The web worker of the console: runs jobs, audits receipts, and folds provisional results. */
 
+import { fetchProgram } from '../../node/client/named-program.ts';
 import { type RunEvent, runJob } from '../../node/client/run.ts';
 import { runSql, type SqlRequest } from '../../node/client/sql.ts';
 import { threadExecutor } from '../../node/executor/thread.ts';
@@ -32,7 +33,12 @@ export type PageTask =
       /** The key of the account that pays; null for a public one of development networks. */
       readonly seed: Uint8Array | null;
     }
-  | { readonly kind: 'audit'; readonly receipt: Uint8Array; readonly trust: string }
+  | {
+      readonly kind: 'audit';
+      readonly access: NodeAccess;
+      readonly receipt: Uint8Array;
+      readonly trust: string;
+    }
   | {
       readonly kind: 'guess';
       readonly access: NodeAccess;
@@ -81,6 +87,7 @@ async function perform(task: PageTask, tell: (answer: TaskAnswer) => void): Prom
       const { audit, conclusion } = await settleReceipt(task.receipt, parseTrust(task.trust), {
         ...sandbox(),
         suite: portableSuite,
+        programOf: (cid) => fetchProgram(clientOf(task.access), cid, new AbortController().signal),
       });
       return { kind: 'audited', audit, conclusion };
     }

@@ -1,6 +1,12 @@
 /** The fuel that a call costs before it runs, and the wall-clock time allowed for an amount of fuel. */
 import { assert, mark } from '../assert.ts';
-import { fuelCallMax, guardBaseMs, guardPicosecondsPerFuel } from '../params.ts';
+import {
+  fuelCallMax,
+  guardBaseMs,
+  guardPicosecondsPerFuel,
+  programByteFuel,
+  programBytesMax,
+} from '../params.ts';
 
 /** The basic fuel cost of a new instance. */
 export const instanceFuel = 16_384n;
@@ -28,6 +34,11 @@ export function fuelAtStart(limit: bigint, argumentBytes: number, setupFuel: num
   if (left >= 0n) return left;
   mark('X68');
   return null;
+}
+
+/** A large program takes seconds to rewrite and compile, so a guard adds the fuel that its bytes pay. */
+export function openingFuel(programBytes: number): bigint {
+  return programBytes > programBytesMax ? BigInt(programBytes) * programByteFuel : 0n;
 }
 
 /**

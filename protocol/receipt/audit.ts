@@ -33,7 +33,8 @@ import type { Job } from '../job/job.ts';
 import { foldFuelOf } from '../job/paid-fuel.ts';
 import { laneSubtasks } from '../job/split.ts';
 import type { JobPlan, JobRecord } from '../ledger/jobs/record.ts';
-import { blobCid } from '../merkle/blob.ts';
+import { blobCid, formatCid } from '../merkle/blob.ts';
+import type { Cid } from '../merkle/cid.ts';
 import { type Assurance, assuranceOf, checkPolicy } from './assurance.ts';
 import { checkDraw, checkJob } from './draw.ts';
 import { ReceiptError } from './error.ts';
@@ -61,6 +62,7 @@ import {
   verdictOf,
 } from './finding.ts';
 import { type AuditedLane, checkLane, type LaneReport, laneReport, permutations } from './lane.ts';
+import { omitsProgram, programAmong } from './named-program.ts';
 import { type InputCopy, type Question, questionOf } from './question.ts';
 import { parseReceipt, type Receipt } from './receipt.ts';
 import {
@@ -82,12 +84,17 @@ export type AuditOptions = {
   readonly reexecute?: ReexecutionWish;
   /** The reader's copies of the input and the program. The job must have been run on these. */
   readonly input?: InputCopy | undefined;
+  /** It also supplies a program above 4 MiB, which a receipt only names. */
   readonly program?: Uint8Array | undefined;
+  /** Supplies such a program, without saying that it is the one that the reader expects. */
+  readonly supplied?: Uint8Array | undefined;
 };
 
 /** The remaining work for a sandbox: fold the values from left to right, then render. */
 export type FoldWork = {
   readonly program: Uint8Array;
+  /** The rewriter that has to admit it; any, if this is absent. */
+  readonly rewriter?: number;
   readonly parameters: Uint8Array;
   /** Values of the lanes, in lane order. */
   readonly values: readonly Uint8Array[];
@@ -106,7 +113,7 @@ export type Audit = {
   readonly findings: readonly Finding[];
   /** The conclusion if nothing is executed. */
   readonly verdict: AuditVerdict;
-  /** The content of the file, whether proved or not; see the findings. */
+  /** The content of the file, whether proved or not; see the findings. With a program that was supplied. */
   readonly receipt: Receipt | null;
   readonly jobId: Digest | null;
   readonly job: Job | null;
@@ -241,16 +248,18 @@ function gatherEvidence(
   const plan = job && tell('draw', checkDraw(receipt, network, proved, headerAt));
   if (plan === null) return { ...nothing, proved, job };
   const lanes = checkLanes({ receipt, network, proved, headerAt, job: job!, plan }, tell);
-  const program = tell('program', checkProgram(receipt, job!));
+  const program = tell('program', checkProgram(receipt, job!, copies));
   const sound = lanes !== null && program !== null;
   const { timeMs } = headerAt(proved.ended);
-  const question = program && questionOf(job!, receipt.program, timeMs, copies, tell);
+  const question = program && questionOf(job!, program, timeMs, copies, tell);
+  const whole = program === null ? receipt : { ...receipt, program };
   return {
     ...nothing,
+    receipt: whole,
     proved,
     job,
     question,
-    lanes: sound ? { receipt, network, proved, headerAt, job: job!, plan, lanes } : null,
+    lanes: sound ? { receipt: whole, network, proved, headerAt, job: job!, plan, lanes } : null,
   };
 }
 
@@ -289,13 +298,30 @@ function checkLanes(
 }
 
 /** @see spec/protocol/receipt.md V49, V50 */
-function checkProgram({ program }: Receipt, job: Job): CheckOutcome<true> {
-  if (!sameBytes(blobCid(program), job.program)) {
+function checkProgram(
+  { program }: Receipt,
+  job: Job,
+  copies: AuditOptions,
+): CheckOutcome<Uint8Array> {
+  if (omitsProgram(job) && program.length === 0) return checkSupplied(job, copies);
+  if (omitsProgram(job) || !sameBytes(blobCid(program), job.program)) {
     mark('V49');
     return fails('AUDIT_PROGRAM', "the program is not the job's");
   }
   mark('V50');
-  return holds(`${program.length} bytes, the ones that the job names`, true);
+  return holds(`${program.length} bytes, the ones that the job names`, program);
+}
+
+/** @see spec/protocol/four.md F52 */
+function checkSupplied(job: Job, { program, supplied }: AuditOptions): CheckOutcome<Uint8Array> {
+  mark('F52');
+  const found = programAmong(job, [supplied, program]);
+  if (found !== undefined)
+    return holds(`${found.length} bytes were supplied, the ones that the job names`, found);
+  const named = `${formatCid(job.program as Cid)}, of ${job.programBytes} bytes`;
+  const lack =
+    (program ?? supplied) === undefined ? 'supply it' : 'the one that was given is another';
+  return untold('AUDIT_PROGRAM_NEEDED', `the receipt only names its program, ${named}: ${lack}`);
 }
 
 function concludeLanes(
@@ -310,8 +336,9 @@ function concludeLanes(
   const failure = failureOf(job, lanes);
   const values = lanes.flatMap(({ value }) => (value === null ? [] : [value]));
   const fuel = { ...foldFuelOf(job), render: job.fuelRender };
-  const { parameters } = job;
-  const work = failure === null ? { program: receipt.program, parameters, values, fuel } : null;
+  const { parameters, rewriter } = job;
+  const work =
+    failure === null ? { program: receipt.program, rewriter, parameters, values, fuel } : null;
   const reexecution = reexecute === undefined ? null : reexecutionPlan(job, lanes, reexecute);
   return { assurance, lanes: lanes.map(laneReport), work, failure, reexecution };
 }

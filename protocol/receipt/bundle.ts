@@ -1,8 +1,10 @@
 /** A bundle: the receipts of several jobs that ran one program, each on a segment of the items. */
+
 import { mark } from '../assert.ts';
 import { compareBytes, hex, joinBytes, sameBytes } from '../brand.ts';
 import { type Codec, codec, tryDecode } from '../codec/codec.ts';
 import { bytesUpTo, list, type ShapeOf, struct, text, uint } from '../codec/schema.ts';
+import type { Cid } from '../merkle/cid.ts';
 import { listRoot } from '../merkle/list.ts';
 import { cidBytes, fuelCallMax, fuelFoldMax, itemCountMax, programBytesMax } from '../params.ts';
 import { add, one as certain, type Ratio, smaller } from '../ratio.ts';
@@ -19,6 +21,7 @@ import {
   verdictOf,
 } from './finding.ts';
 import { frontVersion } from './magic.ts';
+import { omitsProgram, programAmong } from './named-program.ts';
 import { type InputCopy, isInputOf, type Question } from './question.ts';
 import { receiptBytesMax, receiptCodec } from './receipt.ts';
 import type { Trust } from './trust.ts';
@@ -98,14 +101,25 @@ export function readBundle(
   return holds(`a bundle of ${segments.length} receipts`, { program, segments });
 }
 
-/** What a receipt or a bundle says that it ran, unproved; null for other bytes. */
-export function claimedJob(bytes: Uint8Array) {
+/**
+ * What a receipt or a bundle says that it ran, unproved; null for other bytes.
+ * @param files - Among them may be a program that it only names. If not, `lacking` is its content id.
+ */
+export function claimedJob(bytes: Uint8Array, files: readonly (Uint8Array | undefined)[] = []) {
   const segments = isBundle(bytes) ? readBundle(bytes).value?.segments : undefined;
   const receipt = tryDecode(receiptCodec, segments?.[0]?.receipt ?? bytes);
   if (receipt === null) return null;
-  const { parameters, input } = receipt.job.job;
+  const { job } = receipt.job;
+  const { parameters, input } = job;
+  const program = omitsProgram(job) ? programAmong(job, files) : receipt.program;
+  const lacking = program === undefined ? (job.program as Cid) : null;
   const items = segments?.reduce((sum, { cids }) => sum + cids.length, 0) ?? input.items;
-  return { program: receipt.program, parameters, input: { kind: input.kind, items } };
+  return {
+    program: program ?? receipt.program,
+    lacking,
+    parameters,
+    input: { kind: input.kind, items },
+  };
 }
 
 /** The audit of a receipt or of a bundle, whichever the bytes are. */
@@ -159,6 +173,7 @@ export function auditBundle(
     const audit = auditSegment(segment, trust, {
       ...options,
       program: at === 0 ? program : undefined,
+      supplied: audits[0]?.receipt?.program ?? options.supplied,
     });
     for (const one of audit.findings)
       findings.push({ ...one, because: `segment ${at + 1}: ${one.because}` });

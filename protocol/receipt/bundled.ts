@@ -2,6 +2,7 @@
 export const bundledPrograms: ReadonlyMap<string, string> = new Map([
   ['bafkreiepyrorycqvpuhwzfxakwvjg56ajmo53kcpcofb7qst4ubtrizasi', 'matmul 1.0.0'],
   ['bafkreicwfpcdwvcb7euud7rrsues4fojrhpsy3wtrcom3mv3roewxkhj5q', 'matmul 2.0.0'],
+  ['bafkreihglcgs4cq5ac66jafuegpssoz4cwg2lrzkt6xxvdx3zzvrsyjxma', 'matmul-masked 1.0.0'],
   ['bafkreidrgohdizjeniog6rvshprxgurthecdcdnzwsnwy4dajikx2aismq', 'mean 1.0.1'],
   ['bafkreihy5portbrk7334vgecdvz3riou6e6lhagkng4zaznhk7mrjw2n6e', 'mean 2.0.0'],
   ['bafkreifqtvo6ghhyvw3jfdrtdfpj23siileiada3tgjuiyggpg25woqgf4', 'mean 3.0.0'],

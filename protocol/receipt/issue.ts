@@ -22,6 +22,7 @@ import { ReceiptError } from './error.ts';
 import type { Handover } from './handover.ts';
 import { neededHeights } from './heights.ts';
 import { type History, historyProofs, itemPath, type PathStep } from './inclusion.ts';
+import { omitsProgram } from './named-program.ts';
 import {
   type LoggedStatement,
   type ProvedHeader,
@@ -79,7 +80,7 @@ export type LanePiece = {
  * @see spec/protocol/receipt.md V10, V11
  */
 export function issueReceipt(pieces: ReceiptPieces): Receipt {
-  const { genesis, final, certificate, map, program, handovers = [] } = pieces;
+  const { genesis, final, certificate, map, handovers = [] } = pieces;
   assert(sameBytes(mapRoot(map), final.stateRoot), 'the state is that of the final header');
   assert(
     certificate.kind === 'final' && sameBytes(certificate.block, headerHash(final)),
@@ -96,7 +97,10 @@ export function issueReceipt(pieces: ReceiptPieces): Receipt {
     pieces,
     neededHeights({ ...job, anchorHeight: signed.job.anchorHeight }),
   );
-  if (!sameBytes(blobCid(program), signed.job.program)) missing('the program of the job');
+  const isOmitted = omitsProgram(signed.job);
+  const program = isOmitted ? new Uint8Array(0) : pieces.program;
+  if (!isOmitted && !sameBytes(blobCid(program), signed.job.program))
+    missing('the program of the job');
   mark('V11');
   return {
     magic: receiptMagic,

@@ -80,6 +80,7 @@ const bodyShape = extended(
     record: bytesUpTo(recordCodec.bytesMax),
     recordProof: mapProofShape,
     lanes: list(laneShape, seatCountMax, 1),
+    /** Empty if it is too large (`named-program.ts`). */
     program: bytesUpTo(programBytesMax),
   },
   {

@@ -155,7 +155,7 @@ function fuelFits(
   return rest >= 0n && (run.length < lane.subtasks || rest <= (lane.foldFuel ?? 0n));
 }
 
-function sameResult(a: SubtaskResult, b: SubtaskResult): boolean {
+export function sameResult(a: SubtaskResult, b: SubtaskResult): boolean {
   if (a.ok || b.ok) return a.ok && b.ok && sameBytes(a.valueHash, b.valueHash);
   return a.class === b.class && a.item === b.item;
 }

@@ -29,6 +29,12 @@ export const optionalExports: ReadonlyMap<string, FunctionType> = new Map([
   ['anw_sample', 'i>I'],
 ]);
 
+/** Optional exports from rewriter 2 on: noise on the input. */
+export const noiseExports: ReadonlyMap<string, FunctionType> = new Map([
+  ['anw_encode', 'iiiii>I'],
+  ['anw_decode', 'iiiii>I'],
+]);
+
 /** Which optional exports a program has. */
 export type ProgramExports = {
   /** `anw_count` and `anw_item`: the program generates its items and takes no input. */
@@ -36,6 +42,8 @@ export type ProgramExports = {
   readonly render: boolean;
   readonly check: boolean;
   readonly sample: boolean;
+  /** `anw_encode` and `anw_decode`; absent in a program without them. */
+  readonly encodes?: true;
 };
 
 /** Exports that the rewriter adds: i64 fuel left, i32 depth left, the former start function. */

@@ -1,12 +1,13 @@
 /** Admission of programs: decides from the bytes alone whether seats may run them. */
 import { mark } from '../assert.ts';
 import { compareBytes } from '../brand.ts';
-import { programBytesMax } from '../params.ts';
+import { largeRewriterVersion, rewriterVersion } from '../params.ts';
 import {
   abiMarker,
   abiPrefix,
   type FunctionType,
   memoryExport,
+  noiseExports,
   optionalExports,
   type ProgramExports,
   requiredExports,
@@ -14,11 +15,9 @@ import {
 } from './abi.ts';
 import { ProgramError, type ProgramRejectionCode } from './error.ts';
 import { shownName } from './imports.ts';
+import { limitsOfRewriter, memoryPagesMax } from './limits.ts';
 import { type Manifest, manifestOf } from './manifest.ts';
 import { type ModuleExport, type ModuleOutline, moduleMagic, readModule } from './outline.ts';
-
-/** Pages of 64 KiB that a program's memory may declare: 256 MiB. */
-export const memoryPagesMax = 4_096;
 
 /** A function of the host that admission needs: the engine's validation of a module. */
 export type ProgramValidation = { readonly validate: (bytes: Uint8Array) => boolean };
@@ -48,9 +47,13 @@ export type Admission =
  * are the same on every host. The rewriter checks the instructions.
  * @see spec/protocol/execution.md X1 to X14
  */
-export function admitProgram(bytes: Uint8Array, validation: ProgramValidation): Admission {
+export function admitProgram(
+  bytes: Uint8Array,
+  validation: ProgramValidation,
+  rewriter = rewriterVersion,
+): Admission {
   try {
-    return { kind: 'ok', ...examine(bytes, validation) };
+    return { kind: 'ok', ...examine(bytes, validation, rewriter) };
   } catch (error) {
     if (error instanceof ProgramError) return { kind: 'rejected', ...error.detail };
     throw error;
@@ -62,31 +65,32 @@ export function admitProgram(bytes: Uint8Array, validation: ProgramValidation): 
  * @throws {@link ProgramError} `PROGRAM_TOO_LARGE`
  * @see spec/protocol/execution.md X1
  */
-export function limitBytes(byteCount: number): void {
-  if (byteCount <= programBytesMax) return;
+export function limitBytes(byteCount: number, rewriter = rewriterVersion): void {
+  const { moduleBytes } = limitsOfRewriter(rewriter);
+  if (byteCount <= moduleBytes) return;
   mark('X1');
-  const reason = `${byteCount} bytes; a program has at most ${programBytesMax}`;
-  refuse('PROGRAM_TOO_LARGE', programBytesMax, reason);
+  const reason = `${byteCount} bytes; a program has at most ${moduleBytes}`;
+  refuse('PROGRAM_TOO_LARGE', moduleBytes, reason);
 }
 
 function refuse(code: ProgramRejectionCode, offset: number, reason: string): never {
   throw new ProgramError(code, offset, reason);
 }
 
-function examine(bytes: Uint8Array, { validate }: ProgramValidation) {
-  limitBytes(bytes.length);
+function examine(bytes: Uint8Array, { validate }: ProgramValidation, rewriter: number) {
+  limitBytes(bytes.length, rewriter);
   if (compareBytes(bytes.subarray(0, moduleMagic.length), moduleMagic) !== 0 || !validate(bytes)) {
     mark('X2');
     const reason = 'not a WebAssembly module that the engine accepts; compile the program again';
     refuse('PROGRAM_NOT_WASM', 0, reason);
   }
-  const outline = readModule(bytes);
+  const outline = readModule(bytes, limitsOfRewriter(rewriter));
   if (outline.imports !== null) {
     mark('X6');
     refuse('PROGRAM_IMPORTS', outline.imports.offset, outline.imports.reason);
   }
   const pages = memoryPages(outline, bytes.length);
-  const exports = programExports(outline, bytes.length);
+  const exports = programExports(outline, bytes.length, rewriter);
   const manifest = manifestOf(bytes, outline.customs);
   mark('X14');
   return { exports, manifest, memoryPagesMax: pages, setupFuel: outline.setupFuel };
@@ -114,16 +118,18 @@ function memoryPages({ memories, exports }: ModuleOutline, end: number): number 
   return pagesMax;
 }
 
-function programExports(outline: ModuleOutline, end: number): ProgramExports {
+function programExports(outline: ModuleOutline, end: number, rewriter: number): ProgramExports {
+  const noise = rewriter === largeRewriterVersion ? noiseExports : [];
+  const known = new Map([...requiredExports, ...optionalExports, ...noise]);
   const names = new Set<string>();
   for (const entry of outline.exports) {
-    checkName(entry);
+    checkName(entry, known.has(entry.name));
     if (names.has(entry.name)) {
       mark('X3');
       refuse('PROGRAM_MALFORMED', entry.offset, `two exports are called ${shownName(entry.name)}`);
     }
     names.add(entry.name);
-    const type = requiredExports.get(entry.name) ?? optionalExports.get(entry.name);
+    const type = known.get(entry.name);
     if (type !== undefined) checkType(outline, entry, type);
   }
   const missing = (name: string): never => {
@@ -134,7 +140,11 @@ function programExports(outline: ModuleOutline, end: number): ProgramExports {
   const generates = names.has('anw_count');
   // With only one of the pair, a job would fail when it runs, after it was paid for.
   if (generates !== names.has('anw_item')) missing(generates ? 'anw_item' : 'anw_count');
+  const encodes = names.has('anw_encode');
+  if (encodes) mark('F53');
+  if (encodes !== names.has('anw_decode')) missing(encodes ? 'anw_decode' : 'anw_encode');
   return {
+    ...(encodes && { encodes }),
     generates,
     render: names.has('anw_render'),
     check: names.has('anw_check'),
@@ -142,7 +152,7 @@ function programExports(outline: ModuleOutline, end: number): ProgramExports {
   };
 }
 
-function checkName({ name, offset }: ModuleExport): void {
+function checkName({ name, offset }: ModuleExport, known: boolean): void {
   if (name.startsWith('anw_abi_') && name !== abiMarker) {
     mark('X12');
     refuse(
@@ -151,7 +161,6 @@ function checkName({ name, offset }: ModuleExport): void {
       `${shownName(name)}: only ${abiMarker} is known here; update the node`,
     );
   }
-  const known = requiredExports.has(name) || optionalExports.has(name);
   if ((name.startsWith(abiPrefix) && !known) || name.startsWith(reservedPrefix)) {
     mark('X11');
     const reason = `the export ${shownName(name)} means nothing in ${abiMarker}; rename or remove it`;

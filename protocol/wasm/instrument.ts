@@ -17,6 +17,7 @@
  */
 import { mark } from '../assert.ts';
 import { utf8 } from '../brand.ts';
+import { programBytesMax } from '../params.ts';
 import { depthExport, fuelExport, startExport } from './abi.ts';
 import { planCalls, summarize } from './call-graph.ts';
 import { emitBody, type Scheme } from './emit.ts';
@@ -84,13 +85,20 @@ function rewrite(module: ParsedModule, limits: InstrumentLimits): Uint8Array {
   const { functions, importedFunctions, bodies, types } = module;
   const escaping = module.escaping.slice();
   let grows = false;
-  let operands = 0;
+  let [operands, products] = [0, 0];
   // Each body is walked twice, so that only one is in memory.
   const summaries = bodies.map((_, at) => {
     const walk = walkBody(module, importedFunctions + at, limits);
     for (const index of walk.references) escaping[index] = 1;
     operands += walk.blockOperands;
     limitOperands(walk.codeEnd, operands, limits);
+    products += (walk.parameters + walk.locals) * (walk.constructs + 1);
+    if (module.bytes.length > programBytesMax && products > limits.largeLocalsByConstructs)
+      limit(
+        walk.codeEnd,
+        `${products} as the sum of (locals) * (constructs + 1)`,
+        limits.largeLocalsByConstructs,
+      );
     grows ||= walk.grows;
     return summarize(walk);
   });

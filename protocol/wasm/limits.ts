@@ -1,12 +1,16 @@
 /** Limits on a module before it is rewritten, against modules that would exhaust a compiler. */
-import { programBytesMax } from '../params.ts';
-import { memoryPagesMax } from './admit.ts';
+import { mark } from '../assert.ts';
+import { largeProgramBytesMax, largeRewriterVersion, programBytesMax } from '../params.ts';
 import {
   functionBytesMax,
   functionCountMax,
+  largeOutlineLimits,
   localCountMax,
   tableElementCountMax,
 } from './outline.ts';
+
+/** Pages of 64 KiB that a program's memory may declare: 256 MiB. */
+export const memoryPagesMax = 4_096;
 
 /** The limits of a module; each is the largest allowed number. */
 export type InstrumentLimits = {
@@ -24,6 +28,8 @@ export type InstrumentLimits = {
   readonly locals: number;
   /** Of each function: (parameters + locals) * (blocks, loops and ifs + 1). */
   readonly localsByConstructs: number;
+  /** The sum of that over all functions, in a module above 4 MiB; a smaller one cannot have much more. */
+  readonly largeLocalsByConstructs: number;
   /** Blocks, loops and ifs inside each other. */
   readonly nesting: number;
   /** Labels of one `br_table`, the default not counted. */
@@ -43,7 +49,7 @@ export type InstrumentLimits = {
   readonly unrolledBytes: number;
 };
 
-/** The caps of programs. */
+/** The caps of programs for rewriter 1. */
 export const protocolLimits: InstrumentLimits = {
   moduleBytes: programBytesMax,
   functionBytes: functionBytesMax,
@@ -53,6 +59,7 @@ export const protocolLimits: InstrumentLimits = {
   blockOperands: 1_000_000,
   locals: localCountMax,
   localsByConstructs: 2_000_000,
+  largeLocalsByConstructs: Number.MAX_SAFE_INTEGER,
   nesting: 256,
   branchLabels: 4_096,
   tableElements: tableElementCountMax,
@@ -61,6 +68,24 @@ export const protocolLimits: InstrumentLimits = {
   chainDepth: 50_000,
   unrolledBytes: 128,
 };
+
+/** Those for rewriter 2. It writes the same bytes for a module that both admit. */
+export const largeLimits: InstrumentLimits = {
+  ...{ ...protocolLimits, ...largeOutlineLimits },
+  moduleBytes: largeProgramBytesMax,
+  types: largeOutlineLimits.functions,
+  localsByConstructs: 10_000_000,
+  // A compiler copies all locals at each construct. 9 MB of C++ come to 3 million.
+  largeLocalsByConstructs: 500_000_000,
+  nesting: 1_024,
+};
+
+/** @see spec/protocol/four.md F50 */
+export function limitsOfRewriter(rewriter: number): InstrumentLimits {
+  if (rewriter !== largeRewriterVersion) return protocolLimits;
+  mark('F50');
+  return largeLimits;
+}
 
 /**
  * The limits of engines: the rewriter adds code, and must not exceed them if the original did not.

@@ -57,6 +57,8 @@ export const slotKind = { function: 0, loop: 1, arm: 2 } as const;
 export type Walk = {
   readonly parameters: number;
   readonly locals: number;
+  /** Blocks, loops and ifs. */
+  readonly constructs: number;
   /** The position and number of the groups of locals, and the position of the instructions. */
   readonly groupsStart: number;
   readonly groups: number;

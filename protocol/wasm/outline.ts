@@ -14,6 +14,20 @@ export const functionBytesMax = 256 * 1024;
 export const localCountMax = 4_096;
 export const tableElementCountMax = 65_536;
 
+/** Those of them that depend on the rewriter. */
+export type OutlineLimits = {
+  readonly functions: number;
+  readonly functionBytes: number;
+  readonly tableElements: number;
+};
+
+/** Of rewriter 2. Compilers write some 300 bytes a function, and Go puts each into a table. */
+export const largeOutlineLimits: OutlineLimits = {
+  functions: 100_000,
+  functionBytes: 1024 * 1024,
+  tableElements: 131_072,
+};
+
 export type CustomSection = {
   readonly name: string;
   /** Where its content lies in the module. */
@@ -89,7 +103,7 @@ export function limit(offset: number, what: string, max: number): never {
  *
  * The engine's validation and later the rewriter check globals, elements, data and instructions.
  */
-export function readModule(bytes: Uint8Array): ModuleOutline {
+export function readModule(bytes: Uint8Array, limits = largeOutlineLimits): ModuleOutline {
   const reader = new Reader(bytes);
   for (const byte of moduleMagic) if (reader.byte() !== byte) reader.malformed('no module header');
   const draft: OutlineDraft = {
@@ -114,12 +128,18 @@ export function readModule(bytes: Uint8Array): ModuleOutline {
     const next = sectionPlaces[id] ?? unsupported(offset, `section ${id}`);
     if (next <= place) reader.malformed(`section ${id} is out of order`);
     place = next;
-    readSection(draft, id, section, offset);
+    readSection(draft, id, section, offset, limits);
   }
   return { ...draft, customs };
 }
 
-function readSection(draft: OutlineDraft, id: number, section: Reader, offset: number): void {
+function readSection(
+  draft: OutlineDraft,
+  id: number,
+  section: Reader,
+  offset: number,
+  limits: OutlineLimits,
+): void {
   draft.setupFuel += (setupFuelPerByte[id] ?? 0) * (section.end - section.at);
   switch (id) {
     case 1:
@@ -132,11 +152,11 @@ function readSection(draft: OutlineDraft, id: number, section: Reader, offset: n
     }
     case 3:
       draft.functions = section.list((reader) => reader.u32());
-      if (draft.functions.length > functionCountMax)
-        limit(offset, `${draft.functions.length} functions`, functionCountMax);
+      if (draft.functions.length > limits.functions)
+        limit(offset, `${draft.functions.length} functions`, limits.functions);
       break;
     case 4:
-      draft.setupFuel += readTables(section, offset);
+      draft.setupFuel += readTables(section, offset, limits.tableElements);
       break;
     case 5:
       draft.memories = section.list(readMemory);
@@ -149,7 +169,7 @@ function readSection(draft: OutlineDraft, id: number, section: Reader, offset: n
       section.u32();
       break;
     case 10:
-      section.list(readBody);
+      section.list((reader) => readBody(reader, limits.functionBytes));
       break;
     default:
       return;
@@ -180,14 +200,13 @@ export function readLimits(reader: Reader): { min: number; max: number | null } 
 }
 
 /** The initial number of elements of all tables. */
-function readTables(reader: Reader, offset: number): number {
+function readTables(reader: Reader, offset: number, max: number): number {
   let elements = 0;
   reader.list((table) => {
     if (readValueType(table) !== 'r') table.malformed('a table holds references');
     elements += readLimits(table).min;
   });
-  if (elements > tableElementCountMax)
-    limit(offset, `${elements} table elements`, tableElementCountMax);
+  if (elements > max) limit(offset, `${elements} table elements`, max);
   return elements;
 }
 
@@ -205,11 +224,10 @@ function readExport(reader: Reader): ModuleExport {
   return { name, kind, index: reader.u32(), offset };
 }
 
-function readBody(reader: Reader): void {
+function readBody(reader: Reader, max: number): void {
   const offset = reader.at;
   const body = reader.part(reader.u32());
-  if (body.end - body.at > functionBytesMax)
-    limit(offset, `${body.end - body.at} bytes in one function`, functionBytesMax);
+  if (body.end - body.at > max) limit(offset, `${body.end - body.at} bytes in one function`, max);
   let locals = 0;
   body.list((group) => {
     locals += group.u32();

@@ -15,7 +15,8 @@ import {
 import { Cutter, cutInput } from '../../protocol/input/cut.ts';
 import { InputError } from '../../protocol/input/error.ts';
 import { itemBytesMax, itemBytesTarget, itemCountMax } from '../../protocol/params.ts';
-import { admitProgram, memoryPagesMax } from '../../protocol/wasm/admit.ts';
+import { admitProgram } from '../../protocol/wasm/admit.ts';
+import { memoryPagesMax } from '../../protocol/wasm/limits.ts';
 import {
   type CutRule,
   defaultManifest,

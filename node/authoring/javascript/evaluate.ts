@@ -20,6 +20,8 @@ export type ScriptSetting = {
   readonly takesRows: boolean;
   /** Whether an item is a file with its path. */
   readonly takesFiles: boolean;
+  /** Whether the author encodes items and decodes values. */
+  readonly encodes: boolean;
   readonly polyfills: string;
   /** Globals that the script uses, and those of them whose absence no `catch` may hide. */
   readonly used: readonly string[];
@@ -63,7 +65,6 @@ const intrinsics = [
 const [nowTitle, laterTitle] = ['program.js', 'later.js'];
 
 const prelude = new URL('../../../programs/javascript/prelude.js', import.meta.url);
-const filesPrelude = new URL('../../../programs/javascript/files.js', import.meta.url);
 
 type EngineFunction = (...values: number[]) => number;
 
@@ -71,7 +72,7 @@ type EngineFunction = (...values: number[]) => number;
 export async function evaluate(
   { linkable, functions, heapAt }: OpenedEngine,
   { now, later }: Scripts,
-  { entry, takesRows, takesFiles, polyfills, used, needed }: ScriptSetting,
+  { entry, takesRows, takesFiles, encodes, polyfills, used, needed }: ScriptSetting,
 ): Promise<Evaluated> {
   const pages = Math.ceil(heapAt / pageBytes) + sparePages;
   const linked = instrument(link(linkable, { pages, exported: functions }));
@@ -135,9 +136,10 @@ export async function evaluate(
   assert(run('polyfills.js', polyfills, false)[1] === 0, 'the polyfills are right');
   const [plainKit, broken] = run('prelude.js', await readFile(prelude, 'utf8'), false);
   assert(broken === 0, 'the prelude is right');
-  const extended = async (file: URL) =>
-    call(run('files.js', await readFile(file, 'utf8'), false)[0], plainKit)[0];
-  const kit = takesFiles ? await extended(filesPrelude) : plainKit;
+  const extended = async (name: string) =>
+    call(run(name, await readFile(new URL(name, prelude), 'utf8'), false)[0], plainKit)[0];
+  const kit =
+    takesFiles || encodes ? await extended(takesFiles ? 'files.js' : 'noise.js') : plainKit;
   const failed = (reason: string) => buildFailed(`the evaluation of ${entry}`, reason);
   const textOf = (name: string, ...given: readonly number[]): string =>
     readText(c.QTS_GetString!(context, call(property(kit, name), ...given)[0]));
@@ -172,6 +174,7 @@ export async function evaluate(
   const missing = JSON.parse(textOf('missing', newText(JSON.stringify(used))));
   const generates = later?.exports.includes('count') ?? textOf('generates') === 'true';
   const names = ['map', 'combine', 'render', 'connect', 'explain', 'where'];
+  if (encodes) names.push('seed', 'encode', 'decode');
   const entries = [...names, ...(generates ? ['count'] : [])].map(
     (name) => [name, property(kit, name)] as const,
   );
@@ -181,7 +184,13 @@ export async function evaluate(
       : {
           ...keepText(later.code),
           title: keepText(laterTitle).at,
-          callers: ['map', 'count', ...(now === null ? ['combine', 'render'] : [])],
+          callers: [
+            'map',
+            'count',
+            'encode',
+            'decode',
+            ...(now === null ? ['combine', 'render'] : []),
+          ],
         };
   const image = new Uint8Array(memory.buffer);
   // What calls left on the stack says nothing.

@@ -127,6 +127,23 @@ export function glue(
       ...[...callPrelude(name, values, 4), ...orTrap(4, 5), ...returnText(4, 5)],
     ],
   });
+  const withSeed = (name: string, values: readonly Code[]): OwnFunction => ({
+    name: `anw_${name}`,
+    ...{ parameters: [i32, i32, i32, i32, i32], results: [i64], locals: 2 },
+    code: [
+      ...loadScript(name, 5, 6),
+      ...callPrelude(
+        'seed',
+        [call('QTS_NewArrayBuffer', constant(context), get(4), constant(32))],
+        5,
+      ),
+      ...[...callPrelude(name, values, 5), ...orTrap(5, 6), ...returnText(5, 6)],
+    ],
+  });
+  const encoding = (): OwnFunction[] => [
+    withSeed('encode', [textAt(second), textAt(parameters), buffer]),
+    withSeed('decode', [textAt(second), textAt(parameters)]),
+  ];
   const generating: OwnFunction[] = [
     {
       name: 'anw_count',
@@ -165,6 +182,7 @@ export function glue(
     ofTwoTexts('combine', [textAt(0), textAt(second)]),
     ofTwoTexts('render', [textAt(second), textAt(parameters)]),
     ...(functions.has('count') ? generating : []),
+    ...(functions.has('encode') ? encoding() : []),
     {
       name: 'explain_trap',
       ...{ parameters: [], results: [i64], locals: 2 },

@@ -17,6 +17,7 @@
  * script mentions (`names.ts`).
  *
  * A script with a `map` alone turns files into files; `programs/javascript/files.js` adds the rest.
+ * Likewise `noise.js`, for a script that encodes its items.
  *
  * The module also carries the script as text, for the readers of its receipts. The same sources and
  * versions give the same bytes.

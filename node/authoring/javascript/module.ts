@@ -1,7 +1,7 @@
 /** Makes the WebAssembly module of a script: the engine, with the evaluated script in its memory. */
 import { programBytesMax } from '../../../protocol/params.ts';
 import { type DataPiece, link, pageBytes } from '../../linker/link.ts';
-import type { BuildOptions, ProgramSources } from '../languages/compiler.ts';
+import { type BuildOptions, buildFailed, type ProgramSources } from '../languages/compiler.ts';
 import { type Bundle, rebundle, valueBundle } from './bundle.ts';
 import { openEngine } from './engine.ts';
 import { type Evaluated, evaluate, type Scripts } from './evaluate.ts';
@@ -28,10 +28,13 @@ export async function scriptModule(
     entry,
     takesRows: input?.kind === 'rows',
     takesFiles: input?.kind === 'files',
+    encodes: encodes(bundled, entry, input?.kind === 'files'),
     polyfills: await polyfillScript(used.mentioned),
     used: used.unguarded.map(({ name }) => name),
     needed: neededNames(used, bundled),
   };
+  if (bundled.exports.includes('encodeItem') !== bundled.exports.includes('decodeValue'))
+    warn('items are not encoded: that takes both encodeItem and decodeValue');
   const linked = ({ memory, addresses }: Evaluated): Uint8Array =>
     link(engine.linkable, {
       pages: memory.length / pageBytes,
@@ -59,6 +62,17 @@ export async function scriptModule(
         `run again for ${isMixed ? 'each item' : 'every call'}; \`program bench\` shows the fuel`,
     );
   return deferred;
+}
+
+/** @throws KitError PROGRAM_BUILD_FAILED */
+function encodes({ exports }: Bundle, entry: string, takesFiles: boolean): boolean {
+  if (!exports.includes('encodeItem') || !exports.includes('decodeValue')) return false;
+  if (takesFiles)
+    throw buildFailed(
+      `the build of ${entry}`,
+      'a program that takes whole files cannot have encodeItem',
+    );
+  return true;
 }
 
 /** Zeros that are worth a new piece: a piece takes about as many bytes. */

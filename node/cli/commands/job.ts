@@ -308,9 +308,11 @@ export const jobReceipt = defineCommand({
       const { receipt, audit, trust } = audited;
       // A receipt that does not verify is saved too, because it is evidence.
       await writeTarget(out, receipt);
+      const { saveProgram, verifyLine } = await import('../shared/saved-program.ts');
+      await saveProgram(out, audit);
       checkVerified(audited, out);
       tellCertainty(audit, output);
-      const again = `anwansi verify ${out} --trust ${trustWord(trust, values.trust)}`;
+      const again = verifyLine(out, trustWord(trust, values.trust), audit);
       output.note(`check it offline: ${again}`);
       const document = {
         job: id,

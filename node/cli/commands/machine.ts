@@ -1,4 +1,5 @@
 /** The commands under `machine`. */
+
 import { writeFile } from 'node:fs/promises';
 import { hex } from '../../../protocol/brand.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
@@ -8,6 +9,7 @@ import { loadProgram } from '../../authoring/load-program.ts';
 import { capabilityText } from '../../client/capability-text.ts';
 import type { Client, EntryView, Page } from '../../client/http.ts';
 import type { MachineAccount } from '../../client/machines.ts';
+import { machineProgram } from '../../program/admitted.ts';
 import { type Adapter, dataOf } from '../../program/machine.ts';
 import { sentJson, typedValue } from '../../program/machine-json.ts';
 import { cutText, plainText, withoutControls } from '../../text.ts';
@@ -176,14 +178,16 @@ const create = defineCommand({
         lossExponent: parseLoss(values.loss),
         tokens: tokensOr(values.tokens, '--tokens'),
       };
-      const address = await account.create(kept, loaded.bytes, options).catch((error: unknown) => {
-        if (!(error instanceof ProtocolError) || !unknownFate.test(error.code)) throw error;
-        throw catalogued(
-          error.code,
-          error.message,
-          `Once the network answers and half a minute has passed, run this command again: it takes the machine if one was made, and makes one if not.\nIf it says that the name is taken, you have the machine: anwansi machine show ${kept}`,
-        );
-      });
+      const address = await account
+        .create(kept, machineProgram(loaded), options)
+        .catch((error: unknown) => {
+          if (!(error instanceof ProtocolError) || !unknownFate.test(error.code)) throw error;
+          throw catalogued(
+            error.code,
+            error.message,
+            `Once the network answers and half a minute has passed, run this command again: it takes the machine if one was made, and makes one if not.\nIf it says that the name is taken, you have the machine: anwansi machine show ${kept}`,
+          );
+        });
       context.output.note(`you hold ${kept} and ${kept}.admin`);
       return [{ address, name: kept }, address];
     }),
@@ -474,7 +478,7 @@ const upgrade = defineCommand({
     acting(context, values, async ({ account }) => {
       await account.upgrade(
         values.name,
-        (await loadProgram(values.program, context.resolvePath)).bytes,
+        machineProgram(await loadProgram(values.program, context.resolvePath)),
       );
       return [{ name: values.name }, `upgraded ${values.name}`];
     }),

@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import { answerProofCodec, isAnswerProof } from '../../../protocol/receipt/answer-proof.ts';
 import { type Audit, type AuditOutcome, concludeAudit } from '../../../protocol/receipt/audit.ts';
-import { auditJobs, claimedJob, isBundle } from '../../../protocol/receipt/bundle.ts';
+import { auditJobs, isBundle } from '../../../protocol/receipt/bundle.ts';
 import { proofKindOf } from '../../../protocol/receipt/kind.ts';
 import { renewTrust, type SignedHistory } from '../../../protocol/receipt/renewal.ts';
 import { auditStateProof } from '../../../protocol/receipt/state-audit.ts';
@@ -24,7 +24,10 @@ import { checkTarget, writeTarget } from '../frame/options.ts';
 import { type ConcludedAudit, tellReceipt, tellStateProof } from '../print/audit.ts';
 import {
   type ProgramCopy,
+  programBeside,
+  readProgram,
   readProof,
+  readSupplied,
   readTrust,
   refuseJobOptions,
   writeProved,
@@ -98,7 +101,7 @@ export const verify = defineCommand({
       kind: 'text',
       placeholder: 'FOLDER|FILE',
       describe:
-        'Your copy of the program or WASI command, or the name of an example; the job must have run it.',
+        'Your copy of the program or WASI command, or the name of an example; the job must have run it. Needed above 4 MiB.',
     },
     output: {
       kind: 'inputs',
@@ -132,15 +135,15 @@ export const verify = defineCommand({
     if (renew && (trustName === null || trustName === 'dev'))
       throw usageError('--renew needs a trust file', 'Name one with --trust FILE.');
     const bytes = await readProof(file);
-    const ran = claimedJob(bytes)?.program;
-    const isFolder = ran !== undefined && hasFiles(ran);
+    const name = values.program;
+    const copyOf = async (ran: Uint8Array = new Uint8Array()): Promise<ProgramCopy> =>
+      (await import('../shared/program-copy.ts')).programCopy(name!, ran, context);
+    const isOfJobs = !isAnswerProof(bytes) && proofKindOf(bytes) !== 'state-proof';
+    const given = name !== undefined && isOfJobs ? { name, path: context.resolvePath(name) } : null;
+    const { ran, supplied, copy: program } = await readProgram({ file, bytes }, given, copyOf);
+    const isFolder = hasFiles(ran);
     if (out !== null) await (isFolder ? checkFolder(out) : checkTarget(out));
     if (source !== null) await checkTarget(source);
-    const readProgram = async (ran: Uint8Array | undefined): Promise<ProgramCopy | null> => {
-      if (values.program === undefined) return null;
-      const { programCopy } = await import('../shared/program-copy.ts');
-      return programCopy(values.program, ran ?? new Uint8Array(), context);
-    };
     const hasOutputs = values.output.length + values.next.length > 0;
     if (isAnswerProof(bytes)) {
       if (renew || hasOutputs || count > 0 || (input ?? out ?? source) !== null)
@@ -149,8 +152,9 @@ export const verify = defineCommand({
           'It takes only --trust and --program.',
         );
       const { verifyAnswer } = await import('../shared/machine-answer.ts');
-      const program = await readProgram(tryDecode(answerProofCodec, bytes)?.program);
-      return verifyAnswer(bytes, await readTrust(trustName, context), program, context);
+      const copy =
+        name === undefined ? null : await copyOf(tryDecode(answerProofCodec, bytes)?.program);
+      return verifyAnswer(bytes, await readTrust(trustName, context), copy, context);
     }
     const remember = async (trust: Trust | null, verified: SignedHistory): Promise<void> => {
       if (renew && trust?.kind === 'checkpoint')
@@ -171,7 +175,7 @@ export const verify = defineCommand({
     }
     if (count > 0 && isBundle(bytes))
       throw usageError(`${file} has the receipts of several jobs`, 'Leave out --reexecute.');
-    const mayBeEmpty = ran !== undefined && takesFiles(ran);
+    const mayBeEmpty = takesFiles(ran);
     const files =
       input === null
         ? null
@@ -181,11 +185,11 @@ export const verify = defineCommand({
         .files)
         files!.push(one);
     const trust = await readTrust(trustName, context);
-    const program = await readProgram(ran);
     const audited = await verifyReceipt(bytes, trust, context, {
       count,
       input: files,
       program,
+      supplied,
     });
     if (audited.conclusion.verdict === 'verified') await remember(trust, audited.audit.receipt!);
     const write = async (target: string, content: Uint8Array): Promise<void> => {
@@ -197,8 +201,10 @@ export const verify = defineCommand({
     const named = { out, input, program: program?.name ?? null };
     if (!hasOutputs) return tellReceipt(audited, named, output);
     const { verifyOutputs } = await import('../shared/verify-outputs.ts');
-    const further = (next: Uint8Array, input: Extras['input']) =>
-      verifyReceipt(next, trust, context, { count: 0, input, program: null });
+    const further = async (next: Uint8Array, input: Extras['input']) => {
+      const supplied = (await readSupplied(next, values.next.map(programBeside)))?.bytes;
+      return verifyReceipt(next, trust, context, { count: 0, input, program: null, supplied });
+    };
     return verifyOutputs({ file, audited, named }, values, further, context);
   },
 });
@@ -222,6 +228,8 @@ type Extras = {
   readonly count: number;
   readonly input: readonly InputFile[] | null;
   readonly program: ProgramCopy | null;
+  /** The program of a receipt that only names it. */
+  readonly supplied?: Uint8Array | undefined;
 };
 
 /** Audits a receipt file, runs what is left to run, and concludes. */
@@ -243,7 +251,7 @@ async function verifyReceipt(
   bytes: Uint8Array,
   trust: Trust | null,
   context: Context,
-  { count, input: copy, program }: Extras,
+  { count, input: copy, program, supplied }: Extras,
 ): Promise<ConcludedAudit> {
   const { signal } = context;
   const scratch = scratchFolder(context);
@@ -252,10 +260,11 @@ async function verifyReceipt(
   const keep = async (item: Uint8Array): Promise<void> => {
     if (count > 0) sources.push(await files.write(item));
   };
-  const input = copy === null ? undefined : await readInputCopy(bytes, copy, signal, keep);
+  const input =
+    copy === null ? undefined : await readInputCopy(bytes, copy, signal, keep, supplied);
   const cids = input === undefined ? null : 'cids' in input ? input.cids : [];
   const audit = auditJobs(bytes, trust, {
-    ...{ suite: nativeSuite, nowMs: Date.now(), input, program: program?.bytes },
+    ...{ suite: nativeSuite, nowMs: Date.now(), input, program: program?.bytes, supplied },
     ...(count > 0 ? { reexecute: { count, seed: randomBytes(32), cids } } : {}),
   });
   if (audit.work === null && audit.reexecution === null)

@@ -180,6 +180,10 @@ function findingLine({ status, code, because, ...looked }: Finding | StateFindin
 
 /** What to do if no trust was given. */
 export function trustLines({ code }: Pick<Conclusion, 'code'>): readonly string[] {
+  if (code === 'AUDIT_PROGRAM_NEEDED')
+    return [
+      '      Add --program FILE. `run`, `exec` and `job receipt` save it beside the receipt, as RECEIPT.wasm.',
+    ];
   if (code !== 'AUDIT_NO_TRUST') return [];
   return ['      To verify it, add --trust FILE, or --trust dev for a development network.'];
 }

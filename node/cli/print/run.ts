@@ -26,8 +26,8 @@ export type Present = (
 
 type RunFiles = {
   readonly networkMs: number;
-  /** The value for --trust. */
-  readonly trust: string;
+  /** The command that verifies the receipt. */
+  readonly verifying: string;
   readonly receiptFile: string;
   /** Why the receipt could not be saved, and how to get it; null if it was saved. */
   readonly unkept: CliError | null;
@@ -44,7 +44,7 @@ type RunFiles = {
  */
 export async function tellRun(
   job: FinishedJob,
-  { networkMs, trust, receiptFile, unkept, outFile, named, present }: RunFiles,
+  { networkMs, verifying, receiptFile, unkept, outFile, named, present }: RunFiles,
   { output }: Context,
 ): Promise<number> {
   const { conclusion, audit, prepared } = job;
@@ -58,7 +58,7 @@ export async function tellRun(
       message: `the receipt of the job does not verify: ${deciding?.because ?? conclusion.verdict}`,
       hint:
         unkept === null
-          ? `It is saved in ${receiptFile}. See: anwansi verify ${receiptFile} --trust ${trust}`
+          ? `It is saved in ${receiptFile}. See: ${verifying}`
           : `${unkept.message}\n${unkept.detail.hint}`,
       exitCode: conclusion.verdict === 'refuted' ? exitCodes.refuted : exitCodes.inconclusive,
     });
@@ -73,7 +73,7 @@ export async function tellRun(
       terms.tier === 'none'
         ? `receipt ${receiptFile}; it proves who ran the job, not that the result is right`
         : `receipt ${receiptFile}, verified on this machine; ` +
-            `verify it again, offline: anwansi verify ${receiptFile} --trust ${trust}`,
+            `verify it again, offline: ${verifying}`,
     );
   const data = (result: Uint8Array | null, file: string | null = null) =>
     document(job, networkMs, unkept === null ? receiptFile : null, file, result);

@@ -1,9 +1,11 @@
 /** Reads the files of an audit, a receipt or state proof and the trust file, and writes what it proves. */
+
 import { createReadStream } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { utf8 } from '../../../protocol/brand.ts';
+import { largeProgramBytesMax } from '../../../protocol/params.ts';
 import { isAnswerProof } from '../../../protocol/receipt/answer-proof.ts';
-import { isBundle } from '../../../protocol/receipt/bundle.ts';
+import { claimedJob, isBundle } from '../../../protocol/receipt/bundle.ts';
 import { proofKindOf } from '../../../protocol/receipt/kind.ts';
 import { sourceOf } from '../../../protocol/receipt/question.ts';
 import {
@@ -14,6 +16,7 @@ import {
 } from '../../../protocol/receipt/trust.ts';
 import { savedText } from '../../saved-text.ts';
 import { isMissing } from '../../system-error.ts';
+import { programOrigin } from '../../wasi/origin.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes, usageError } from '../frame/error.ts';
 import type { Output } from '../frame/output.ts';
@@ -84,6 +87,61 @@ async function readTrustText(file: string): Promise<string> {
 
 /** The reader's copy of a program, and what he knows it as. */
 export type ProgramCopy = { readonly name: string; readonly bytes: Uint8Array };
+
+/** Where the program of a receipt is saved, if the receipt only names it. */
+export function programBeside(receiptFile: string): string {
+  return `${receiptFile}.wasm`;
+}
+
+/** The program that a receipt only names, if one of these files is it. */
+export async function readSupplied(
+  receipt: Uint8Array,
+  files: readonly string[],
+): Promise<{ readonly file: string; readonly bytes: Uint8Array } | null> {
+  if ((claimedJob(receipt)?.lacking ?? null) === null) return null;
+  for (const file of files) {
+    const found = await stat(file).catch(() => null);
+    if (found?.isFile() !== true || found.size > largeProgramBytesMax) continue;
+    const bytes = new Uint8Array(await readFile(file));
+    if (claimedJob(receipt, [bytes])!.lacking === null) return { file, bytes };
+  }
+  return null;
+}
+
+/** What the reader has of the program of a receipt. */
+export type ReadersProgram = {
+  /** Empty if the receipt only names it, and it was not supplied. */
+  readonly ran: Uint8Array;
+  readonly supplied: Uint8Array | undefined;
+  readonly copy: ProgramCopy | null;
+};
+
+/**
+ * Reads what --program names. A receipt that lacks its program gets it from there, or else from the
+ * file beside it: the original of a command is not what ran, and only that says how it was linked.
+ * @param copyOf - Makes of the reader's file or folder what is compared with the program that ran.
+ */
+export async function readProgram(
+  { file, bytes }: { readonly file: string; readonly bytes: Uint8Array },
+  given: { readonly name: string; readonly path: string } | null,
+  copyOf: (ran: Uint8Array) => Promise<ProgramCopy>,
+): Promise<ReadersProgram> {
+  const { program = new Uint8Array(), lacking = null } = claimedJob(bytes) ?? {};
+  if (given === null) return { ran: program, supplied: undefined, copy: null };
+  if (lacking === null) return { ran: program, supplied: undefined, copy: await copyOf(program) };
+  const found = await readSupplied(bytes, [given.path, programBeside(file)]);
+  if (found === null) {
+    // A folder may still build it. Another file is named as wrong by the audit.
+    const isFile = (await stat(given.path).catch(() => null))?.isFile() === true;
+    const copy = isFile ? { name: given.name, bytes: program } : await copyOf(program);
+    return { ran: claimedJob(bytes, [copy.bytes])!.program, supplied: copy.bytes, copy };
+  }
+  const ran = found.bytes;
+  if (found.file !== given.path) return { ran, supplied: ran, copy: await copyOf(ran) };
+  // A linked command does not prove which module it was made of.
+  const copy = programOrigin(ran) === null ? { name: given.name, bytes: ran } : null;
+  return { ran, supplied: ran, copy };
+}
 
 /** @throws CliError USAGE for an option that only receipts take. */
 export function refuseJobOptions(file: string, options: Readonly<Record<string, unknown>>): void {

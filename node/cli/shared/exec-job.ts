@@ -3,7 +3,7 @@
 import { readFile, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { utf8 } from '../../../protocol/brand.ts';
-import { parameterBytesMax, programBytesMax } from '../../../protocol/params.ts';
+import { largeProgramBytesMax, parameterBytesMax } from '../../../protocol/params.ts';
 import type { JobFailure } from '../../../protocol/receipt/audit.ts';
 import { programNameMax } from '../../../protocol/wasm/manifest.ts';
 import { ClientError } from '../../program/error.ts';
@@ -152,9 +152,9 @@ async function sideFiles(paths: readonly string[]): Promise<SideFile[]> {
       'Rename it.',
     );
   const bytes = found.reduce((sum, file) => sum + (file.bytes ?? 0), 0);
-  if (bytes > programBytesMax)
+  if (bytes > largeProgramBytesMax)
     throw tooLarge(
-      `the files of --file have ${bytes} bytes; a program may have ${programBytesMax}`,
+      `the files of --file have ${bytes} bytes; a program may have ${largeProgramBytesMax}`,
     );
   const files: SideFile[] = [];
   for (const { name, path } of found) files.push({ name, bytes: await readFile(path) });

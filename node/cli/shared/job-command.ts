@@ -526,11 +526,15 @@ async function keepAndTell(
   const receiptFile =
     values.receipt ??
     context.resolvePath(`${work.program.name}-${shortId(job.prepared.id)}.receipt`);
-  const unkept = await failureOf(writeTarget(receiptFile, job.receipt), again);
+  const { saveProgram, verifyLine } = await import('./saved-program.ts');
+  const saving = writeTarget(receiptFile, job.receipt).then(() =>
+    saveProgram(receiptFile, job.audit),
+  );
+  const unkept = await failureOf(saving, again);
   const outFile = values.out ?? null;
   const files = {
     networkMs,
-    trust,
+    verifying: verifyLine(receiptFile, trust, job.audit),
     receiptFile,
     unkept,
     outFile,

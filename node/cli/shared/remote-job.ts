@@ -1,18 +1,20 @@
 /** Runs a job through a node: with which key and trust, and audited on this machine. */
+
 import { hex } from '../../../protocol/brand.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import { type Genesis, genesisCodec } from '../../../protocol/ledger/genesis.ts';
-import { type Audit, auditReceipt, type JobFailure } from '../../../protocol/receipt/audit.ts';
+import type { Audit, JobFailure } from '../../../protocol/receipt/audit.ts';
 import { devAccountSeed } from '../../../protocol/receipt/dev.ts';
 import { isDevGenesis, parseTrust, type Trust } from '../../../protocol/receipt/trust.ts';
 import { remoteGateway } from '../../client/gateway.ts';
 import type { Client } from '../../client/http.ts';
+import { fetchProgram } from '../../client/named-program.ts';
 import { nativeKeys, nativeSuite } from '../../crypto.ts';
 import { createExecutor } from '../../executor/pool.ts';
 import { readAccountKey } from '../../operator/files.ts';
 import { folderFiles } from '../../program/files.ts';
-import { type SettledReceipt, settleReceipt } from '../../program/result.ts';
+import { auditSupplied, type SettledReceipt, settleReceipt } from '../../program/result.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 import {
@@ -129,7 +131,10 @@ export async function auditRemote(
   const executor = await createExecutor({ readable: [scratch], children: 1 });
   onExit(() => executor.close());
   const parts = { executor, files: folderFiles(scratch), suite: nativeSuite, signal };
-  const settled = await settleReceipt(receipt, trust, parts);
+  const settled = await settleReceipt(receipt, trust, {
+    ...parts,
+    programOf: (cid) => fetchProgram(client, cid, signal),
+  });
   if (settled.audit.jobId !== null && hex(settled.audit.jobId) !== job)
     throw new CliError({
       code: 'CLIENT_RECEIPT_OTHER',
@@ -151,9 +156,9 @@ export async function receiptFailure(
 ): Promise<(FailureWords & JobFailure) | null> {
   const trust = parseTrust(await client.trust({ signal }));
   const receipt = await client.receipt(job, { signal });
-  const { failure, job: terms } = auditReceipt(receipt, trust, {
+  const { failure, job: terms } = await auditSupplied(receipt, trust, {
     suite: nativeSuite,
-    nowMs: Date.now(),
+    programOf: (cid) => fetchProgram(client, cid, signal),
   });
   if (failure === null || terms === null) return null;
   return { ...failure, ...failureWords(failure, terms, null) };

@@ -1,6 +1,6 @@
 /** Writes the files of a job's result to the folder or the prefix that `--out` names. */
 import { hex, utf8 } from '../../../protocol/brand.ts';
-import { programBytesMax } from '../../../protocol/params.ts';
+import { largeRewriterVersion, rewriterVersion } from '../../../protocol/params.ts';
 import type { Audit } from '../../../protocol/receipt/audit.ts';
 import type { Client } from '../../client/http.ts';
 import { judgeProgram } from '../../executor/program.ts';
@@ -60,10 +60,11 @@ export async function outputOptions(
 
 /** A program that has no room for the keeper stays as it is, and its files must fit into the result. */
 async function keeping(program: Program): Promise<Program> {
-  if (programOutput(program.bytes) !== 'files') return program;
+  // The keeper wraps `anw_map`, so `anw_decode` would get other values than it expects.
+  if (programOutput(program.bytes) !== 'files' || program.exports.encodes) return program;
   const bytes = withKeeper(program.bytes, await readKeeper());
-  const isAdmitted = bytes.length <= programBytesMax && judgeProgram(bytes).kind !== 'rejected';
-  return isAdmitted ? { ...program, bytes } : program;
+  const rewriter = program.firstRefusal === undefined ? rewriterVersion : largeRewriterVersion;
+  return judgeProgram(bytes, rewriter).kind === 'ok' ? { ...program, bytes } : program;
 }
 
 async function sinkOf(out: string, context: Context): Promise<FileSink> {

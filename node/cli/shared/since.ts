@@ -1,4 +1,5 @@
 /** The option `--since`: runs the items that earlier receipts lack, and folds all their values. */
+
 import { rm } from 'node:fs/promises';
 import { hex, sameBytes } from '../../../protocol/brand.ts';
 import { CodecError } from '../../../protocol/codec/error.ts';
@@ -9,6 +10,7 @@ import {
   auditBundle,
   auditSegment,
   bundleBytesMax,
+  claimedJob,
   encodeBundle,
   readBundle,
   type Segment,
@@ -31,6 +33,7 @@ import { billOf, unrenderableJob } from '../print/fuel.ts';
 import type { Present } from '../print/run.ts';
 import type { DataInput } from './data-job.ts';
 import type { FinishedJob, JobConnection } from './run-job.ts';
+import { saveProgram, verifyLine } from './saved-program.ts';
 
 export type SinceRun = {
   readonly request: JobOptions & { readonly present?: Present };
@@ -108,7 +111,7 @@ export async function runSince(
     await writeWhole(unfinished, bundleOf(segments));
   }
   const bundle = bundleOf(segments);
-  const options = { suite: connection.suite, nowMs: Date.now() };
+  const options = { suite: connection.suite, nowMs: Date.now(), supplied: request.program.bytes };
   const cids = all.items.map(({ cid }) => Buffer.from(cid, 'hex'));
   const audit = auditBundle(bundle, trust, { ...options, input: { cids } });
   let reason: string | null = null;
@@ -120,13 +123,14 @@ export async function runSince(
   }
   if (result === null) throw unrenderableJob(fold, null, reason);
   await writeWhole(file, bundle);
+  await saveProgram(file, audit);
   await rm(unfinished, { force: true });
   tellCertainty(audit, output);
   output.note(
     `fuel: one execution of the items that were run used ${formatFuel(spent.mapFuel)} units; paid: ${spent.total} tokens`,
   );
   output.note(
-    `receipts ${file}, verified on this machine; verify them again, offline: anwansi verify ${file} --trust ${run.trust}`,
+    `receipts ${file}, verified on this machine; verify them again, offline: ${verifyLine(file, run.trust, audit)}`,
   );
   const { shown, fields } = (await request.present?.(result, null)) ?? { shown: result };
   const out = run.out ?? null;
@@ -165,7 +169,9 @@ async function segmentsIn(file: string, program: Uint8Array): Promise<readonly S
   if (bytes === null) return null;
   const { value, because } = readBundle(bytes === 'too-long' ? new Uint8Array() : bytes);
   if (value === null) refuse(file, because);
-  if (sameBytes(value.program, program)) return value.segments;
+  const ran =
+    value.program.length > 0 ? value.program : claimedJob(bytes as Uint8Array, [program])!.program;
+  if (sameBytes(ran, program)) return value.segments;
   refuse(file, 'its jobs ran another program, or joined other small tables');
 }
 
@@ -186,7 +192,11 @@ async function usableSegments(
   const segments = await segmentsIn(file, terms.program.bytes);
   if (segments === null) return null;
   const usable = segments.filter((segment) => {
-    const { job, findings } = auditSegment(segment, trust, { suite, nowMs: Date.now() });
+    const { job, findings } = auditSegment(segment, trust, {
+      suite,
+      nowMs: Date.now(),
+      supplied: terms.program.bytes,
+    });
     const faults = findings.filter(({ status }) => status !== 'ok');
     const fault = faults.find(({ check }) => check !== 'policy');
     if (fault !== undefined) return refuse(file, `${fault.because} (${fault.code})`);

@@ -3,7 +3,8 @@
  *
  * Each seat of a lane combines the values of its items in an order of its own, and all must get the
  * same bytes. A program must therefore obey *laws* (`property.ts`): `combine` is commutative and
- * associative, the empty value changes nothing, and the same item always gives the same value.
+ * associative, the empty value changes nothing, and the same item always gives the same value. A
+ * program that encodes its items has one more (`encoding.ts`).
  *
  * A *statement* is a law applied to certain values, its *operands*: two trees of combines that must
  * give the same bytes. An *origin* describes how an operand is made, so that anyone can repeat it.
@@ -26,6 +27,7 @@ import { costTableVersion, rewriterVersion } from '../../../protocol/params.ts';
 import { nativeSha256 } from '../../crypto.ts';
 import { nameBlob } from '../../storage/blob-files.ts';
 import type { SandboxedProgram } from '../program.ts';
+import { tryEncodings } from './encoding.ts';
 import {
   drawnIndices,
   drawStatement,
@@ -148,6 +150,11 @@ export async function checkLaws(
     pool = await fillPool(work, places, draw);
     broken =
       (await tryItems(work, places, seededStream(seed, 'orders'))) ??
+      (await tryEncodings(
+        work,
+        { places, pool, runs: options.runs },
+        seededStream(seed, 'noise'),
+      )) ??
       (await tryStatements(work, pool, options));
   } catch (error) {
     if (!(error instanceof Unrunnable)) throw error;
@@ -334,7 +341,7 @@ async function judged(
       tally.doubtful ??= broken;
       continue;
     }
-    tally.tried[statement.law] += 1;
+    tally.tried[statement.law] = (tally.tried[statement.law] ?? 0) + 1;
     if (one.kind === 'failed-alike') tally.failedAlike += 1;
     if (broken !== null) return broken;
   }
@@ -354,8 +361,9 @@ async function smallest(
   isSmallEnough: () => boolean,
 ): Promise<Smallest> {
   const { subject, items, bench, bounds, enough } = work;
-  // A seat must not wait for shrinking.
-  if (bounds.shrunk === 0) return exampleOf(work, { statement, left, right });
+  // A seat must not wait for shrinking. Encodings were tried on the smallest items first.
+  if (bounds.shrunk === 0 || statement.law === 'encoding')
+    return exampleOf(work, { statement, left, right });
   const { cut } = subject.program.manifest;
   const bytes = new Map<number, Uint8Array | null>();
   for (const operand of statement.operands.flatMap(itemsIn))

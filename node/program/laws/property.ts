@@ -5,7 +5,8 @@ import type { Stream } from '../../../protocol/crypto/stream.ts';
 import type { CutRule } from '../../../protocol/wasm/manifest.ts';
 import { utf8Text } from '../../text.ts';
 
-export const lawNames = [
+/** Those of every program. */
+export const combineLaws = [
   'commutative',
   'associative',
   'identity',
@@ -13,6 +14,8 @@ export const lawNames = [
   'order',
   'replay',
 ] as const;
+/** Reports are stored, so new ones are only added at the end. */
+export const lawNames = [...combineLaws, 'encoding'] as const;
 export type LawName = (typeof lawNames)[number];
 
 /** The index of an operand, or a combine of two trees. */
@@ -171,6 +174,12 @@ export function letter(place: number): string {
 export const lawTexts: Readonly<
   Record<LawName, { readonly says: string; readonly remedy: string }>
 > = {
+  encoding: {
+    says: 'decode(map(encode(x))) and map(x) are the same bytes',
+    remedy:
+      'Let decode undo exactly what encode did, from the seed alone: compute with integers, with the ' +
+      'same modulus on both sides. Let encode fail on an item that it cannot encode, or that map refuses.',
+  },
   commutative: {
     says: 'combine(a, b) and combine(b, a) are the same bytes',
     remedy:

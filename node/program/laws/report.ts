@@ -5,6 +5,7 @@ import {
   bigUint,
   bool,
   bytesUpTo,
+  extended,
   fixedBytes,
   list,
   nullable,
@@ -20,7 +21,7 @@ import { isPlan } from '../../../protocol/execution/evaluate.ts';
 import { type Cid, isCid } from '../../../protocol/merkle/cid.ts';
 import { cidBytes, digestBytes, itemBytesMax, itemCountMax } from '../../../protocol/params.ts';
 import { nameBlob } from '../../storage/blob-files.ts';
-import { doublingMax, lawNames, type Origin, type Tree } from './property.ts';
+import { combineLaws, doublingMax, lawNames, type Origin, type Tree } from './property.ts';
 import { failedClasses } from './runner.ts';
 
 /** Version of the encoding and of the rules of a check. */
@@ -45,9 +46,10 @@ export const poolGroups = ['items', 'made', 'samples', 'folds', 'doubled'] as co
 export type PoolGroup = (typeof poolGroups)[number];
 
 const count = uint(2 ** 40);
-function counts<const W extends string>(words: readonly W[]): Shape<Readonly<Record<W, number>>> {
-  const fields = Object.fromEntries(words.map((word) => [word, count]));
-  return struct(fields as { readonly [K in W]: Shape<number> });
+function counts<const W extends string>(words: readonly W[]) {
+  return Object.fromEntries(words.map((word) => [word, count])) as {
+    readonly [K in W]: Shape<number>;
+  };
 }
 
 const placesShape = list(uint(itemCountMax - 1), operandCountMax, 1);
@@ -128,7 +130,10 @@ const reportShape = struct({
   bounds: boundsShape,
   verdict: oneOf(verdicts),
   /** Number of statements per law. */
-  tried: counts(lawNames),
+  tried: extended<Record<(typeof combineLaws)[number], number>, { encoding: number }>(
+    counts(combineLaws),
+    { encoding: count },
+  ),
   /**
    * Number of statements of which both sides failed; of which one side failed without refuting the
    * program; and of which one side exceeded the fuel limit.
@@ -137,7 +142,7 @@ const reportShape = struct({
   oneSided: count,
   dear: count,
   /** Number of values by kind, and of origins that failed. */
-  pool: counts(poolGroups),
+  pool: struct<Record<PoolGroup, number>>(counts(poolGroups)),
   refusedItems: count,
   fuel: bigUint(fuelMax),
   example: nullable(exampleShape),
@@ -200,7 +205,7 @@ function isExample({ law, operands, left, right, leftValue, rightValue }: Exampl
     );
   // With the empty value on one side, the other side is the value alone.
   const whole = isWhole(left) && (law === 'identity' ? right.join() === '1' : isWhole(right));
-  const other = law === 'replay' || left.join() !== right.join();
+  const other = law === 'replay' || law === 'encoding' || left.join() !== right.join();
   const differ =
     leftValue.kind !== rightValue.kind ||
     law === 'replay' ||
@@ -212,7 +217,7 @@ function isExample({ law, operands, left, right, leftValue, rightValue }: Exampl
 
 /** Whether only one side of an example failed. */
 function isOneSided({ law, leftValue, rightValue }: Example): boolean {
-  return law !== 'replay' && leftValue.kind !== rightValue.kind;
+  return law !== 'replay' && law !== 'encoding' && leftValue.kind !== rightValue.kind;
 }
 
 /**

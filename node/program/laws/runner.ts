@@ -268,7 +268,7 @@ export function ofSubtask(outcome: SubtaskOutcome): ComputedValue {
   return failed(placeStates[state as FailedState], outcome.said);
 }
 
-function ofCall(outcome: CallOutcome): ComputedValue {
+export function ofCall(outcome: CallOutcome): ComputedValue {
   switch (outcome.kind) {
     case 'ok':
       return { kind: 'value', value: outcome.value };

@@ -3,9 +3,9 @@ import { mark } from '../../../protocol/assert.ts';
 import type { CutRule } from '../../../protocol/wasm/manifest.ts';
 import type { SandboxedProgram } from '../program.ts';
 import {
+  combineLaws,
   type ItemBytes,
   type LawName,
-  lawNames,
   type Origin,
   plainStatements,
   type Statement,
@@ -135,7 +135,7 @@ export type Counterexample = {
 
 /** The counters of a check. */
 export type Tally = {
-  readonly tried: Record<LawName, number>;
+  readonly tried: Record<Exclude<LawName, 'encoding'>, number> & { encoding?: number };
   failedAlike: number;
   oneSided: number;
   /** The first of these. */
@@ -163,7 +163,7 @@ export type CheckWork = {
 /** Starts a check. */
 export function openWork(subject: SandboxedProgram, items: Items, bounds: CheckBounds): CheckWork {
   const tally: Tally = {
-    tried: Object.fromEntries(lawNames.map((law) => [law, 0])) as Record<LawName, number>,
+    tried: Object.fromEntries(combineLaws.map((law) => [law, 0])) as Tally['tried'],
     ...{ failedAlike: 0, oneSided: 0, doubtful: null, dear: 0, failedItems: 0 },
     ...{ unrun: 0, cut: false },
     notTried: untried(subject, items),

@@ -105,7 +105,7 @@ function lawLine(
   // A broken order is shown as the simpler law that it was reduced to.
   if (example?.law === law && tried[law] === 0)
     return `FAIL  ${law}: ${lawTexts[law].says} (found in a broken ${foundLaw})`;
-  if (tried[law] === 0) return null;
+  if ((tried[law] ?? 0) === 0) return null;
   if (example?.law === law || foundLaw === law) return told('FAIL');
   const taken = input.kind === 'none' ? 0 : input.places.length;
   const failed = `${failedItems} of ${taken} items failed`;
@@ -122,7 +122,9 @@ const combinedLaws: readonly LawName[] = ['commutative', 'associative', 'canonic
 
 /** Whether no values could be combined, so that no law was tested. */
 export function combinesNothing({ failedAlike, tried }: LawReport): boolean {
-  return failedAlike > 0 && failedAlike >= combinedLaws.reduce((sum, law) => sum + tried[law], 0);
+  return (
+    failedAlike > 0 && failedAlike >= combinedLaws.reduce((sum, law) => sum + (tried[law] ?? 0), 0)
+  );
 }
 
 const groupWords = {
@@ -138,9 +140,18 @@ function missedShare(count: number): string {
   return `${(100 * (1 - 0.001 ** (1 / Math.max(count, 1)))).toPrecision(2)} %`;
 }
 
+const encodingSides = ['decode(map(encode(x)))', 'map(x)'] as const;
+
 /** An example as lines of text, with the remedy last. */
 export function exampleLines(example: Example, shown: ValueRenderer = nothingShown): string[] {
   const { operands, law, left, right, leftValue, rightValue } = example;
+  if (law === 'encoding')
+    return [
+      `${lawTexts[law].says}, but for the ${describeOrigin(operands[0]!.origin)}:`,
+      `  ${encodingSides[0]}\n      ${sideText(leftValue, shown)}`,
+      `  ${encodingSides[1]}\n      ${sideText(rightValue, shown)}`,
+      remedyOf(example),
+    ];
   const lines = operands.map(
     ({ origin, value }, place) =>
       `  ${letter(place)} = ${describeOrigin(origin)}\n      ${sideText(value, shown)}`,
@@ -195,7 +206,7 @@ function numberRemedy({ operands, leftValue, rightValue }: Example): string | nu
 export function remedyOf(example: Example): string {
   const { law, leftValue, rightValue } = example;
   const failed = [leftValue, rightValue].find(({ kind }) => kind === 'failed');
-  if (law === 'replay' || failed?.kind !== 'failed')
+  if (law === 'replay' || law === 'encoding' || failed?.kind !== 'failed')
     return (example.operands.length > 2 ? numberRemedy(example) : null) ?? lawTexts[law].remedy;
   return (
     `Combine fails in one order but not in the other (${failed.class}): check how it handles these ` +
@@ -285,6 +296,8 @@ export function reportDocument(
 /** An example as JSON. */
 export function exampleDocument(example: Example, shown: ValueRenderer = nothingShown) {
   const { law, operands } = example;
+  const trees = [example.left, example.right].map((tree) => formula(treeOf(tree)));
+  const [left, right] = law === 'encoding' ? encodingSides : trees;
   const side = (one: Side) =>
     one.kind === 'value' ? { bytes: one.bytes, hex: hex(one.head), shown: shown(one) } : one;
   return {
@@ -297,7 +310,7 @@ export function exampleDocument(example: Example, shown: ValueRenderer = nothing
       origin: describeOrigin(origin),
       value: side(value),
     })),
-    left: { formula: formula(treeOf(example.left)), value: side(example.leftValue) },
-    right: { formula: formula(treeOf(example.right)), value: side(example.rightValue) },
+    left: { formula: left, value: side(example.leftValue) },
+    right: { formula: right, value: side(example.rightValue) },
   };
 }

@@ -87,7 +87,11 @@ EXPORT(anw_alloc) void *anw_alloc(u32 bytes) {
   return allocate(bytes);
 }
 
-EXPORT(anw_map) u64 anw_map(const u8 *text, u32 length, const u8 *item, u32 item_length) {
+/* The build with masks exports a map of its own, which calls this one. */
+#ifndef MASKED
+EXPORT(anw_map)
+#endif
+u64 anw_map(const u8 *text, u32 length, const u8 *item, u32 item_length) {
   Shape shape;
   if (!read_shape(text, length, &shape)) __builtin_trap();
   u32 across = shape.rows + shape.columns, most = GATHER_CELLS / across;

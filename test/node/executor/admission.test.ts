@@ -8,7 +8,7 @@ import { afterAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import { loadProgram } from '../../../node/authoring/load-program.ts';
 import { engine } from '../../../node/executor/engine.ts';
 import { judgeProgram, openProgram } from '../../../node/executor/program.ts';
-import { refused } from '../../fixtures/hostile/refused.ts';
+import { belowLargeCaps, refused } from '../../fixtures/hostile/refused.ts';
 import { program } from '../../fixtures/programs/assemble.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-admission-'));
@@ -35,6 +35,8 @@ describe('a program beyond our caps', () => {
 
   test.each(capped)('%s: is refused before the engine sees it', async (name, { bytes, code }) => {
     expect(judgeProgram(bytes)).toMatchObject({ kind: 'rejected', code });
+    expect(validate).not.toHaveBeenCalled();
+    if (belowLargeCaps.includes(name)) return;
     expect(() => openProgram(bytes)).toThrow(code);
     await expect(load(name, bytes)).rejects.toMatchObject({
       ...{ code: 'PROGRAM_REJECTED', detail: { rejection: code } },

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type ChildPool, createExecutor } from '../../../node/executor/pool.ts';
 import type { SubtaskOutcome } from '../../../node/ports.ts';
-import { refused } from '../../fixtures/hostile/refused.ts';
+import { belowLargeCaps, refused } from '../../fixtures/hostile/refused.ts';
 import { type Fate, running } from '../../fixtures/hostile/running.ts';
 import { program } from '../../fixtures/programs/assemble.ts';
 
@@ -72,6 +72,7 @@ test.each(Object.entries(running))('%s', async (_, { bytes, fate, fuel }) => {
 
 test('what is refused is not run, by the names of the admission', async () => {
   for (const [name, { bytes, code }] of Object.entries(refused)) {
+    if (belowLargeCaps.includes(name)) continue;
     const outcome = await run(bytes, 100_000n);
     expect(outcome, name).toMatchObject({ kind: 'local', class: 'inadmissible' });
     const reason = outcome.kind === 'local' ? outcome.reason : '';

@@ -430,7 +430,7 @@ describe.skipIf(lacksNats)('a fleet', () => {
         await seat.flush();
         expect((await scene.worker('a')).error()).toMatchObject({
           code: 'FLEET_VERSION',
-          message: expect.stringContaining('99, not 1'),
+          message: expect.stringContaining(`99, not ${fleetVersions[key as 'rewriter']}`),
         });
       },
     );

@@ -1,0 +1,26 @@
+/** Fetches the program that a receipt only names. */
+import { joinBytes } from '../../protocol/brand.ts';
+import type { Cid } from '../../protocol/merkle/cid.ts';
+import { largeProgramBytesMax } from '../../protocol/params.ts';
+import type { Client } from './http.ts';
+
+/** Null if the node does not give it; the audit then says what is missing. */
+export async function fetchProgram(
+  node: Client,
+  cid: Cid,
+  signal: AbortSignal,
+): Promise<Uint8Array | null> {
+  const pieces: Uint8Array[] = [];
+  let bytes = 0;
+  try {
+    for await (const piece of node.getBlob(cid, { signal })) {
+      bytes += piece.length;
+      if (bytes > largeProgramBytesMax) return null;
+      pieces.push(piece);
+    }
+  } catch {
+    signal.throwIfAborted();
+    return null;
+  }
+  return joinBytes(pieces);
+}

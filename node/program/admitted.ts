@@ -1,0 +1,41 @@
+/** Admits a program for its submitter, and tells which rewriter its job has to name. */
+import { largeRewriterVersion, paidJobVersion } from '../../protocol/params.ts';
+import { featuresOf } from '../../protocol/versions.ts';
+import type { ProgramErrorDetail } from '../../protocol/wasm/error.ts';
+import { judgeForAny } from '../executor/program.ts';
+import type { Program } from './program.ts';
+
+/** @throws what `refuse` makes, if no rewriter admits it */
+export function admittedParts(
+  bytes: Uint8Array,
+  refuse: (detail: ProgramErrorDetail) => Error,
+): Omit<Program, 'name' | 'bundled'> {
+  const judgement = judgeForAny(bytes);
+  if (judgement.kind === 'rejected') throw refuse(judgement);
+  const { exports, manifest, firstRefusal: first } = judgement;
+  if (first === undefined) return { bytes, exports, manifest };
+  const why = first.code === 'PROGRAM_UNKNOWN_EXPORT' ? 'it encodes its items' : first.reason;
+  const firstRefusal = (advice: string) => refuse({ ...first, reason: `${why}; ${advice}` });
+  return { bytes, exports, manifest, firstRefusal };
+}
+
+/**
+ * The fields of a job that name rewriter 2; none for a program that does not need it.
+ * @param rules - The version that the network has now.
+ * @throws the program's refusal, if these rules lack that rewriter
+ */
+export function rewriterFields({ bytes, firstRefusal }: Program, rules: number) {
+  if (firstRefusal === undefined) return {};
+  if (!featuresOf(rules).paidCombines)
+    throw firstRefusal(
+      `such a program needs a network with rules 4, and this one has rules ${rules}`,
+    );
+  return { version: paidJobVersion, rewriter: largeRewriterVersion, programBytes: bytes.length };
+}
+
+/** @throws the refusal of a program that needs rewriter 2 */
+export function machineProgram({ bytes, firstRefusal }: Program): Uint8Array {
+  if (firstRefusal !== undefined)
+    throw firstRefusal('a job can run such a program, a machine cannot');
+  return bytes;
+}

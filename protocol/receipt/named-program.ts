@@ -1,0 +1,18 @@
+/** A program that is too large for a receipt: the job names it, and the reader supplies it. */
+import { sameBytes } from '../brand.ts';
+import type { Job } from '../job/job.ts';
+import { blobCid } from '../merkle/blob.ts';
+import { programBytesMax } from '../params.ts';
+
+/** Whether the receipts of a job lack its program. */
+export function omitsProgram({ programBytes = 0 }: Pick<Job, 'programBytes'>): boolean {
+  return programBytes > programBytesMax;
+}
+
+/** The first of some files that is the program of a job. */
+export function programAmong(
+  { program }: Pick<Job, 'program'>,
+  files: readonly (Uint8Array | undefined)[],
+): Uint8Array | undefined {
+  return files.find((bytes) => bytes !== undefined && sameBytes(blobCid(bytes), program));
+}
