@@ -85,7 +85,7 @@ const shapes: Readonly<Record<string, (limits: InstrumentLimits) => AddedBody>> 
 /** Bytes of code of each module: the cost of more functions is that much more. */
 const sampleBytes = 2 ** 19;
 /** The optimizing compiler works beside the program; it is watched for so long. */
-const watchedMsMax = 8_000;
+const watchedMsMax = 40_000;
 
 async function cost(body: AddedBody, folder: string) {
   const bytes = programWith(body, Math.max(1, Math.floor(sampleBytes / body.code.length)));

@@ -18,6 +18,7 @@ import {
   jobLifeMsMax,
   protocolVersion,
   rewriterVersion,
+  slowItemMsMax,
   smallBlobBytesMax,
   subtaskCountMax,
   waveCountMin,
@@ -34,6 +35,7 @@ import { checkParameters, type InputOf, type JobInput, type ReadInput } from '..
 import { keptSubtasks } from '../program/kept-outputs.ts';
 import {
   countItems,
+  fetchedBytesPerMs,
   type JobItems,
   type Measured,
   measuredCountMax,
@@ -205,7 +207,7 @@ export async function prepareJob(
   const job = featuresOf(gateway.rules).paidCombines
     ? withPaidCombines(unpaid, wish, { measured, items }, gateway.seats)
     : unpaid;
-  const named = signJob(underLoad(job, anchor, gateway), gateway, keys);
+  const named = signJob(underLoad(withOpening(job, gateway), anchor, gateway), gateway, keys);
   const inputBytes = list?.bytes ?? 0;
   const notes = [...(list?.notes ?? []), ...feeNotes(job.fee, wish.fee)];
   const told = { notes, reading: list?.reading ?? null, cutFault };
@@ -246,6 +248,19 @@ export async function renewJob(
   };
   const named = signJob(underLoad(job, anchor, gateway), gateway, keys);
   return { ...before, ...named, renewals: before.renewals + 1 };
+}
+
+/** Bytes of a program that a seat opens in a millisecond; a busy one, or hostile code, is slower. */
+const openedBytesPerMs = 4_096;
+
+/** Declares the time in which seats fetch and compile a program for rewriter 2, once a lane. */
+function withOpening(job: Job, gateway: Gateway): Job {
+  const { programBytes: bytes } = job;
+  if (bytes === undefined) return job;
+  const openingMs = bytes / openedBytesPerMs + (fetcherCount(gateway) * bytes) / fetchedBytesPerMs;
+  const itemsOfLane = Math.ceil(job.input.items / planOf(job, gateway.seats, 0).lanes);
+  const each = job.slowItemMs + Math.round(openingMs / itemsOfLane);
+  return { ...job, slowItemMs: Math.min(each, slowItemMsMax) };
 }
 
 /** The most of a backlog that is believed, in milliseconds: a silent seat delays the job twice as long. */

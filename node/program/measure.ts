@@ -111,7 +111,7 @@ const failedMsMax = 2_000;
 /** Number of bytes shown from the start of a failing item. */
 const headBytesMax = 64;
 /** Assumed rate at which a node sends an input: about 16 MB per second. */
-const fetchedBytesPerMs = 16_384;
+export const fetchedBytesPerMs = 16_384;
 
 /**
  * Measures up to 16 items, spread evenly over the job: always the first, middle, last and largest

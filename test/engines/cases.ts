@@ -22,6 +22,7 @@ const samples: Readonly<Record<string, readonly [parameters: string, item: strin
   nqueens: ['{"size":7}', null],
   'nqueens-as': ['{"size":7}', null],
   montecarlo: ['{"points":2000,"seed":4}', null],
+  'matmul-masked': ['{"rows":1,"columns":1}', lines((at) => `${at}\t${at * at}`)],
   matmul: [
     '{"rows":3,"columns":4}',
     lines((at) => [1, 2, 3, 4, 5, 6, 7].map((k) => at * k + k).join('\t')),

@@ -94,6 +94,8 @@ test('a command of 20 MB', slow, async () => {
   const [bytes, program] = [readFileSync(at('r')), readFileSync(at('r.wasm'))];
   const receipt = receiptCodec.decode(new Uint8Array(bytes));
   expect(receipt.job.job).toMatchObject({ version: 2, rewriter: 2, programBytes: program.length });
+  // The deadlines of seats allow for fetching and compiling it.
+  expect(receipt.job.job.slowItemMs).toBeGreaterThan(9_000);
   const finding = (file: Uint8Array, options = {}) =>
     auditReceipt(new Uint8Array(file), devTrust, options).findings.find(
       ({ check }) => check === 'program',

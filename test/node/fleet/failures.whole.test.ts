@@ -1,7 +1,9 @@
 // Goal: each failure of a worker or of the server is ridden out as docs/fleets.md says, bytes of any
 // size arrive whole, and a worker can do no more than its user allows.
 // Method: a real nats-server; the seat and its workers in this process, with made-up sandboxes.
+
 import { randomBytes } from 'node:crypto';
+import { statSync, writeFileSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
@@ -434,6 +436,27 @@ describe.skipIf(lacksNats)('a fleet', () => {
         });
       },
     );
+  });
+
+  test('gives a worker a program of 20 MB, and the noise of its subtask', async () => {
+    await open();
+    const [bytes, noise] = [new Uint8Array(20e6).fill(7), new Uint8Array(32).fill(9)];
+    const programPath = join(nats.directory, 'large');
+    writeFileSync(programPath, bytes);
+    const seen: unknown[] = [];
+    await scene.worker('a', async (run) => {
+      seen.push(statSync(run.programPath).size, [...run.noise!]);
+      return outcomeOf(run);
+    });
+    const { executor } = scene.fleet.lane({
+      nameAt: String,
+      program: blobCid(bytes),
+      windowMs: 3_600_000,
+    });
+    expect(
+      valueIn(await executor.runSubtask({ ...scene.runOf(3), programPath, noise }, never)),
+    ).toBe(3);
+    expect(seen).toEqual([bytes.length, [...noise]]);
   });
 
   test('serves one seat: a second one is told, and disturbs nothing', async () => {
