@@ -1,6 +1,7 @@
 /** Signs a transaction, submits it, and waits until it is final: `transact`. */
 import {
   type Action,
+  isFree,
   type SignedTransaction,
   type Transaction,
   transactionId,
@@ -180,7 +181,11 @@ function sign(
     account: account.publicKey,
     nonce: freshNonce(),
     latestMs: status.final.timeMs + lifeMs,
-    ...(isWeighed ? { price, priceMax: priceFactor * price } : { price: least }),
+    ...(isFree({ actions })
+      ? { price: 0n }
+      : isWeighed
+        ? { price, priceMax: priceFactor * price }
+        : { price: least }),
     actions,
   };
   return { transaction, signature: account.sign(transactionMessage(transaction)) };

@@ -110,6 +110,11 @@ export const signedTransactionCodec: Codec<SignedTransaction> = codec(
   signedTransactionShape,
 );
 
+/** Evidence is worth its place: whoever has lost his tokens to a liar can still bring it. */
+export function isFree({ actions }: Pick<Transaction, 'actions'>): boolean {
+  return actions.every(({ kind }) => kind === 'accuse');
+}
+
 /** Whether rules have all that a transaction uses. For those that do not, it is no transaction at all. */
 export function knowsTransaction(features: RulesFeatures, transaction: Transaction): boolean {
   const isKnown = (action: Action): boolean =>

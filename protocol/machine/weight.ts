@@ -19,7 +19,7 @@ function capabilityWeight(capability: Capability | null): number {
 
 function valueWeight(value: CarriedValue | null): number {
   if (value === null) return 0;
-  return Math.floor(value.text.length / 32) + sum(value.capabilities, capabilityWeight);
+  return Math.floor(value.text.length / 16) + sum(value.capabilities, capabilityWeight);
 }
 
 function messageWeight({ to, reply, value }: Message): number {

@@ -1,5 +1,5 @@
 /** What a transaction pays: one price, or from rules 4 on a price for each part of its weight. */
-import type { Transaction } from '../../account/transaction.ts';
+import { isFree, type Transaction } from '../../account/transaction.ts';
 import { code, mark } from '../../assert.ts';
 import { utf8 } from '../../brand.ts';
 import { codec } from '../../codec/codec.ts';
@@ -58,10 +58,8 @@ export function costOfTransaction(
   transaction: Transaction,
   rules: LedgerRules,
 ): bigint | string {
-  const { price, priceMax, actions } = transaction;
-  // Evidence is worth its place: whoever has lost his tokens to a liar can still bring it.
-  const isFree = priceMax === undefined && actions.every(({ kind }) => kind === 'accuse');
-  const least = isFree ? 0n : presentPrice(cursor, rules);
+  const { price, priceMax } = transaction;
+  const least = priceMax === undefined && isFree(transaction) ? 0n : presentPrice(cursor, rules);
   if (!rules.features.weights) return price < least ? code('Q10', 'TRANSACTION_PRICE') : price;
   const count = priceCount(transaction);
   // One without `priceMax` fails for nothing, so it must be quick to try.
