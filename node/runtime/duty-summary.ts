@@ -63,7 +63,8 @@ export function dutySummary(
     blocks.set(includedHeight, [...(blocks.get(includedHeight) ?? []), plan]);
     const first = plan.lanes * plan.perLane;
     firstSlots += first;
-    laterSlots += slotCount(cursor, id, record) - first;
+    // The record of a job that a bug has voided keeps no lanes.
+    laterSlots += Math.max(0, slotCount(cursor, id, record) - first);
   }
   const heights = [...blocks.keys()].map((height) => height + 1);
   const own = duties.filter((duty) => duty.seat === seat && names.has(duty.job as Hex));

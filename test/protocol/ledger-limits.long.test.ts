@@ -1,6 +1,6 @@
 // Goal: as in ledger-limits.test.ts, also where seats lie, abstain or are silent; and no number of
 // lanes that are due together stops the chain.
-// Method: the same jobs from more seeds; a state whose agenda is crowded already.
+// Method: the same inputs from more seeds; a state whose agenda is crowded already.
 import { expect, test } from 'vitest';
 import { nativeSha256 } from '../../node/crypto.ts';
 import { hash, installSha256 } from '../../protocol/crypto/hash.ts';
@@ -9,12 +9,13 @@ import { tickMs } from '../../protocol/ledger/jobs/agenda.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { blockJobCountMax, seatCountMax } from '../../protocol/params.ts';
 import { runJobsAtLimits } from '../support/job-limits.ts';
+import { playAtLimits } from '../support/ledger-limits.ts';
 import { hiddenWorld, smallProgram } from '../support/ledger-world.ts';
 
 installSha256(nativeSha256);
 
 test('jobs at their limits are drawn and end, in each way that a job can', () => {
-  const seeds = Array.from({ length: Number(process.env.WORLDS ?? 36) }, (_, seed) => seed);
+  const seeds = Array.from({ length: Number(process.env.WORLDS ?? 48) }, (_, seed) => seed);
   const states = seeds.flatMap((seed) => runJobsAtLimits(seed, 10));
   expect(states.length).toBeGreaterThan(3 * seeds.length);
   expect(new Set(states)).toEqual(new Set(['settled', 'failed', 'voided', 'expired']));
@@ -37,4 +38,19 @@ test('more lanes can be due in one tick than one block can draw', () => {
   expect(new StateCursor(world.tip.map).due(tick).length).toBe(count + 1);
   world.block(world.due().map((one) => ({ kind: 'statement', signed: one })));
   expect(world.record(jobId(signed.job))!.state).toBe('settled');
+});
+
+test.each([3, 4, 'switch'] as const)('all inputs at their limits, under rules %s', (rules) => {
+  const seen = new Map<string, number>();
+  const [first, worlds] = [Number(process.env.SEED ?? 2), Number(process.env.WORLDS ?? 8)];
+  for (let seed = first; seed < first + worlds; seed++)
+    try {
+      playAtLimits(rules, seed, 50, seen);
+    } catch (cause) {
+      throw new Error(`seed ${seed}`, { cause });
+    }
+  const later = ['shared lane', 'job of version 2', 'transaction BLOCK_FULL'];
+  expect([...seen.keys()]).toEqual(
+    expect.arrayContaining(['JOB_SETTLED', 'JOB_ITEM_FAILED', ...(rules === 3 ? [] : later)]),
+  );
 });

@@ -1,7 +1,7 @@
 /** Offer jobs whose fields are at their limits to a seeded ledger, and run what it admits. */
 import { expect } from 'vitest';
 import { hash } from '../../protocol/crypto/hash.ts';
-import { adversaryWords, type Job, jobId } from '../../protocol/job/job.ts';
+import { adversaryWords, type Job, jobId, type SignedJob } from '../../protocol/job/job.ts';
 import { laneItemCount } from '../../protocol/job/split.ts';
 import { tokensMax } from '../../protocol/ledger/genesis.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
@@ -21,8 +21,9 @@ type Edges = { readonly [K in keyof Job]: readonly [readonly Job[K][], readonly 
 
 const other = hash('dev', 'other');
 
-function edgesOf({ tip, chains, rules, keys }: LedgerWorld, stepMs: number): Edges {
-  const { version, seats } = rules.genesis;
+function edgesOf(world: LedgerWorld, stepMs: number): Edges {
+  const { tip, chains, rules, keys } = world;
+  const { version, seats, features } = world.nextRules();
   const { length: n } = seats;
   const calls = (most: bigint) =>
     [[1n, 2n, most] as const, [0n, most + 1n, limit.fuelMax]] as const;
@@ -31,8 +32,12 @@ function edgesOf({ tip, chains, rules, keys }: LedgerWorld, stepMs: number): Edg
   const now = tip.header.timeMs + stepMs;
   const last = tip.header.timeMs + limit.jobLifeMsMax;
   return {
-    version: [[limit.protocolVersion], [0, 255]],
-    rewriter: [[limit.rewriterVersion], [0, 255]],
+    version: [
+      [limit.protocolVersion, ...(features.paidCombines ? [limit.paidJobVersion] : [])],
+      [0, limit.paidJobVersion, 255],
+    ],
+    rewriter: [[limit.rewriterVersion], [0, limit.largeRewriterVersion, 255]],
+    programBytes: [[], [1]],
     costTable: [[limit.costTableVersion], [0, 255]],
     network: [[rules.network], [other]],
     submitter: [[keys.account(0).publicKey], [keys.account(1).publicKey]],
@@ -80,6 +85,34 @@ function edgesOf({ tip, chains, rules, keys }: LedgerWorld, stepMs: number): Edg
   };
 }
 
+/** @param maySleep - Whether its items may be slow. Their deadlines are years of chain time away. */
+export function jobAtLimits(
+  world: LedgerWorld,
+  { below, percent }: Pick<ReturnType<typeof chance>, 'below' | 'percent'>,
+  stepMs: number,
+  maySleep: boolean,
+): SignedJob {
+  const any = <T>(some: readonly T[]): T => some[below(some.length)]!;
+  const edges = Object.entries(edgesOf(world, stepMs));
+  const pick = (side: 0 | 1, some: typeof edges): Partial<Job> =>
+    Object.fromEntries(
+      some.flatMap(([name, sides]) =>
+        sides[side].length === 0 ? [] : [[name, any<unknown>(sides[side])]],
+      ),
+    );
+  const job = pick(0, edges) as Job;
+  const large = { rewriter: limit.largeRewriterVersion, programBytes: limit.largeProgramBytesMax };
+  return world.job(smallProgram, {
+    ...job,
+    ...(job.version === limit.paidJobVersion && percent(50) ? large : {}),
+    cut: job.input.kind === 'generated' ? 'generated' : job.cut,
+    subtasks: Math.min(job.subtasks, job.input.items),
+    anchorHash: world.chains[job.anchorHeight]!.hash,
+    slowItemMs: maySleep ? job.slowItemMs : 0,
+    ...(percent(25) ? pick(1, [any(edges)]) : {}),
+  });
+}
+
 /** Seats run no items, of which a job can have a million: they claim no fuel, or all that is allowed. */
 function claimAtLimits(world: LedgerWorld): void {
   const shares = new Map<string, bigint>();
@@ -99,10 +132,10 @@ const sizes = [4, 5, 7, 16, 17];
 
 /** Asserts that every admitted job is drawn and ends. Returns the states that they ended in. */
 export function runJobsAtLimits(seed: number, offered: number): readonly string[] {
-  const { below, percent } = chance(seed, 'job limits');
-  const any = <T>(some: readonly T[]): T => some[below(some.length)]!;
-  const version = 1 + (seed % 3);
-  const cast = casts[Math.floor(seed / 3) % casts.length]!;
+  const dice = chance(seed, 'job limits');
+  const any = <T>(some: readonly T[]): T => some[dice.below(some.length)]!;
+  const version = 1 + (seed % 4);
+  const cast = casts[Math.floor(seed / 4) % casts.length]!;
   const seats = any(sizes);
   const later = { leastFee: any([0n, 1n]), epochMs: any([0, 120_000]), leastBond: 0n };
   const accounts = [{ key: fakeKeys(seed).account(0).publicKey, tokens: tokensMax }];
@@ -118,25 +151,9 @@ export function runJobsAtLimits(seed: number, offered: number): readonly string[
   for (let seat = 0; seat < seats; seat++) world.roles.set(seat, roleOf(seat));
   const stepMs = world.genesis.parameters.stepMaxMs;
   world.block([], { skip: any([0, 0, 40, 2 ** 40]) });
-  const edges = Object.entries(edgesOf(world, stepMs));
+  const isHonest = cast === 'honest' || cast === 'abstain';
   const items = Array.from({ length: offered }, () => {
-    const pick = (side: 0 | 1, some: typeof edges): Partial<Job> =>
-      Object.fromEntries(
-        some.flatMap(([name, sides]) =>
-          sides[side].length === 0 ? [] : [[name, any<unknown>(sides[side])]],
-        ),
-      );
-    const job = pick(0, edges) as Job;
-    const isWaitedFor = cast !== 'honest' && cast !== 'abstain';
-    const signed = world.job(smallProgram, {
-      ...job,
-      cut: job.input.kind === 'generated' ? 'generated' : job.cut,
-      subtasks: Math.min(job.subtasks, job.input.items),
-      anchorHash: world.chains[job.anchorHeight]!.hash,
-      // The deadlines of slow items are years of chain time away.
-      slowItemMs: isWaitedFor ? 0 : job.slowItemMs,
-      ...(percent(25) ? pick(1, [any(edges)]) : {}),
-    });
+    const signed = jobAtLimits(world, dice, stepMs, isHonest);
     return { kind: 'job', signed } as const;
   });
   const refused = world.block(items, { stepMs }).map(({ item }) => item);

@@ -1,0 +1,65 @@
+// Goal: nodes and clients cope with a job that a bug has voided, also before it had a plan.
+// Method: an embedded network of rules 4, in which every draw, or every end of a job, fails an assertion.
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { type Listening, startApi } from '../../node/api/server.ts';
+import { jobResult, jobShow, jobWatch } from '../../node/cli/commands/job.ts';
+import { runOn } from '../../node/cli/commands/run.ts';
+import { type Embedded, startEmbedded } from '../../node/runtime/embedded.ts';
+import { AssertionError, observeMarks } from '../../protocol/assert.ts';
+import { unhex, utf8 } from '../../protocol/brand.ts';
+import { sha256 } from '../../protocol/crypto/hash.ts';
+import { newPlace } from '../support/anwansi-process.ts';
+import { testApi } from '../support/api.ts';
+import { runWords } from '../support/command-line.ts';
+
+/** A loaded machine must not need a second wave. */
+const parameters = { commitWindowMs: 30_000, revealWindowMs: 20_000 };
+const place = newPlace();
+let shared: Embedded;
+let api: Listening;
+const commands = [runOn(async () => shared), jobShow, jobWatch, jobResult];
+const here = (...words: string[]) => runWords(commands, words, { directory: place.directory });
+const run = () => here('run', 'primes', '--params', '{"from":0,"to":1000}', '--json');
+
+beforeAll(async () => {
+  const nonce = sha256(utf8('job-fault.test'));
+  shared = await startEmbedded({ seats: 4, nonce, faulty: 0, fault: null, readable: [], rules: 4, parameters });
+  const { nodes, executor, scratch } = shared;
+  const { app, parts } = testApi({ node: nodes[0]!, executor, scratch });
+  api = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log: parts.log });
+});
+afterAll(async () => {
+  await api?.stop();
+  await shared?.stop();
+  place.remove();
+});
+
+test.each([
+  ['its draw', 'L43', 0],
+  ['its end', 'L46', 2],
+])('a job is voided in %s', async (_, planted, dutyCount) => {
+  observeMarks((line) => {
+    if (line === planted) throw new AssertionError('planted');
+  });
+  const { document } = await run();
+  expect(document).toMatchObject({ data: { state: 'voided' }, errors: [{ code: 'JOB_FAULT' }] });
+  const { job } = document!.data as { job: string };
+  for (const command of ['show', 'watch', 'result']) {
+    const { out, err } = await here('job', command, job, '--api', api.address);
+    expect(out + err).toContain('JOB_FAULT');
+  }
+  const { nodes } = shared;
+  await expect(nodes[0]!.receipt(unhex(job)!)).rejects.toThrow('the job is voided');
+  const duties = async () =>
+    (await Promise.all(nodes.map((node) => node.duties(null, 50))))
+      .flatMap(({ data }) => data)
+      .filter((duty) => duty.job === job && duty.why.includes('ran into a bug'));
+  await expect.poll(duties, { timeout: 20_000 }).toHaveLength(dutyCount);
+  expect((await nodes[0]!.dutySummary()).laterSlots).toBeGreaterThanOrEqual(0);
+});
+
+test('the network goes on', async () => {
+  observeMarks(null);
+  expect((await run()).exitCode).toBe(0);
+  expect(shared.nodes.map((node) => node.failure())).toEqual([null, null, null, null]);
+});

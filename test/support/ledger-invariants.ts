@@ -1,0 +1,126 @@
+/** What holds in every state of a ledger with machines: where its tokens are, and where its work waits. */
+import { expect } from 'vitest';
+import { hex } from '../../protocol/brand.ts';
+import { codec } from '../../protocol/codec/codec.ts';
+import { recordCodec } from '../../protocol/ledger/jobs/record.ts';
+import { waitingAt } from '../../protocol/ledger/machines/inbox.ts';
+import { turnsOf } from '../../protocol/ledger/machines/shared-turns.ts';
+import { machineCodec } from '../../protocol/ledger/machines/store.ts';
+import { readStateKey, type StateKeyKind, toNumber } from '../../protocol/ledger/state-entry.ts';
+import { batchCodec, ownedEntryCodec, tokensShape, total } from '../../protocol/machine/value.ts';
+import { mapEntries, type StateMap } from '../../protocol/merkle/map.ts';
+import type { MachineWorld } from './machine-world.ts';
+
+type NamedValue = { readonly name: Uint8Array; readonly value: Uint8Array };
+const sorted = new WeakMap<StateMap, Map<StateKeyKind, NamedValue[]>>();
+const parsed = new WeakMap<Uint8Array, ReturnType<typeof readStateKey>>();
+
+/** The values under keys of a kind, each with the first part of its key. */
+function valuesOf({ tip: { map } }: MachineWorld, kind: StateKeyKind): readonly NamedValue[] {
+  if (!sorted.has(map)) {
+    const kinds = new Map<StateKeyKind, NamedValue[]>();
+    for (const { key, value } of mapEntries(map)) {
+      const known = parsed.get(key) ?? readStateKey(key);
+      if (known === null) throw new Error(`a key of no known kind: ${hex(key)}`);
+      parsed.set(key, known);
+      if (!kinds.has(known.kind)) kinds.set(known.kind, []);
+      kinds.get(known.kind)!.push({ name: known.parts[0]!, value });
+    }
+    sorted.set(map, kinds);
+  }
+  return sorted.get(map)!.get(kind) ?? [];
+}
+
+const plain = codec('tokens', 16, tokensShape).decode;
+const holders: { readonly [K in StateKeyKind]?: (value: Uint8Array) => bigint } = {
+  account: plain,
+  revoked: plain,
+  machine: (value) => machineCodec.decode(value).deposit,
+  job: (value) => recordCodec.decode(value).escrow,
+  entry: (value) => ownedEntryCodec.decode(value).deposit,
+  batch: (value) => {
+    const { budget, messages } = batchCodec.decode(value);
+    return budget + total(messages.map(({ tokens }) => tokens));
+  },
+};
+const counted = new WeakMap<Uint8Array, bigint>();
+
+export function allTokens(world: MachineWorld): bigint {
+  const { cursor } = world.store;
+  const held = Object.entries(holders).flatMap(([kind, count]) =>
+    valuesOf(world, kind as StateKeyKind).map(({ value }) => {
+      if (!counted.has(value)) counted.set(value, count(value));
+      return counted.get(value)!;
+    }),
+  );
+  return total([
+    ...held,
+    ...cursor.changes().map((one) => (one.kind === 'join' ? one.member.bond : 0n)),
+    ...cursor.members().map(({ bond }) => bond),
+    ...cursor.bonds().map(({ tokens }) => tokens),
+  ]);
+}
+
+/** A machine with batches, a task and a batch each wait in exactly one place, and the counters are true. */
+export function expectOneQueueEach(world: MachineWorld): void {
+  const { store } = world;
+  const names = (kind: StateKeyKind) => valuesOf(world, kind).map(({ name }) => name);
+  const numbers = (kind: StateKeyKind) => names(kind).map((name) => Number(toNumber(name)));
+  const same = <T>(a: readonly T[], b: readonly T[], law: string): void =>
+    expect(a.map(String).sort(), law).toEqual(b.map(String).sort());
+  const { head, tail, turns, computations } = store.counts();
+  const places = Array.from({ length: tail - head }, (_, at) => head + at);
+  same(numbers('queue'), places, 'the queue has no gap');
+  const queued = places.map((place) => hex(store.queue(place).get()!));
+  const tasks = names('task').map((id) => ({ id: hex(id), task: store.task(id).get()! }));
+  const lanes = tasks.flatMap(({ id, task }) =>
+    task.kind === 'turn' || task.kind === 'shared' ? [{ id, turns: turnsOf(task) }] : [],
+  );
+  const answers = tasks.flatMap(({ task }) => ('answer' in task ? [task.answer] : []));
+  expect([turns, computations], 'the counters are true').toEqual([lanes.length, answers.length]);
+  const machines = names('machine').map((address) => ({
+    name: hex(address),
+    turn: store.machine(address).get()!.turn,
+    batches: waitingAt(store, address).map(({ batch }) => batch),
+  }));
+  same(
+    lanes.flatMap(({ id, turns }) => turns.map(({ machine }) => `${hex(machine)} ${id}`)),
+    machines.flatMap(({ name, turn }) => (turn === null ? [] : [`${name} ${hex(turn)}`])),
+    'a machine knows its turn',
+  );
+  const open = store.cursor.open().filter((id) => store.task(id).get() !== null);
+  same(
+    [...queued, ...[...open, ...(store.finished().get() ?? [])].map(hex)],
+    [
+      ...machines
+        .filter(({ turn, batches }) => !turn && batches.length > 0)
+        .map(({ name }) => name),
+      ...tasks.map(({ id }) => id),
+    ],
+    'each machine and task waits in one place',
+  );
+  same(
+    [
+      ...machines.flatMap(({ batches }) => batches),
+      ...numbers('wake').flatMap((second) => store.wake(second).get()!),
+      ...(store.random().get() ?? []).map(({ answer }) => answer),
+      ...answers,
+    ],
+    numbers('batch'),
+    'each batch waits in one place',
+  );
+  const stray = [...names('result'), ...names('earners')].filter((id) => !store.task(id).get());
+  expect(stray, 'a task leaves nothing behind').toEqual([]);
+}
+
+/** The kinds of work that waits, but for answers of the clock that are more than a day away. */
+export function waitingWork(world: MachineWorld): readonly StateKeyKind[] {
+  const tomorrow = BigInt(Math.floor(world.tip.header.timeMs / 1_000) + 86_400);
+  const kinds = ['open', 'lane', 'task', 'queue', 'inbox', 'random', 'finished', 'behind'] as const;
+  return [
+    ...kinds.filter((kind) => valuesOf(world, kind).length > 0),
+    ...(valuesOf(world, 'wake').some(({ name }) => toNumber(name) < tomorrow)
+      ? (['wake'] as const)
+      : []),
+  ];
+}
