@@ -14,7 +14,9 @@ function sum<T>(all: readonly T[], weigh: (one: T) => number): number {
 }
 
 function capabilityWeight(capability: Capability | null): number {
-  return capability === null ? 0 : 10 * capability.links.length;
+  if (capability === null) return 0;
+  // Each of its methods may be looked for in each capability that the update knows (U6).
+  return 10 * (capability.links.length + (capability.methods?.length ?? 0));
 }
 
 function valueWeight(value: CarriedValue | null): number {

@@ -23,7 +23,15 @@ const run = () => here('run', 'primes', '--params', '{"from":0,"to":1000}', '--j
 
 beforeAll(async () => {
   const nonce = sha256(utf8('job-fault.test'));
-  shared = await startEmbedded({ seats: 4, nonce, faulty: 0, fault: null, readable: [], rules: 4, parameters });
+  shared = await startEmbedded({
+    seats: 4,
+    nonce,
+    faulty: 0,
+    fault: null,
+    readable: [],
+    rules: 4,
+    parameters,
+  });
   const { nodes, executor, scratch } = shared;
   const { app, parts } = testApi({ node: nodes[0]!, executor, scratch });
   api = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log: parts.log });

@@ -1,4 +1,4 @@
-// Goal: in full blocks no kind of work takes the whole share of another.
+// Goal: no kind of work takes the share of another in a block, or goes unweighed.
 // Method: many heavy results that end at once, and a turn that begins with little room.
 import { expect, test } from 'vitest';
 import { planTurn } from '../../protocol/ledger/machines/shared-turns.ts';
@@ -34,4 +34,10 @@ test('the length of an inbox does not use up the room of its turn', () => {
   const ledger = machineLedger(cursor, world.tip.header, world.rules);
   expect(planTurn(ledger, owner.to, turnWeight)!.turn.batches.length).toBe(3);
   expect(cursor.load.weight).toBeGreaterThan(turnWeight);
+});
+
+test('a capability weighs more for each method that its check has to look for', () => {
+  const weightWith = (methods: readonly string[]): number =>
+    messagesWeight([plainMessage({ ...builtIn('null'), methods }, 'a', jsonValue(0))]);
+  expect(weightWith(['a', 'b'])).toBeGreaterThan(weightWith(['a']));
 });

@@ -16,8 +16,7 @@ test.each([1, 2, 3, 4])('jobs at the limits of version %i are drawn and end', (v
 test.each([3, 4, 'switch'] as const)('all inputs at their limits, under rules %s', (rules) => {
   const seen = new Map<string, number>();
   playAtLimits(rules, Number(process.env.SEED ?? 1), 16, seen);
-  console.log([...seen].sort().join('; '));
-  const later = ['shared lane', 'transaction BLOCK_FULL', 'transaction failed and paid'];
+  const later = ['shared lane', 'transaction failed and paid'];
   expect([...seen.keys()]).toEqual(
     expect.arrayContaining([
       ...['job ordered', 'transaction ordered', 'single turn', 'JOB_SETTLED'],

@@ -184,6 +184,7 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
     (c, one) => c.setJob(id, one),
     record,
     oldRecord,
+    { ...oldRecord, lanes: times(1_800, closed) },
   ),
   lane: [
     ...by(

@@ -183,7 +183,12 @@ function updatesIn(
     random: ['draw'],
     null: ['a'],
   };
-  return (owner: Uint8Array, received: readonly Message[], isAccount: boolean, isWide = percent(10)): Update => {
+  return (
+    owner: Uint8Array,
+    received: readonly Message[],
+    isAccount: boolean,
+    isWide = percent(10),
+  ): Update => {
     const entries = world.entries(owner);
     const held = entries.filter((entry) => heldIn(entry).length > 0);
     const used = held.length === 0 ? [] : [any(held.slice(0, 8)), any(held.slice(0, 8)), any(held)];
@@ -434,7 +439,10 @@ export function playAtLimits(
     const updates = [0, 0, 0, 0, 1, 2].flatMap((at) =>
       transaction(
         keys.account(at),
-        many([1, 1, 1, 2], () => ({ kind: 'update', ...update(world.address(at), [], true, block % 8 === 7 || percent(5)) })),
+        many([1, 1, 1, 2], () => ({
+          kind: 'update',
+          ...update(world.address(at), [], true, block % 8 === 7 || percent(5)),
+        })),
       ),
     );
     const who = below(12);
