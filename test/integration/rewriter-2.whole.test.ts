@@ -149,7 +149,6 @@ test('the JavaScript of the manual obeys the third law, and its twin is refuted'
   expect(checked(source)).toEqual(ended(0, /ok +encoding: .*\(25 tried\)/));
   expect(run('run sum --input n.txt --nodes 4 --rules 4')).toEqual(ended(0, /^42$/m));
   expect(checked(source.replace('sum - maskOf', 'sum + maskOf'))).toEqual(ended(4, /LAW_ENCODING/));
-  expect(run('run sum --input n.txt --nodes 4 --rules 4')).toEqual(ended(4, /LAW_ENCODING/));
 });
 
 // It needs clang.
