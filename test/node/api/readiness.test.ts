@@ -1,0 +1,56 @@
+// Goal: status, health and epoch tell who is ready, and warn only of rules that this software lacks.
+// Method: a replica's state is given the words of seats, and looked at.
+import { expect, test } from 'vitest';
+import { epochOf } from '../../../node/api/epoch-view.ts';
+import { statusOf } from '../../../node/api/status-view.ts';
+import { readinessTexts } from '../../../node/api-schema/readiness-text.ts';
+import { findingsOf } from '../../../node/operator/health-checks.ts';
+import { hearReady } from '../../../protocol/replica/readiness.ts';
+import { changing } from '../../support/changing-world.ts';
+import { hiddenWorld } from '../../support/ledger-world.ts';
+import { viewNode } from '../../support/view-node.ts';
+
+/** @param versions - That each seat is ready for; 0 for none. */
+async function seen(versions: readonly number[], world = changing(7)) {
+  const node = viewNode({
+    ...{ rules: world.rules, chain: world.tip, seat: 6 },
+    change: (state) => {
+      for (const [seat, version] of versions.entries())
+        hearReady(state, { epoch: 1, seat, version, signature: new Uint8Array(64) });
+    },
+  });
+  const { warnings } = statusOf(node, { software: 'test', peers: 0, addresses: [] });
+  const findings = await findingsOf({ node, peers: () => [], directory: '.' });
+  const finding = findings.find(({ name }) => name === 'rules');
+  return {
+    texts: readinessTexts(epochOf(node)),
+    warnings: warnings!.map(({ code }) => code),
+    finding,
+  };
+}
+
+test('nothing is said without epochs, or of versions that are no step up', async () => {
+  const nothing = { texts: [], warnings: [], finding: undefined };
+  expect(await seen([4], hiddenWorld(7))).toEqual(nothing);
+  expect(await seen([1, 2])).toEqual(nothing);
+});
+
+test('known rules are no warning', async () => {
+  expect(await seen([4, 0, 4])).toMatchObject({
+    texts: ['2 of 7 seats are ready for rules 4 (0, 2); 6 are needed'],
+    warnings: [],
+    finding: { state: 'ok', remedy: 'To agree: anwansi node rules --ready 4' },
+  });
+  expect((await seen(Array(6).fill(4))).texts[0]).toMatch(/enough: epoch 1 is to begin with them$/);
+});
+
+test('unknown rules are one, also behind known ones', async () => {
+  expect(await seen([5, 4, 4])).toMatchObject({
+    texts: [expect.stringContaining('rules 4 (1, 2)'), expect.stringContaining('rules 5 (0)')],
+    warnings: ['NETWORK_RULES_AHEAD'],
+    finding: {
+      state: 'warning',
+      cause: expect.stringContaining('1 of 7 seats is ready for rules 5'),
+    },
+  });
+});

@@ -1,0 +1,66 @@
+/** A folder with the files of the second release, and the unsealed command line in it. */
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { brotliDecompressSync } from 'node:zlib';
+import { afterAll, beforeAll, expect, onTestFinished } from 'vitest';
+import { wait } from '../../node/async.ts';
+import { jobReceipt } from '../../node/cli/commands/job.ts';
+import { machineCommands } from '../../node/cli/commands/machine.ts';
+import { nodeStatus } from '../../node/cli/commands/node.ts';
+import { nodeRules } from '../../node/cli/commands/node-rules.ts';
+import { run } from '../../node/cli/commands/run.ts';
+import { verify } from '../../node/cli/commands/verify.ts';
+import { newPlace, packageRoot, startAnwansi } from './anwansi-process.ts';
+import { runWords } from './command-line.ts';
+
+export const commands = [nodeRules, nodeStatus, run, verify, jobReceipt, ...machineCommands];
+export const words = (line: string): string[] => line.split(' ');
+
+export async function until(what: string, isSo: () => Promise<boolean> | boolean): Promise<void> {
+  for (const end = Date.now() + 150_000; !(await isSo()); await wait(50))
+    if (Date.now() > end) throw new Error(`not in time: ${what}`);
+}
+
+/** Call once at the top of a test file. */
+export function unsealedPlace() {
+  const place = newPlace();
+  const { directory } = place;
+  const unsealed = { place, script: join(packageRoot, 'test', 'support', 'unsealed.ts') };
+  const bytesOf = (...path: string[]) => new Uint8Array(readFileSync(join(directory, ...path)));
+
+  beforeAll(() => {
+    const archive = readFileSync(join(packageRoot, 'test/fixtures/released-2/files.tar.br'));
+    execFileSync('tar', ['-x'], { cwd: directory, input: brotliDecompressSync(archive) });
+  });
+  afterAll(place.remove);
+
+  /** A command that has to succeed. */
+  async function command(line: string) {
+    const environment = { HOME: directory, XDG_DATA_HOME: directory };
+    const { exitCode, out, err, document } = await runWords(commands, words(line), {
+      directory,
+      environment,
+    });
+    expect(exitCode, `${line}: ${out}${err}`).toBe(0);
+    return { out, data: document?.data };
+  }
+
+  function start(line: string) {
+    const started = startAnwansi(words(line), unsealed);
+    const stop = () => {
+      started.child.kill('SIGTERM');
+      return started.ended;
+    };
+    onTestFinished(async () => void (await stop()));
+    return { ...started, stop };
+  }
+
+  async function startDev(flags: string) {
+    const dev = start(`dev ${flags} --api-port 0 --json`);
+    await until('it starts', () => dev.out().includes('"ready"') || dev.child.exitCode !== null);
+    return { ...(JSON.parse(dev.out()) as { api: string; join: string }), stop: dev.stop };
+  }
+
+  return { place, directory, bytesOf, command, start, startDev };
+}
