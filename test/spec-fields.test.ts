@@ -220,11 +220,13 @@ test('the keys of machines in the state, and the bytes of their values', () => {
     id: [[digest], digest],
     number: [[258], uint64(258)],
     second: [[258], uint64(258)],
+    'address, page': [[digest, 258], digest, uint64(258)],
     'address, key': [[digest, 'é'], digest, utf8('é')],
     'H(`link`, maker, tag)': [[digest, 'é'], hash('link', digest, 'é')],
   };
-  const rows = [...machinePage.matchAll(/^\| `(\w+)(\/?)` ?([^|]*?) ?\| .* \| ([\d,]+) \|$/gm)];
-  expect(rows.map(([, word]) => word)).toEqual([...Object.keys(named), 'counters']);
+  const pages = machinePage + readFileSync(`${folder}four.md`, 'utf8');
+  const rows = [...pages.matchAll(/^\| `(\w+)(\/?)` ?([^|]*?) ?\| .* \| ([\d,]+) \|$/gm)];
+  expect(rows.map(([, word]) => word).sort()).toEqual([...Object.keys(named), 'counters'].sort());
   for (const [, word, slash, name, most] of rows) {
     const [asked, ...parts] = names[name!]!;
     if (word !== 'counters') Reflect.apply(named[word as keyof typeof named], null, asked);
