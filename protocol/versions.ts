@@ -27,13 +27,15 @@ export type RulesFeatures = {
   readonly guardedSeats: boolean;
   /** The turns of machines share lanes; inboxes are longer, and machines can be deleted. */
   readonly sharedLanes: boolean;
+  /** Tables, whose transitions are split among seats. */
+  readonly tables: boolean;
 };
 
 const one: RulesFeatures = {
   ...{ hiddenLanes: false, tiers: false, entryFees: false, transactions: false },
   ...{ epochs: false, shortWindows: false, machines: false },
   ...{ namedRules: false, fixedOrder: false, weights: false, paidCombines: false },
-  ...{ guardedSeats: false, sharedLanes: false },
+  ...{ guardedSeats: false, sharedLanes: false, tables: false },
 };
 const two: RulesFeatures = {
   ...{ ...one, hiddenLanes: true, tiers: true, entryFees: true, transactions: true },
@@ -42,7 +44,7 @@ const two: RulesFeatures = {
 const three: RulesFeatures = { ...two, machines: true };
 const four: RulesFeatures = {
   ...{ ...three, namedRules: true, fixedOrder: true, weights: true, paidCombines: true },
-  ...{ guardedSeats: true, sharedLanes: true },
+  ...{ guardedSeats: true, sharedLanes: true, tables: true },
 };
 const versions = new Map([
   [1, one],

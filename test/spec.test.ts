@@ -25,6 +25,7 @@ const letters: Readonly<Record<string, string>> = {
   epochs: 'G',
   machine: 'U',
   four: 'F',
+  table: 'Z',
   receipt: 'V',
   replica: 'R',
   network: 'W',

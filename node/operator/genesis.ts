@@ -62,6 +62,7 @@ export type GenesisOptions = {
   readonly leastBond?: bigint;
   /** From version 4 on: a quorum of the seats must admit each newcomer. */
   readonly admits?: boolean;
+  readonly tableBytes?: number;
 };
 
 /**
@@ -95,7 +96,7 @@ export function makeGenesis(wish: GenesisOptions): Genesis {
           epochMs,
           leastBond: wish.leastBond ?? (epochMs === 0 ? 0n : safeBond(accounts, seats.length)),
         }),
-    ...(wish.admits ? { admits: true } : {}),
+    ...unusualTerms(wish),
   };
   // Verifies that the result can be read again before it is written.
   genesisCodec.decode(genesisCodec.encode(genesis));

@@ -42,6 +42,7 @@ import {
   signatureBytes,
   timeMsMax,
 } from '../params.ts';
+import { tableChangeShape } from '../table/change.ts';
 import type { RulesFeatures } from '../versions.ts';
 import { consentMessage, seatShape } from './seat.ts';
 
@@ -66,6 +67,8 @@ const actionShape = union({
   update: updateShape,
   /** Of networks that admit newcomers: all seats that the account owns admit the seat with this key. */
   admit: struct({ key }),
+  /** Of networks with tables. */
+  table: struct({ change: tableChangeShape }),
 });
 
 /** One thing that a transaction does. */
@@ -110,16 +113,20 @@ export const signedTransactionCodec: Codec<SignedTransaction> = codec(
   signedTransactionShape,
 );
 
-/** Evidence is worth its place: whoever has lost his tokens to a liar can still bring it. */
+/** Evidence, and the word of a holder, are worth their place: a key without tokens can bring them. */
 export function isFree({ actions }: Pick<Transaction, 'actions'>): boolean {
-  return actions.every(({ kind }) => kind === 'accuse');
+  return actions.every(
+    (one) => one.kind === 'accuse' || (one.kind === 'table' && one.change.kind === 'stored'),
+  );
 }
 
 /** Whether rules have all that a transaction uses. For those that do not, it is no transaction at all. */
 export function knowsTransaction(features: RulesFeatures, transaction: Transaction): boolean {
   const isKnown = (action: Action): boolean =>
-    features.guardedSeats ||
-    !(action.kind === 'admit' || (action.kind === 'accuse' && action.about === 'early'));
+    action.kind === 'table'
+      ? features.tables
+      : features.guardedSeats ||
+        !(action.kind === 'admit' || (action.kind === 'accuse' && action.about === 'early'));
   return (
     (features.weights || transaction.priceMax === undefined) && transaction.actions.every(isKnown)
   );

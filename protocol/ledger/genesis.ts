@@ -105,6 +105,19 @@ const accountsShape: Shape<Accounts> = {
   read: (wire, at) => affordable(accountListShape.read(wire, at), at),
 };
 
+export const tableBytesUsual = 64 * 2 ** 30;
+
+/** The fields that a genesis has from version 4 on. A network has one genesis, so usual ones are left out. */
+export function unusualTerms({
+  admits = false,
+  tableBytes = tableBytesUsual,
+}: {
+  readonly admits?: boolean | undefined;
+  readonly tableBytes?: number | undefined;
+}): Pick<Genesis, 'admits' | 'tableBytes'> {
+  return admits || tableBytes !== tableBytesUsual ? { admits, tableBytes } : {};
+}
+
 const genesisFields = extendedTwice(
   {
     version: uint(255),
@@ -124,8 +137,10 @@ const genesisFields = extendedTwice(
     leastBond: bigUint(tokensMax),
   },
   {
-    /** From version 4 on, and only if it is true: a quorum of the seats must admit each newcomer. */
+    /** From version 4 on, and only if one of the two is unusual: a quorum of the seats must admit each newcomer. */
     admits: bool,
+    /** The most bytes that all tables have together. */
+    tableBytes: uint(2 ** 50),
   },
 );
 
@@ -141,8 +156,10 @@ function ofItsVersion(genesis: GenesisFields, at: string): GenesisFields {
   if (epochMs > 0 && contracts === 'none')
     refuse('seats that never change where nothing is at stake');
   if (epochMs > 0 && epochMs < epochMsMin) refuse(`an epoch of ${epochMsMin} ms at least`);
-  if (admits !== undefined && !(admits && epochMs > 0 && featuresOf(version).guardedSeats))
+  if (admits && !(epochMs > 0 && featuresOf(version).guardedSeats))
     refuse('that newcomers are admitted only from version 4 on, and only where seats change');
+  if (admits === false && !(featuresOf(version).tables && genesis.tableBytes !== tableBytesUsual))
+    refuse('a limit for tables only from version 4 on, and only if it is not the usual one');
   return genesis;
 }
 

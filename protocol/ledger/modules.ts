@@ -16,7 +16,9 @@ import { orderJob, orderSeatStatement } from './jobs/order.ts';
 import { drawWeighedJobs, endWeighedJobs } from './jobs/weighed-jobs.ts';
 import { endMachines } from './machines/machines.ts';
 import { beginSharedMachines, endSharedMachines } from './machines/shared-machines.ts';
+import { machineLedger } from './machines/store.ts';
 import type { StateCursor } from './state.ts';
+import { endLateStoring } from './tables/storing.ts';
 
 /** Orders one item. Returns null, or the code of a refusal, which leaves the state as it was. */
 type OrderItem<Item> = (
@@ -122,10 +124,20 @@ const sharingMachines: LedgerModule = {
   },
 };
 
+/** Tables. Their changes are actions of accounts, and their jobs wait with those of machines. */
+const tables: LedgerModule = {
+  begin: () => undefined,
+  order: {},
+  end: (cursor, block, rules) => {
+    endLateStoring(machineLedger(cursor, block, rules), block);
+    return [];
+  },
+};
+
 /** The modules of a network, in the order in which they begin and end a block. */
 export function ledgerModules({ version, features }: LedgerRules): readonly LedgerModule[] {
   if (!isKnownVersion(version)) return [];
-  if (features.weights) return [weights, epochs, weighedJobs, accounts, sharingMachines];
+  if (features.weights) return [weights, epochs, weighedJobs, accounts, tables, sharingMachines];
   return [
     nonces,
     ...(features.epochs ? [epochs] : []),

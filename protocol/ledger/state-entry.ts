@@ -168,6 +168,13 @@ const kinds = {
   inbox: [digest, number],
   finished: [],
   earners: [digest],
+  table: [digest],
+  'table-queue': [digest],
+  'table-run': [digest],
+  /** The number is that of the record, modulo the count of those that are kept. */
+  transition: [digest, number],
+  'tables-due': [number],
+  'table-bytes': [],
 } as const satisfies Readonly<Record<string, readonly Part[]>>;
 
 /** What a key of the state is of. */

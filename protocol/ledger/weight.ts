@@ -28,6 +28,8 @@ const actionWeights: { readonly [K in Action['kind']]?: number } = {
   // The proof of a seat's VRF key.
   join: 2_000,
   rekey: 2_000,
+  // The queue of a table is written anew.
+  table: 1_200,
 };
 
 /** It is known before the transaction runs. @see spec/protocol/four.md F21 */
@@ -58,7 +60,7 @@ export function backlogLimit({ load }: StateCursor): number {
 const slotCodec = codec('slot', 16, uint(timeMsMax));
 
 /** The first second or tick that a backlog has not finished; null if it is not behind. */
-export function behind(cursor: StateCursor, backlog: 'nonces' | 'lanes' | 'wakes') {
+export function behind(cursor: StateCursor, backlog: 'nonces' | 'lanes' | 'wakes' | 'tables') {
   return cursor.place(slotCodec, utf8(`behind/${backlog}`));
 }
 

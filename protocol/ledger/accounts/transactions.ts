@@ -6,7 +6,8 @@
  *
  * - a transfer of tokens, which is applied here;
  * - an action on seats, which `../epochs/seat-actions.ts` applies;
- * - an update of what an account holds of machines, which `../machines/delivery.ts` applies.
+ * - an update of what an account holds of machines, which `../machines/delivery.ts` applies;
+ * - a change of a table, which `../tables/tables.ts` applies.
  *
  * A refused transaction changes nothing and pays nothing; `price.ts` has what the others pay. The rules
  * are in spec/protocol/account.md.
@@ -41,6 +42,7 @@ import {
 import { applyUpdate } from '../machines/delivery.ts';
 import { machineLedger } from '../machines/store.ts';
 import type { StateCursor } from '../state.ts';
+import { changeTable } from '../tables/tables.ts';
 import { costOfTransaction } from './price.ts';
 
 /** Applies an action of an account. Returns null, or the code of a refusal. */
@@ -66,6 +68,8 @@ const applied: { readonly [K in Action['kind']]: ApplyAction<K> } = {
   entrust: entrustSeat,
   accuse: accuseSeat,
   admit: admitSeat,
+  table: (cursor, account, { change }, rules, block) =>
+    changeTable(machineLedger(cursor, block, rules), account, change),
   update: (cursor, account, update, rules, block) =>
     rules.features.machines
       ? applyUpdate(machineLedger(cursor, block, rules), account, update)

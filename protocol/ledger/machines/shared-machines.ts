@@ -7,6 +7,7 @@ import type { BlockContext } from '../context.ts';
 import { jobFaultCode, survives } from '../item-fault.ts';
 import type { EndedJob } from '../jobs/end.ts';
 import type { StateCursor } from '../state.ts';
+import { abandonTableTask, endTableTask, orderTableTask } from '../tables/jobs.ts';
 import {
   backlogLimit,
   behind,
@@ -38,9 +39,15 @@ import {
   readLane,
   turnsOf,
 } from './shared-turns.ts';
-import { type ComputeTask, type MachineLedger, type MachineStore, machineLedger } from './store.ts';
+import {
+  type ComputeTask,
+  type MachineLedger,
+  type MachineStore,
+  machineLedger,
+  type TableTask,
+} from './store.ts';
 
-/** Of an answer of `clock` or `random`, and of beginning or ending a job of `compute`. */
+/** Of an answer of `clock` or `random`, and of beginning or ending a job of `compute` or of a table. */
 const answerWeight = 100;
 const computationWeight = 1_000;
 
@@ -105,6 +112,10 @@ function applyTask(ledger: MachineLedger, id: Uint8Array, take: (weight: number)
     if (take(computationWeight)) endComputation(ledger, task, { id, record }, value);
     return;
   }
+  if (task.kind === 'gather' || task.kind === 'step') {
+    if (take(computationWeight)) endTableTask(ledger, task, record, value);
+    return;
+  }
   const lane = readLane(ledger, task, value);
   if (!take(lane.weight)) return;
   const tokens = closeLane(ledger, lane, record.reason);
@@ -120,7 +131,8 @@ function abandonTask(ledger: MachineLedger, id: Uint8Array): void {
     if (survives(ledger.cursor, () => failComputation(ledger, task, jobFaultCode))) return;
     dropBatch(ledger, task.answer);
     ledger.count('computations', -1);
-  } else {
+  } else if (task.kind === 'gather' || task.kind === 'step') abandonTableTask(ledger, task);
+  else {
     for (const { machine, batches } of turnsOf(task)) abandonTurn(ledger, machine, batches[0]!);
     ledger.count('turns', -1);
   }
@@ -163,9 +175,13 @@ function orderTasks(ledger: MachineLedger, block: BlockContext): void {
   const { head, tail } = ledger.counts();
   for (let at = head; at < tail && load.weight < limit && lanes.length < placesLeft(ledger); at++) {
     const name = dequeue(ledger)!;
-    const task = ledger.task(name).get() as ComputeTask | null;
+    const task = ledger.task(name).get() as ComputeTask | TableTask | null;
     if (task !== null) {
-      if (!survives(cursor, () => orderComputation(ledger, block, task))) abandonTask(ledger, name);
+      const order = (): void =>
+        'table' in task
+          ? orderTableTask(ledger, block, task)
+          : orderComputation(ledger, block, task);
+      if (!survives(cursor, order)) abandonTask(ledger, name);
       load.weight +=
         computationWeight + 2 * jobWeight({ lanes: Math.min(task.job.subtasks, seats), seats });
       continue;

@@ -39,6 +39,7 @@ import {
   seatCountMax,
   timeMsMax,
 } from '../../params.ts';
+import { gatherShape, partCountMax, roundShape } from '../../table/round.ts';
 import type { LedgerRules } from '../chain.ts';
 import { machinePrice } from '../pricing.ts';
 import type { StateCursor } from '../state.ts';
@@ -126,11 +127,20 @@ const taskShape = union({
     timeMs: uint(timeMsMax),
     rate: tokensShape,
   }),
+  /** The jobs of a table's transition. */
+  gather: struct({ job: jobShape, table: addressShape, input: gatherShape }),
+  step: struct({
+    job: jobShape,
+    table: addressShape,
+    input: roundShape,
+    parts: list(cid, partCountMax, 1),
+  }),
 });
 /** A job that the ledger orders by itself. */
 export type LedgerTask = ShapeOf<typeof taskShape>;
 export type TurnTask = Extract<LedgerTask, { kind: 'turn' }>;
 export type SharedTask = Extract<LedgerTask, { kind: 'shared' }>;
+export type TableTask = Extract<LedgerTask, { kind: 'gather' | 'step' }>;
 export type ComputeTask = Extract<LedgerTask, { kind: 'compute' | 'finish' }>;
 
 const countersShape = struct({

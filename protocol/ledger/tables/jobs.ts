@@ -1,0 +1,108 @@
+/** Chains the jobs of a transition: orders each, and makes the next of its result. */
+import { mark } from '../../assert.ts';
+import { sameBytes } from '../../brand.ts';
+import { tryDecode } from '../../codec/codec.ts';
+import { jobId } from '../../job/job.ts';
+import { countMax, type Gathered, gatheredCodec } from '../../table/round.ts';
+import type { BlockContext } from '../context.ts';
+import { jobFaultCode, survives } from '../item-fault.ts';
+import { jobEscrow, openJob } from '../jobs/order.ts';
+import type { JobRecord } from '../jobs/record.ts';
+import type { MachineLedger, TableTask } from '../machines/store.ts';
+import { turnLossExponent } from '../machines/task.ts';
+import { endRun, failRun, goOn, mayWrite } from './run.ts';
+import { type TableHead, type TableRun, tableStore } from './store.ts';
+import { beginStoring } from './storing.ts';
+import { gatherTask, stepTask } from './task.ts';
+
+/** The run that waits for a task; null if it has ended meanwhile. */
+function runOf({ cursor }: MachineLedger, { table, job }: TableTask): TableRun | null {
+  const run = tableStore(cursor).run(table).get();
+  return run?.stage.kind === 'computing' && sameBytes(run.stage.job, jobId(job)) ? run : null;
+}
+
+/** The table may have changed while the batch was queued. */
+function obstacle(head: TableHead, run: TableRun): string | null {
+  if (head.isDeleted) return 'TABLE_DELETED';
+  if (run.round > 0) return null;
+  if (!mayWrite(head, run)) return 'TABLE_NOT_WRITER';
+  if (run.program === null && !run.isEdit) return 'TABLE_NO_PROGRAM';
+  return run.expected === null || run.expected === head.version ? null : 'TABLE_VERSION';
+}
+
+/** @see spec/protocol/table.md Z40 */
+export function orderTableTask(ledger: MachineLedger, block: BlockContext, task: TableTask): void {
+  mark('Z40');
+  const { job, table, kind } = task;
+  const store = tableStore(ledger.cursor);
+  const [head, run] = [store.head(table).get()!, runOf(ledger, task)];
+  const escrow = jobEscrow(job, ledger.rules);
+  const failure = run && (obstacle(head, run) ?? (run.budget < escrow ? 'TABLE_BUDGET' : null));
+  if (run === null || failure !== null) {
+    ledger.task(jobId(job)).set(null);
+    if (failure !== null) failRun(ledger, table, failure);
+    return;
+  }
+  store.run(table).set({ ...run, budget: run.budget - escrow });
+  openJob(ledger.cursor, job, block, block.parent, {
+    ...{ tier: kind === 'gather' ? 'ledger' : 'exact', spare: 0, escrow, submitter: run.writer },
+    lossExponent: turnLossExponent(head, block.height),
+  });
+}
+
+/** @param value - What the seats of a gather have published. @see spec/protocol/table.md Z41 */
+export function endTableTask(
+  ledger: MachineLedger,
+  task: TableTask,
+  record: JobRecord,
+  value: Uint8Array | null,
+): void {
+  mark('Z41');
+  const { table } = task;
+  const run = runOf(ledger, task);
+  ledger.task(jobId(task.job)).set(null);
+  if (run === null) return;
+  const head = tableStore(ledger.cursor).head(table).get()!;
+  if (record.state !== 'settled') failRun(ledger, table, 'TABLE_JOB_FAILED', record.reason);
+  else if (task.kind === 'step') {
+    const values = record.lanes.map(({ claim }) => claim!.valueCid!);
+    const input = { root: run.stage.root, batch: null, isEach: false, values };
+    goOn(
+      ledger,
+      run,
+      run.stage,
+      gatherTask(ledger, table, head, input, usualLineBytes * run.messages),
+    );
+  } else afterGather(ledger, table, head, run, value && tryDecode(gatheredCodec, value));
+}
+
+/** For deadlines only: of what a message sends. */
+const usualLineBytes = 32;
+
+function afterGather(
+  ledger: MachineLedger,
+  table: Uint8Array,
+  head: TableHead,
+  before: TableRun,
+  gathered: Gathered | null,
+): void {
+  if (gathered === null) failRun(ledger, table, 'TABLE_DAMAGED');
+  else if (gathered.kind === 'failed') endRun(ledger, table, gathered);
+  else {
+    const { parts, refusals, refused } = gathered;
+    const messages = Math.min(before.messages + gathered.messages, countMax);
+    const run = { ...before, messages, ...(refusals && { refusals, refused }) };
+    if (parts.length === 0) beginStoring(ledger, table, run, gathered);
+    else if (run.round >= run.rounds) failRun(ledger, table, 'TABLE_TOO_MANY_ROUNDS');
+    else {
+      const next = { ...run, round: run.round + 1 };
+      goOn(ledger, next, gathered, stepTask(ledger, table, head, next, gathered));
+    }
+  }
+}
+
+/** After a bug. If even this fails, the run stays until it is cancelled. */
+export function abandonTableTask(ledger: MachineLedger, task: TableTask): void {
+  if (runOf(ledger, task) !== null)
+    survives(ledger.cursor, () => failRun(ledger, task.table, jobFaultCode));
+}

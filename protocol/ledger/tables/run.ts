@@ -1,0 +1,175 @@
+/** The beginning and the end of a transition, and the deposit of a table. */
+import { mark } from '../../assert.ts';
+import { sameBytes } from '../../brand.ts';
+import { jobId } from '../../job/job.ts';
+import { tableFailure } from '../../table/failure.ts';
+import { emptyTableList } from '../../table/page.ts';
+import { listEntryCost, type TableSize } from '../../table/round.ts';
+import { tableBytesUsual } from '../genesis.ts';
+import { enqueue, type MachineLedger, type TableTask } from '../machines/store.ts';
+import {
+  type TableHead,
+  type TableRun,
+  type TableWish,
+  type TransitionRecord,
+  tableStore,
+} from './store.ts';
+import { gatherTask } from './task.ts';
+
+/** In prices: what a table locks for its head and for its program, which every node keeps. */
+const headPrices = 1_024n;
+
+export const emptySize: TableSize = { root: emptyTableList.cid, pages: 1, rows: 0, bytes: 0 };
+
+export function sizeOf({ root, pages, rows, bytes }: TableSize): TableSize {
+  return { root, pages, rows, bytes };
+}
+
+/** Empty pages count too: keys can be chosen so that there are many. */
+function storedBytes({ pages, bytes }: TableSize): number {
+  return bytes + listEntryCost * (pages - 1);
+}
+
+/** A price for each KiB. @see spec/protocol/table.md Z44 */
+export function tableDepositOf(size: TableSize, price: bigint): bigint {
+  mark('Z44');
+  return price * (headPrices + (BigInt(storedBytes(size)) + 1_023n) / 1_024n);
+}
+
+export function resize({ cursor }: MachineLedger, from: TableSize, to: TableSize): void {
+  const place = tableStore(cursor).bytes();
+  place.set((place.get() ?? 0) + storedBytes(to) - storedBytes(from) || null);
+}
+
+/** Why a table cannot grow to a size, or null. */
+export function lackOfRoom(
+  { cursor, rules, price }: MachineLedger,
+  head: TableHead,
+  size: TableSize,
+  budget: bigint,
+): string | null {
+  const growth = storedBytes(size) - storedBytes(head);
+  const all = (tableStore(cursor).bytes().get() ?? 0) + growth;
+  if (growth > 0 && all > (rules.genesis.tableBytes ?? tableBytesUsual)) return 'TABLES_FULL';
+  return tableDepositOf(size, price) - head.deposit > budget ? 'TABLE_BUDGET' : null;
+}
+
+export function mayWrite({ owner, writers }: TableHead, { writer, isEdit }: TableWish): boolean {
+  return (
+    sameBytes(writer, owner) ||
+    (!isEdit && (writers?.some((one) => sameBytes(one, writer)) ?? true))
+  );
+}
+
+type UnstagedRun = Omit<TableRun, 'stage'>;
+
+export function unbegun(
+  { cursor, timeMs }: MachineLedger,
+  table: Uint8Array,
+  wish: TableWish,
+): UnstagedRun {
+  const program = wish.isEdit ? null : tableStore(cursor).head(table).get()!.program;
+  return { ...wish, program, timeMs, round: 0, messages: 0, refusals: null, refused: 0 };
+}
+
+/** Begins the first batch of the queue, unless a transition is under way. @see spec/protocol/table.md Z37 */
+export function beginNext(ledger: MachineLedger, table: Uint8Array): void {
+  const store = tableStore(ledger.cursor);
+  const [wish, ...rest] = store.queue(table).get() ?? [];
+  if (wish === undefined || store.run(table).get() !== null) return;
+  mark('Z37');
+  store.queue(table).set(rest.length > 0 ? rest : null);
+  const head = store.head(table).get()!;
+  const input = { root: head.root, batch: wish.batch, isEach: wish.each !== null, values: [] };
+  goOn(
+    ledger,
+    unbegun(ledger, table, wish),
+    head,
+    gatherTask(ledger, table, head, input, wish.batch?.bytes ?? 0),
+  );
+}
+
+/** Makes a task the next of a run. */
+export function goOn(
+  ledger: MachineLedger,
+  run: UnstagedRun,
+  size: TableSize,
+  task: TableTask,
+): void {
+  const job = jobId(task.job);
+  ledger.task(job).set(task);
+  enqueue(ledger, job);
+  tableStore(ledger.cursor)
+    .run(task.table)
+    .set({ ...run, stage: { kind: 'computing', job, ...sizeOf(size) } });
+}
+
+/** Also gives back what is left of the budget. @see spec/protocol/table.md Z45 */
+export function writeRecord(
+  ledger: MachineLedger,
+  table: Uint8Array,
+  run: UnstagedRun,
+  outcome: TransitionRecord['outcome'],
+): void {
+  mark('Z45');
+  const store = tableStore(ledger.cursor);
+  const head = store.head(table).get()!;
+  const { owner, name, lossExponent, adversary, version, root, transitions: number } = head;
+  const { writer, tag, batch, each, isEdit, fuel, rounds, program, timeMs } = run;
+  const { round, messages, refusals, refused } = run;
+  store.transition(table, number).set({
+    ...{
+      number,
+      owner,
+      name,
+      lossExponent,
+      adversary,
+      writer,
+      tag,
+      batch,
+      each,
+      isEdit,
+      fuel,
+      rounds,
+    },
+    ...{
+      program,
+      timeMs,
+      round,
+      messages,
+      refusals,
+      refused,
+      version,
+      root,
+      outcome,
+      endedHeight: ledger.height,
+    },
+  });
+  store.head(table).set({ ...head, transitions: number + 1 });
+  ledger.credit(writer, run.budget);
+}
+
+/** A job that it has ordered runs on, and is ignored. */
+export function endRun(
+  ledger: MachineLedger,
+  table: Uint8Array,
+  outcome: TransitionRecord['outcome'],
+): void {
+  const store = tableStore(ledger.cursor);
+  const run = store.run(table).get()!;
+  writeRecord(ledger, table, run, outcome);
+  if (outcome.kind === 'done') {
+    const head = store.head(table).get()!;
+    const deposit = tableDepositOf(outcome, ledger.price);
+    // Else one writer could take what another has deposited.
+    ledger.credit(deposit > head.deposit ? run.writer : head.owner, head.deposit - deposit);
+    resize(ledger, head, outcome);
+    store.head(table).set({ ...head, ...sizeOf(outcome), deposit, version: head.version + 1 });
+  }
+  store.run(table).set(null);
+  beginNext(ledger, table);
+}
+
+export function failRun(ledger: MachineLedger, table: Uint8Array, code: string, detail = ''): void {
+  endRun(ledger, table, { kind: 'failed', failure: tableFailure(code, detail) });
+}

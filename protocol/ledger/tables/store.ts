@@ -1,0 +1,124 @@
+/** What the state keeps of tables, and under which keys. */
+import { concatBytes, utf8 } from '../../brand.ts';
+import { type Codec, codec } from '../../codec/codec.ts';
+import { bool, list, nullable, type ShapeOf, struct, uint, union } from '../../codec/schema.ts';
+import { uint64 } from '../../crypto/hash.ts';
+import { addressShape, tokensShape } from '../../machine/value.ts';
+import { heightMax, seatCountMax, timeMsMax } from '../../params.ts';
+import {
+  tableBatchFields,
+  tableNameShape,
+  tableSettingFields,
+  tableTermFields,
+  tableWishFields,
+} from '../../table/change.ts';
+import { tableFailureShape } from '../../table/failure.ts';
+import { cidShape, countShape, roundCountMax, tableSizeFields } from '../../table/round.ts';
+import type { StateCursor } from '../state.ts';
+
+/** Batches that wait for one table; its owner has one more place. */
+export const queuedCountMax = 16;
+/** The records of a table's last transitions that the state keeps. */
+export const transitionCountMax = 8_192;
+/** Tables whose time for storing ends in one second. */
+export const dueCountMax = 256;
+
+const tableIdentityFields = { owner: addressShape, name: tableNameShape, ...tableTermFields };
+
+const headShape = struct({
+  ...tableIdentityFields,
+  ...tableSettingFields,
+  createdHeight: uint(heightMax),
+  /** Counts complete transitions and deletions. */
+  version: countShape,
+  ...tableSizeFields,
+  deposit: tokensShape,
+  /** Counts records, which failed transitions have too. */
+  transitions: countShape,
+  isDeleted: bool,
+});
+/** All that a reader must know of a table to check its rows. */
+export type TableHead = ShapeOf<typeof headShape>;
+export const tableHeadCodec: Codec<TableHead> = codec('table', 4_096, headShape);
+
+const wishFields = { writer: addressShape, ...tableWishFields };
+const wishShape = struct(wishFields);
+export type TableWish = ShapeOf<typeof wishShape>;
+
+const tallyFields = {
+  /** The rounds that were begun, and their messages. */
+  round: uint(roundCountMax),
+  messages: countShape,
+  /** Lines of `[key, line, reason]`, and their number. */
+  refusals: nullable(cidShape),
+  refused: countShape,
+};
+/** Fixed when a transition begins. */
+const beginningFields = { program: tableSettingFields.program, timeMs: uint(timeMsMax) };
+
+const runShape = struct({
+  ...wishFields,
+  ...beginningFields,
+  ...tallyFields,
+  stage: union({
+    /** Its task, and the table as the last gather has left it. */
+    computing: struct({ job: addressShape, ...tableSizeFields }),
+    /** The new version, and the keys of the seats that have stored their share of it. */
+    storing: struct({
+      ...tableSizeFields,
+      stored: list(addressShape, seatCountMax),
+      untilMs: uint(timeMsMax),
+    }),
+  }),
+});
+/** The transition that is under way. Its budget is what is left. */
+export type TableRun = ShapeOf<typeof runShape>;
+
+const recordShape = struct({
+  number: countShape,
+  ...tableIdentityFields,
+  writer: addressShape,
+  ...tableBatchFields,
+  ...beginningFields,
+  ...tallyFields,
+  /** The table before it. A complete transition makes the next version. */
+  version: countShape,
+  root: cidShape,
+  outcome: union({ done: struct(tableSizeFields), failed: struct({ failure: tableFailureShape }) }),
+  endedHeight: uint(heightMax),
+});
+/** How a transition ended. It says all that its receipt shows. */
+export type TransitionRecord = ShapeOf<typeof recordShape>;
+export const transitionCodec: Codec<TransitionRecord> = codec('transition', 8_192, recordShape);
+
+const queueCodec = codec('table queue', 131_072, list(wishShape, queuedCountMax + 1, 1));
+const runCodec = codec('table run', 8_192 + 40 * seatCountMax, runShape);
+const dueCodec = codec('tables due', 16_384, list(addressShape, dueCountMax, 1));
+const bytesCodec = codec('table bytes', 16, uint(2 ** 52, 1));
+
+export const tableKeys = {
+  head: (table: Uint8Array) => concatBytes(utf8('table/'), table),
+  queue: (table: Uint8Array) => concatBytes(utf8('table-queue/'), table),
+  run: (table: Uint8Array) => concatBytes(utf8('table-run/'), table),
+  /** A later record takes the place of one that is 8,192 older. */
+  transition: (table: Uint8Array, number: number) =>
+    concatBytes(utf8('transition/'), table, uint64(number % transitionCountMax)),
+  due: (second: number) => concatBytes(utf8('tables-due/'), uint64(second)),
+  bytes: () => utf8('table-bytes'),
+};
+
+/** The part of a state that tables use. Each name gives a place to `get` and to `set`. */
+export function tableStore(cursor: StateCursor) {
+  return {
+    head: (table: Uint8Array) => cursor.place(tableHeadCodec, tableKeys.head(table)),
+    queue: (table: Uint8Array) => cursor.place(queueCodec, tableKeys.queue(table)),
+    run: (table: Uint8Array) => cursor.place(runCodec, tableKeys.run(table)),
+    transition: (table: Uint8Array, number: number) =>
+      cursor.place(transitionCodec, tableKeys.transition(table, number)),
+    due: (second: number) => cursor.place(dueCodec, tableKeys.due(second)),
+    /** What all tables weigh together. */
+    bytes: () => cursor.place(bytesCodec, tableKeys.bytes()),
+  };
+}
+
+export type TableStore = ReturnType<typeof tableStore>;

@@ -1,0 +1,110 @@
+/** The last stage of a transition: the head moves only when honest seats have all new pages. */
+import { code, mark } from '../../assert.ts';
+import { hex, sameBytes } from '../../brand.ts';
+import { adversaryDenominator } from '../../job/job.ts';
+import { tolerableSeats } from '../../sampling/plan.ts';
+import type { TableChangeOf } from '../../table/change.ts';
+import { type HolderSeats, holdersOf } from '../../table/holders.ts';
+import type { TableSize } from '../../table/round.ts';
+import type { BlockContext } from '../context.ts';
+import { survives } from '../item-fault.ts';
+import type { MachineLedger } from '../machines/store.ts';
+import { backlogLimit, behind, catchUp } from '../weight.ts';
+import { endRun, failRun, lackOfRoom, sizeOf } from './run.ts';
+import { dueCountMax, type TableHead, type TableRun, tableStore } from './store.ts';
+
+/** Holders have so many seconds, and one more for each MiB of the table. */
+const storingSeconds = 120;
+/** Of looking whether a table is late, and of ending its run. */
+const lookWeight = 20;
+const endWeight = 1_000;
+
+/** For each bucket of a table, the numbers of the seats that hold it. */
+export function tableHolders(
+  { adversary }: Pick<TableHead, 'adversary'>,
+  seats: HolderSeats,
+): readonly (readonly number[])[] {
+  return holdersOf(seats, tolerableSeats(seats.seats.length, adversaryDenominator(adversary)));
+}
+
+/** @see spec/protocol/table.md Z42 */
+export function beginStoring(
+  ledger: MachineLedger,
+  table: Uint8Array,
+  run: TableRun,
+  size: TableSize,
+): void {
+  mark('Z42');
+  const store = tableStore(ledger.cursor);
+  const head = store.head(table).get()!;
+  let second =
+    Math.floor(ledger.timeMs / 1_000) + storingSeconds + Math.floor(size.bytes / 2 ** 20);
+  while (store.due(second).get()?.length === dueCountMax) second++;
+  const stage = {
+    kind: 'storing',
+    ...sizeOf(size),
+    stored: [],
+    untilMs: 1_000 * (second + 1),
+  } as const;
+  store.run(table).set({ ...run, stage });
+  // Nobody is asked to store what is not paid for, or what is there already.
+  if (sameBytes(size.root, head.root)) complete(ledger, table, head);
+  else if (lackOfRoom(ledger, head, size, run.budget) !== null) complete(ledger, table, size);
+  else store.due(second).set([...(store.due(second).get() ?? []), table]);
+}
+
+/** Other tables may have taken the room meanwhile. */
+function complete(ledger: MachineLedger, table: Uint8Array, size: TableSize): void {
+  const { head, run } = tableStore(ledger.cursor);
+  const lack = lackOfRoom(ledger, head(table).get()!, size, run(table).get()!.budget);
+  if (lack === null) endRun(ledger, table, { kind: 'done', ...sizeOf(size) });
+  else failRun(ledger, table, lack);
+}
+
+/** @see spec/protocol/table.md Z43 */
+export function noteStored(
+  ledger: MachineLedger,
+  key: Uint8Array,
+  { table, root }: TableChangeOf<'stored'>,
+): string | null {
+  const store = tableStore(ledger.cursor);
+  const run = store.run(table).get();
+  if (run?.stage.kind !== 'storing' || !sameBytes(run.stage.root, root))
+    return code('Z43', 'TABLE_NOT_STORING');
+  const { seats } = ledger.rules;
+  const before = new Set(run.stage.stored.map(hex));
+  const isNew = !before.has(hex(key)) && seats.some(({ publicKey }) => sameBytes(publicKey, key));
+  if (!isNew) return code('Z43', 'TABLE_NOT_STORING');
+  // The word of a seat that has left counts no more.
+  const has = seats.map(({ publicKey }) => before.has(hex(publicKey)) || sameBytes(publicKey, key));
+  const stored = seats.filter((_, seat) => has[seat]).map(({ publicKey }) => publicKey);
+  store.run(table).set({ ...run, stage: { ...run.stage, stored } });
+  const isSafe = (holders: readonly number[]): boolean =>
+    2 * holders.filter((seat) => has[seat]).length > holders.length;
+  if (tableHolders(store.head(table).get()!, ledger.rules).every(isSafe))
+    complete(ledger, table, run.stage);
+  return null;
+}
+
+/** Fails the transitions whose holders are late. @see spec/protocol/table.md Z46 */
+export function endLateStoring(ledger: MachineLedger, block: BlockContext): void {
+  const { cursor, timeMs } = ledger;
+  const store = tableStore(cursor);
+  const [load, limit] = [cursor.load!, backlogLimit(cursor)];
+  const [since, now] = [block.parent.timeMs, timeMs].map((ms) => Math.floor(ms / 1_000));
+  catchUp(behind(cursor, 'tables'), since!, now!, (second) => {
+    const due = store.due(second).get() ?? [];
+    let taken = 0;
+    for (; taken < due.length && load.weight < limit; taken++) {
+      const table = due[taken]!;
+      const stage = store.run(table).get()?.stage;
+      load.weight += lookWeight;
+      if (stage?.kind !== 'storing' || stage.untilMs > timeMs) continue;
+      mark('Z46');
+      survives(cursor, () => failRun(ledger, table, 'TABLE_NOT_STORED'));
+      load.weight += endWeight;
+    }
+    if (taken > 0) store.due(second).set(taken < due.length ? due.slice(taken) : null);
+    return taken === due.length;
+  });
+}

@@ -1,0 +1,163 @@
+/**
+ * Tables in the ledger: what their owners and writers can do.
+ *
+ * The ledger has the *head* of a table, and none of its rows. A batch goes through these stages:
+ *
+ * 1. A transaction puts it into the table's *queue* (this file).
+ * 2. It becomes the table's one *run* (`run.ts`).
+ * 3. The ledger orders its gathers and steps as jobs, one after the other (`jobs.ts`). They wait in the
+ *    queue of machines, and so within the weight of a block. `work.ts` is what their seats compute.
+ * 4. When no message is left, the holders of the new pages say that they have them (`storing.ts`).
+ * 5. The head moves, and a *record* says so. After a failure at any stage, only the record is written.
+ *
+ * `store.ts` has the state. The rules are in spec/protocol/table.md.
+ */
+import { code, mark } from '../../assert.ts';
+import { sameBytes } from '../../brand.ts';
+import { builtInAddress } from '../../machine/capability.ts';
+import { lesser } from '../../machine/value.ts';
+import { cidCodec, isCid, listCodec } from '../../merkle/cid.ts';
+import { type TableChange, type TableChangeOf, tableAddress } from '../../table/change.ts';
+import { tableFailure } from '../../table/failure.ts';
+import { InvalidRow, parseJsonText, valueText } from '../../table/row.ts';
+import type { MachineLedger } from '../machines/store.ts';
+import {
+  beginNext,
+  emptySize,
+  endRun,
+  mayWrite,
+  resize,
+  tableDepositOf,
+  unbegun,
+  writeRecord,
+} from './run.ts';
+import { queuedCountMax, type TableHead, type TableWish, tableStore } from './store.ts';
+import { noteStored } from './storing.ts';
+
+/** In prices: what stays locked for the head of a deleted table, and what a place in an empty queue costs. */
+const tombstonePrices = 16n;
+const queuePrices = 4n;
+
+/** Applies one change by an account. Returns null, or the code of a refusal. */
+export function changeTable(
+  ledger: MachineLedger,
+  account: Uint8Array,
+  change: TableChange,
+): string | null {
+  const named =
+    change.kind === 'apply' ? change.batch?.cid : 'program' in change ? change.program : null;
+  if (named != null && (!isCid(named) || cidCodec(named) === listCodec))
+    return code('Z30', 'TABLE_MALFORMED');
+  if (change.kind === 'create') return create(ledger, account, change);
+  const { table } = change;
+  const place = tableStore(ledger.cursor).head(table);
+  const head = place.get();
+  if (head === null || head.isDeleted) return code('Z30', 'TABLE_UNKNOWN');
+  if (change.kind === 'apply') return queueBatch(ledger, account, head, change);
+  if (change.kind === 'stored') return noteStored(ledger, account, change);
+  const isOwn = change.kind === 'cancel' && sameBytes(change.writer, account);
+  if (!isOwn && !sameBytes(head.owner, account)) return code('Z30', 'TABLE_NOT_OWNER');
+  if (change.kind === 'cancel') return cancel(ledger, change);
+  if (change.kind === 'delete') remove(ledger, table);
+  else {
+    mark('Z32');
+    place.set({ ...head, program: change.program, writers: change.writers });
+  }
+  return null;
+}
+
+function create(
+  ledger: MachineLedger,
+  owner: Uint8Array,
+  { kind: _, ...asked }: TableChangeOf<'create'>,
+): string | null {
+  const { head, run } = tableStore(ledger.cursor);
+  const table = tableAddress(ledger.rules.network, owner, asked.name);
+  const before = head(table).get();
+  if (before !== null && !(before.isDeleted && run(table).get() === null))
+    return code('Z31', 'TABLE_EXISTS');
+  const deposit = tableDepositOf(emptySize, ledger.price);
+  const due = deposit - (before?.deposit ?? 0n);
+  if (ledger.cursor.tokens(owner) < due) return code('Z31', 'TRANSACTION_TOKENS');
+  ledger.credit(owner, -due);
+  head(table).set({
+    ...{ ...asked, owner, ...emptySize, deposit, createdHeight: ledger.height, isDeleted: false },
+    // They go on, so that an address and a version never name two states.
+    ...{ version: before?.version ?? 0, transitions: before?.transitions ?? 0 },
+  });
+  return null;
+}
+
+function isCanonical(text: string): boolean {
+  try {
+    return valueText(parseJsonText(text)) === text;
+  } catch (error) {
+    if (error instanceof InvalidRow) return false;
+    throw error;
+  }
+}
+
+function queueBatch(
+  ledger: MachineLedger,
+  writer: Uint8Array,
+  head: TableHead,
+  { kind: _, table, ...asked }: TableChangeOf<'apply'>,
+): string | null {
+  const wish: TableWish = { writer, ...asked };
+  if (wish.each === null ? wish.batch === null : !isCanonical(wish.each))
+    return code('Z33', 'TABLE_MALFORMED');
+  if (!mayWrite(head, wish)) return code('Z33', 'TABLE_NOT_WRITER');
+  if (head.program === null && !wish.isEdit) return code('Z33', 'TABLE_NO_PROGRAM');
+  const place = tableStore(ledger.cursor).queue(table);
+  const queue = place.get() ?? [];
+  if (queue.length >= queuedCountMax + Number(sameBytes(writer, head.owner)))
+    return code('Z34', 'TABLE_BUSY');
+  const fee = queueFee(queue.length, ledger.price);
+  if (ledger.cursor.tokens(writer) < fee + wish.budget) return code('Z34', 'TRANSACTION_TOKENS');
+  ledger.credit(writer, -(fee + wish.budget));
+  ledger.credit(builtInAddress('null'), fee);
+  place.set([...queue, wish]);
+  beginNext(ledger, table);
+  return null;
+}
+
+/** It grows with the places that are taken, so that taking all is dear. */
+export function queueFee(taken: number, price: bigint): bigint {
+  return queuePrices * price * BigInt(1 + taken);
+}
+
+function cancel(
+  ledger: MachineLedger,
+  { table, writer, tag }: TableChangeOf<'cancel'>,
+): string | null {
+  mark('Z35');
+  const store = tableStore(ledger.cursor);
+  const isMeant = (wish: TableWish | null): boolean =>
+    wish?.tag === tag && sameBytes(wish.writer, writer);
+  const outcome = { kind: 'failed', failure: tableFailure('TABLE_CANCELLED') } as const;
+  if (isMeant(store.run(table).get())) {
+    endRun(ledger, table, outcome);
+    return null;
+  }
+  const queue = store.queue(table).get() ?? [];
+  const at = queue.findIndex(isMeant);
+  if (at < 0) return 'TABLE_NOT_WAITING';
+  store.queue(table).set(queue.length > 1 ? queue.toSpliced(at, 1) : null);
+  writeRecord(ledger, table, unbegun(ledger, table, queue[at]!), outcome);
+  return null;
+}
+
+/** What is queued fails when its time comes, so that one block has not to end it all. */
+function remove(ledger: MachineLedger, table: Uint8Array): void {
+  mark('Z36');
+  const store = tableStore(ledger.cursor);
+  if (store.run(table).get() !== null)
+    endRun(ledger, table, { kind: 'failed', failure: tableFailure('TABLE_DELETED') });
+  const head = store.head(table).get()!;
+  const deposit = lesser(head.deposit, tombstonePrices * ledger.price);
+  resize(ledger, head, emptySize);
+  ledger.credit(head.owner, head.deposit - deposit);
+  store
+    .head(table)
+    .set({ ...head, ...emptySize, deposit, version: head.version + 1, isDeleted: true });
+}

@@ -1,0 +1,85 @@
+/** The jobs of a transition: their fuel and their time. */
+import { mark } from '../../assert.ts';
+import type { Job } from '../../job/job.ts';
+import { batchFuelMax } from '../../machine/turn.ts';
+import { lesser } from '../../machine/value.ts';
+import { blobCid } from '../../merkle/blob.ts';
+import { fuelMax, slowItemMsMax } from '../../params.ts';
+import {
+  byteFuel,
+  callBaseFuel,
+  type Gathered,
+  type GatherInput,
+  listEntryCost,
+  pageCountMax,
+  partCountMax,
+  roundBytesMax,
+} from '../../table/round.ts';
+import type { MachineLedger, TableTask } from '../machines/store.ts';
+import { batchMs, taskJob } from '../machines/task.ts';
+import type { TableHead, TableRun } from './store.ts';
+
+/** Named by the jobs that run no program. */
+const noProgram = blobCid(new Uint8Array(0));
+/** Bytes that deadlines allow a millisecond for. */
+const msBytes = 2_048;
+
+/** @param work - Of the whole job: the bytes that it handles, and the fuel of its program. */
+function tableJob(
+  ledger: MachineLedger,
+  { lossExponent, adversary }: TableHead,
+  own: Pick<Job, 'program' | 'subtasks' | 'fuelItem'>,
+  work: { readonly bytes: number; readonly fuel: bigint },
+): Job {
+  const ms =
+    BigInt(Math.floor(work.bytes / msBytes)) + (work.fuel * BigInt(batchMs)) / batchFuelMax;
+  const slowItemMs = Number(
+    lesser(BigInt(batchMs) + ms / BigInt(own.subtasks), BigInt(slowItemMsMax)),
+  );
+  return taskJob(ledger, {
+    ...{ ...own, input: { kind: 'generated', items: own.subtasks }, lossExponent, adversary },
+    ...{ slowItemMs, fee: ledger.price },
+  });
+}
+
+/**
+ * @param bytes - About those of the messages that it sorts. Only for a batch does the ledger know them.
+ * @see spec/protocol/table.md Z38
+ */
+export function gatherTask(
+  ledger: MachineLedger,
+  table: Uint8Array,
+  head: TableHead,
+  input: GatherInput,
+  bytes: number,
+): TableTask {
+  mark('Z38');
+  const listed = listEntryCost * head.pages;
+  const most =
+    input.values.length === 0 ? listed + bytes : listEntryCost * pageCountMax + 2 * roundBytesMax;
+  const own = { program: noProgram, subtasks: 1, fuelItem: callBaseFuel + byteFuel * BigInt(most) };
+  return {
+    kind: 'gather',
+    job: tableJob(ledger, head, own, { bytes: listed + bytes, fuel: 0n }),
+    table,
+    input,
+  };
+}
+
+/** @see spec/protocol/table.md Z39 */
+export function stepTask(
+  ledger: MachineLedger,
+  table: Uint8Array,
+  head: TableHead,
+  { writer, timeMs, round, each, isEdit, fuel, program }: Omit<TableRun, 'stage'>,
+  { parts, messages, partBytes }: Extract<Gathered, { kind: 'done' }>,
+): TableTask {
+  mark('Z39');
+  const allowed = isEdit ? 0n : fuel * BigInt(messages);
+  const share = (allowed + 2n * byteFuel * BigInt(partBytes)) / BigInt(parts.length);
+  const fuelItem = lesser(2n * callBaseFuel + share, fuelMax / BigInt(partCountMax));
+  const own = { program: program ?? noProgram, subtasks: parts.length, fuelItem };
+  const job = tableJob(ledger, head, own, { bytes: partBytes, fuel: allowed });
+  const input = { table, writer, timeMs, round, each: round === 1 ? each : null, isEdit, fuel };
+  return { kind: 'step', job, table, input, parts };
+}

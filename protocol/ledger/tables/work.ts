@@ -1,0 +1,52 @@
+/** What the seats of one lane compute for a gather or a step. */
+import { mark } from '../../assert.ts';
+import { CodecError } from '../../codec/error.ts';
+import { lesser } from '../../machine/value.ts';
+import { tableFailure } from '../../table/failure.ts';
+import { gather } from '../../table/gather.ts';
+import type { TableWork } from '../../table/host.ts';
+import { type PageLimits, pageLimits } from '../../table/page.ts';
+import { callBaseFuel, gatheredCodec, type SteppedPart, steppedCodec } from '../../table/round.ts';
+import { stepPart } from '../../table/step.ts';
+import type { TableTask } from '../machines/store.ts';
+
+/** The value of a lane, and the fuel of its claim. */
+export type TableLaneResult = { readonly value: Uint8Array; readonly fuel: bigint };
+
+/** @see spec/protocol/table.md Z47 */
+export function* runTableLane(
+  task: TableTask,
+  { lane, lanes }: { readonly lane: number; readonly lanes: number },
+  limits: PageLimits = pageLimits,
+): TableWork<TableLaneResult> {
+  mark('Z47');
+  const { fuelItem } = task.job;
+  if (task.kind === 'gather') {
+    const { gathered, fuel } = yield* gather(task.input, limits);
+    return { value: gatheredCodec.encode(gathered), fuel: lesser(callBaseFuel + fuel, fuelItem) };
+  }
+  const parts: SteppedPart[] = [];
+  let used = 0n;
+  // A later failure of this lane cannot be the lowest.
+  for (
+    let part = lane;
+    part < task.parts.length && parts.at(-1)?.kind !== 'failed';
+    part += lanes
+  ) {
+    const { stepped, fuel } = yield* stepPart(part, task.parts[part]!, task.input, limits);
+    parts.push(stepped);
+    used += callBaseFuel + fuel;
+  }
+  const items = Math.floor((task.parts.length - lane + lanes - 1) / lanes);
+  return { value: laneValue(parts), fuel: lesser(used, BigInt(items) * fuelItem) };
+}
+
+function laneValue(parts: readonly SteppedPart[]): Uint8Array {
+  try {
+    return steppedCodec.encode(parts);
+  } catch (error) {
+    if (!(error instanceof CodecError)) throw error;
+    const failure = tableFailure('TABLE_TOO_LARGE', 'a round makes too many pages');
+    return steppedCodec.encode([{ kind: 'failed', part: parts[0]!.part, failure }]);
+  }
+}

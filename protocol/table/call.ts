@@ -1,0 +1,144 @@
+/** One call of a table's program: the lines that it is given, and what its answer means. */
+import { mark } from '../assert.ts';
+import { hex } from '../brand.ts';
+import type { StepReply } from '../machine/turn.ts';
+import { fuelCallMax } from '../params.ts';
+import { TableFault, tableFailure, tableReasonLengthMax } from './failure.ts';
+import type { TableWork } from './host.ts';
+import { callBaseFuel, type RoundInput } from './round.ts';
+import {
+  blaming,
+  bytesOfLines,
+  InvalidRow,
+  keyText,
+  linesOfBytes,
+  parseJsonText,
+  parseTuple,
+  valueText,
+} from './row.ts';
+
+/** Messages of one call, and the UTF-16 units of its lines after which it takes no more. */
+const callMessageCountMax = 1_024;
+const callLengthMax = 256 * 1024;
+
+/** A row that has messages. */
+export type AddressedRow = {
+  readonly key: string;
+  /** The key and the value as JSON. The value changes with each call. */
+  readonly name: string;
+  value: string;
+  /** Each as `[from, message]`, in the order in which the row gets them. */
+  readonly messages: readonly string[];
+};
+
+/** What the steps of a part have put out and used so far. */
+export type StepTally = {
+  readonly sent: string[];
+  readonly refused: string[];
+  /** UTF-16 units of both. */
+  length: number;
+  /** UTF-16 units of the rows that steps have returned. */
+  made: number;
+  fuel: bigint;
+};
+
+/** Runs all messages of some rows, in as many calls as they need. @see spec/protocol/table.md Z15 */
+export function* runRows(
+  rows: readonly AddressedRow[],
+  round: RoundInput,
+  tally: StepTally,
+  check: () => void,
+): TableWork<void> {
+  mark('Z15');
+  const { table, writer, timeMs } = round;
+  const head = JSON.stringify({
+    table: hex(table),
+    writer: hex(writer),
+    timeMs,
+    round: round.round,
+  });
+  let [at, taken] = [0, 0];
+  while (at < rows.length) {
+    const [lines, called]: [string[], AddressedRow[]] = [[head], []];
+    let [count, length] = [0, 0];
+    const hasRoom = (): boolean => count < callMessageCountMax && length < callLengthMax;
+    while (at < rows.length && hasRoom()) {
+      const row = rows[at]!;
+      called.push(row);
+      lines.push(`=[${row.name},${row.value}]`);
+      length += lines.at(-1)!.length;
+      do {
+        lines.push(row.messages[taken++]!);
+        [count, length] = [count + 1, length + lines.at(-1)!.length];
+      } while (taken < row.messages.length && hasRoom());
+      if (taken === row.messages.length) [at, taken] = [at + 1, 0];
+    }
+    const wished = callBaseFuel + round.fuel * BigInt(count);
+    const fuel = wished < fuelCallMax ? wished : fuelCallMax;
+    const reply = (yield { kind: 'call', input: bytesOfLines(lines), fuel }) as StepReply;
+    // Engines differ in what a failing call has used.
+    tally.fuel += reply.kind === 'ok' ? reply.fuel : fuel;
+    if (reply.kind === 'failed') {
+      const code = reply.class === 'out-of-fuel' ? 'STEP_OUT_OF_FUEL' : 'STEP_TRAPPED';
+      throw new TableFault({
+        ...tableFailure(code, reply.class),
+        key: called.length === 1 ? called[0]!.key : null,
+      });
+    }
+    readAnswer(reply.value, called, round.round, tally);
+    check();
+  }
+}
+
+/** The host names the key and the sender itself: it trusts nothing that a program returns. @see spec/protocol/table.md Z16 */
+function readAnswer(
+  answer: Uint8Array,
+  rows: readonly AddressedRow[],
+  round: number,
+  tally: StepTally,
+): void {
+  mark('Z16');
+  let at = 0;
+  const blame = () => ({ code: 'STEP_OUTPUT', key: rows[at]?.key ?? null, line: null });
+  const put = (lines: string[], line: string): void => {
+    lines.push(line);
+    tally.length += line.length + 1;
+  };
+  blaming(blame, () => {
+    for (const line of linesOfBytes(answer)) {
+      const row = rows[at];
+      if (row === undefined) throw new InvalidRow('it has too many rows');
+      if (line[0] === '=') {
+        row.value = valueText(parseJsonText(line.slice(1)));
+        tally.made += row.value.length;
+        at++;
+        continue;
+      }
+      const [first, second] = parseTuple(line.slice(1), 2);
+      if (line[0] === '>') {
+        put(tally.sent, `[${keyText(first)},${row.name},${valueText(second)}]`);
+        continue;
+      }
+      if ((line[0] !== '!' && line[0] !== '?') || typeof second !== 'string')
+        throw new InvalidRow('a line means nothing');
+      const reason = second.slice(0, tableReasonLengthMax).toWellFormed();
+      const number =
+        round === 1 &&
+        Number.isInteger(first) &&
+        (first as number) > 0 &&
+        (first as number) <= 2 ** 32
+          ? (first as number)
+          : 0;
+      // A refusal in a later round would leave a debit without its credit.
+      if (line[0] === '?' || round > 1)
+        throw new TableFault({
+          code: line[0] === '?' ? 'TABLE_STEP_THREW' : 'TABLE_SENT_REFUSED',
+          detail: reason,
+          key: row.key,
+          line: number || null,
+        });
+      put(tally.refused, `[${row.name},${number},${JSON.stringify(reason)}]`);
+    }
+    if (at < rows.length) throw new InvalidRow('it has too few rows');
+  });
+}

@@ -1,0 +1,181 @@
+/** Pages: the rows of one prefix of paths. Which pages a table has follows from its rows alone. */
+import { mark } from '../assert.ts';
+import { sameBytes } from '../brand.ts';
+import { type Codec, codec } from '../codec/codec.ts';
+import { CodecError } from '../codec/error.ts';
+import { fixedBytes, type Shape, type ShapeOf, struct, text, uint } from '../codec/schema.ts';
+import { blobCid, listBlob, listBlobBytesMax, verifyListBlob } from '../merkle/blob.ts';
+import { cidBytes } from '../params.ts';
+import { blobsOf, pause, stretchLineCount, type TableWork } from './host.ts';
+import { bytesOfLines, compareKeys, InvalidRow, linesOfBytes, pathOf, textAt } from './row.ts';
+
+/** The most that a page has. Tests use smaller ones. */
+export type PageLimits = { readonly rows: number; readonly bytes: number };
+export const pageLimits: PageLimits = { rows: 1_024, bytes: 65_536 };
+const pathBits = 256;
+
+const bitsShape = text(pathBits);
+const prefixShape: Shape<string> = {
+  write: bitsShape.write,
+  read: (wire, at) => {
+    const bits = bitsShape.read(wire, at);
+    if (/^[01]*$/.test(bits)) return bits;
+    throw new CodecError({ code: 'CODEC_SHAPE', at, expected: 'zeros and ones' });
+  },
+};
+
+export const pageShape = struct({
+  /** The first bits of the paths of its rows, as zeros and ones. */
+  prefix: prefixShape,
+  cid: fixedBytes(cidBytes),
+  rows: uint(pageLimits.rows),
+  bytes: uint(pageLimits.bytes),
+});
+/** An entry of the list whose content id is the root of a table. */
+export type TablePage = ShapeOf<typeof pageShape>;
+export const pageCodec: Codec<TablePage> = codec('table page', 320, pageShape);
+
+const emptyPage: TablePage = { prefix: '', cid: blobCid(new Uint8Array(0)), rows: 0, bytes: 0 };
+/** The list of a table without rows, which nobody has to keep. */
+export const emptyTableList = listBlob([pageCodec.encode(emptyPage)]);
+
+export function bitOf(path: Uint8Array, depth: number): number {
+  return (path[depth >> 3]! >> (7 - (depth & 7))) & 1;
+}
+
+export function isUnder(path: Uint8Array, prefix: string): boolean {
+  return [...prefix].every((bit, depth) => Number(bit) === bitOf(path, depth));
+}
+
+/** The pages of the list with a root. @throws InvalidRow, CodecError */
+export function pagesOfList(root: Uint8Array, bytes: Uint8Array): readonly TablePage[] {
+  const entries = verifyListBlob(root, bytes);
+  if (entries === null) throw new InvalidRow('it is no list');
+  return entries.map(pageCodec.decode);
+}
+
+export function* readPageList(root: Uint8Array): TableWork<readonly TablePage[]> {
+  if (sameBytes(root, emptyTableList.cid)) return [emptyPage];
+  const [bytes] = yield* blobsOf({
+    kind: 'read',
+    of: 'list',
+    cids: [root],
+    bytesMax: listBlobBytesMax,
+  });
+  return pagesOfList(root, bytes!);
+}
+
+/** Returns the root. @see spec/protocol/table.md Z5 */
+export function* writePageList(pages: readonly TablePage[]): TableWork<Uint8Array> {
+  mark('Z5');
+  return (yield* blobsOf({ kind: 'write-list', entries: pages.map(pageCodec.encode) }))[0]!;
+}
+
+/** The lines of each page. */
+export function* readPages(pages: readonly TablePage[]): TableWork<string[][]> {
+  const cids = pages.filter(({ rows }) => rows > 0).map(({ cid }) => cid);
+  const blobs = yield* blobsOf({ kind: 'read', of: 'page', cids, bytesMax: pageLimits.bytes });
+  let at = 0;
+  return pages.map(({ rows }) => (rows > 0 ? linesOfBytes(blobs[at++]!) : []));
+}
+
+/** A binary tree whose leaves are the places of pages in their list. */
+type PageTree = number | readonly [PageTree, PageTree];
+
+/** Gives the place of the page that a path is in. @throws InvalidRow if the pages leave a gap, or overlap */
+export function pageFinder(pages: readonly TablePage[]): (path: Uint8Array) => number {
+  let next = 0;
+  const treeOf = (prefix: string): PageTree => {
+    if (!pages[next]?.prefix.startsWith(prefix)) throw new InvalidRow('its pages leave a gap');
+    return pages[next]!.prefix === prefix ? next++ : [treeOf(`${prefix}0`), treeOf(`${prefix}1`)];
+  };
+  const root = treeOf('');
+  if (next < pages.length) throw new InvalidRow('its pages overlap');
+  return (path) => {
+    let tree = root;
+    for (let depth = 0; typeof tree !== 'number'; depth++) tree = tree[bitOf(path, depth)]!;
+    return tree;
+  };
+}
+
+/** A page that is not stored yet. */
+export type DraftPage = Pick<TablePage, 'prefix' | 'rows'> & { readonly blob: Uint8Array };
+
+/**
+ * The pages of the sorted lines of a prefix. Keys are hashed only if the lines do not fit.
+ * @see spec/protocol/table.md Z4
+ */
+export function* splitPage(
+  prefix: string,
+  lines: readonly string[],
+  limits: PageLimits,
+  known?: readonly Uint8Array[],
+): TableWork<readonly DraftPage[]> {
+  mark('Z4');
+  const blob = lines.length <= limits.rows ? bytesOfLines(lines) : null;
+  if (blob !== null && blob.length <= limits.bytes) return [{ prefix, rows: lines.length, blob }];
+  if (prefix.length === pathBits) throw new InvalidRow('it has a key twice');
+  const halves = [0, 1].map(() => ({ lines: [] as string[], paths: [] as Uint8Array[] }));
+  for (const [at, line] of lines.entries()) {
+    const path = known?.[at] ?? pathOf(textAt(line));
+    const half = halves[bitOf(path, prefix.length)]!;
+    half.lines.push(line);
+    half.paths.push(path);
+    if (at % stretchLineCount === stretchLineCount - 1) yield pause;
+  }
+  const pages: (readonly DraftPage[])[] = [];
+  for (const [bit, half] of halves.entries())
+    pages.push(yield* splitPage(`${prefix}${bit}`, half.lines, limits, half.paths));
+  return pages.flat();
+}
+
+export function* writePages(drafts: readonly DraftPage[]): TableWork<readonly TablePage[]> {
+  const blobs = drafts.filter(({ rows }) => rows > 0).map(({ blob }) => blob);
+  const cids = yield* blobsOf({ kind: 'write', of: 'page', blobs });
+  let at = 0;
+  return drafts.map(({ prefix, rows, blob }) => ({
+    prefix,
+    cid: rows > 0 ? cids[at++]! : emptyPage.cid,
+    rows,
+    bytes: blob.length,
+  }));
+}
+
+/** Pages that become one, or one that stays. */
+export type JoinedPages = Omit<TablePage, 'cid'> & { readonly parts: readonly TablePage[] };
+
+/** Joins siblings that fit into their parent, again and again. @see spec/protocol/table.md Z6 */
+export function planJoins(pages: readonly TablePage[], limits: PageLimits): readonly JoinedPages[] {
+  mark('Z6');
+  const stack: JoinedPages[] = [];
+  for (const page of pages) {
+    let top: JoinedPages = { ...page, parts: [page] };
+    for (let left = stack.at(-1); left !== undefined; left = stack.at(-1)) {
+      const prefix = top.prefix.slice(0, -1);
+      const [rows, bytes] = [left.rows + top.rows, left.bytes + top.bytes];
+      if (left.prefix !== `${prefix}0` || rows > limits.rows || bytes > limits.bytes) break;
+      top = { prefix, rows, bytes, parts: [...stack.pop()!.parts, ...top.parts] };
+    }
+    stack.push(top);
+  }
+  return stack;
+}
+
+/** Reads only the pages that it joins. */
+export function* joinPages(joins: readonly JoinedPages[]): TableWork<readonly TablePage[]> {
+  const joined = joins.filter(({ parts }) => parts.length > 1);
+  const read = yield* readPages(joined.flatMap(({ parts }) => parts));
+  const drafts: DraftPage[] = [];
+  let at = 0;
+  for (const { prefix, parts } of joined) {
+    const lines = read.slice(at, (at += parts.length)).flat();
+    const sorted = lines
+      .map((line) => ({ key: textAt(line), line }))
+      .sort((a, b) => compareKeys(a.key, b.key));
+    drafts.push({ prefix, rows: lines.length, blob: bytesOfLines(sorted.map(({ line }) => line)) });
+    yield pause;
+  }
+  const made = yield* writePages(drafts);
+  at = 0;
+  return joins.map(({ parts }) => (parts.length > 1 ? made[at++]! : parts[0]!));
+}

@@ -1,0 +1,128 @@
+/** The keys and values of a table, and the lines in which they are written. */
+import { mark } from '../assert.ts';
+import { utf8 } from '../brand.ts';
+import { type Digest, hash } from '../crypto/hash.ts';
+import type { TableFailure } from './failure.ts';
+import { TableFault } from './failure.ts';
+
+export const rowKeyBytesMax = 200;
+/** Of a row's value and of a message: bytes, and lists and objects inside each other. */
+export const rowValueBytesMax = 16_384;
+export const rowDepthMax = 32;
+
+/** A key or a value that no table has. Its message is the same on every host. */
+export class InvalidRow extends Error {}
+
+function isLonger(text: string, bytes: number): boolean {
+  return 3 * text.length > bytes && (text.length > bytes || utf8(text).length > bytes);
+}
+
+/** A key as JSON. @throws InvalidRow @see spec/protocol/table.md Z1 */
+export function keyText(key: unknown): string {
+  mark('Z1');
+  if (typeof key !== 'string' || key === '' || !key.isWellFormed() || isLonger(key, rowKeyBytesMax))
+    throw new InvalidRow(`a key is a text of 1 to ${rowKeyBytesMax} bytes`);
+  return JSON.stringify(key);
+}
+
+/**
+ * The one text of a value, by RFC 8785: else the root would depend on how a row was written.
+ * @param value - As `JSON.parse` gives it.
+ * @throws InvalidRow
+ * @see spec/protocol/table.md Z2
+ */
+export function valueText(value: unknown): string {
+  mark('Z2');
+  const text = canonical(value, 0);
+  if (isLonger(text, rowValueBytesMax))
+    throw new InvalidRow(`a value has at most ${rowValueBytesMax} bytes`);
+  return text;
+}
+
+function canonical(value: unknown, depth: number): string {
+  if (typeof value === 'number' && !(Math.abs(value) <= Number.MAX_SAFE_INTEGER))
+    throw new InvalidRow('a number is between -(2^53 - 1) and 2^53 - 1');
+  if (typeof value === 'string' && !value.isWellFormed())
+    throw new InvalidRow('a text has half a character');
+  if (typeof value !== 'object' || value === null) return JSON.stringify(value);
+  if (depth >= rowDepthMax) throw new InvalidRow(`a value is at most ${rowDepthMax} deep`);
+  if (Array.isArray(value)) return `[${value.map((one) => canonical(one, depth + 1)).join()}]`;
+  const fields = value as Readonly<Record<string, unknown>>;
+  const written = Object.keys(fields)
+    .sort()
+    .map((name) => `${canonical(name, depth)}:${canonical(fields[name], depth + 1)}`);
+  return `{${written.join()}}`;
+}
+
+/** @throws InvalidRow */
+export function parseJsonText(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch (error) {
+    if (error instanceof SyntaxError) throw new InvalidRow('it is not JSON');
+    throw error;
+  }
+}
+
+/** A list of so many values. @throws InvalidRow */
+export function parseTuple(text: string, length: number): readonly unknown[] {
+  const tuple = parseJsonText(text);
+  if (Array.isArray(tuple) && tuple.length === length) return tuple;
+  throw new InvalidRow(`it is not a list of ${length} values`);
+}
+
+/** Does some work, and turns an invalid key or value into the failure of a transition. */
+export function blaming<T>(blame: () => Omit<TableFailure, 'detail'>, work: () => T): T {
+  try {
+    return work();
+  } catch (error) {
+    if (error instanceof InvalidRow) throw new TableFault({ ...blame(), detail: error.message });
+    throw error;
+  }
+}
+
+/** Where the text that begins at a quote of a line ends: behind its closing quote. */
+export function textEnd(line: string, quote: number): number {
+  let at = quote + 1;
+  while (at < line.length && line[at] !== '"') at += line[at] === '\\' ? 2 : 1;
+  return at + 1;
+}
+
+/** The text that begins at a quote of a line which a host wrote; by default its key. @throws InvalidRow */
+export function textAt(line: string, quote = 1): string {
+  const plain = line.slice(quote + 1, line.indexOf('"', quote + 1));
+  return plain.includes('\\') ? `${parseJsonText(line.slice(quote, textEnd(line, quote)))}` : plain;
+}
+
+/** The order of UTF-8 bytes. That of `<` puts U+1F600 before U+FF5E. */
+export function compareKeys(a: string, b: string): number {
+  const length = Math.min(a.length, b.length);
+  for (let at = 0; at < length; at++)
+    if (a.charCodeAt(at) !== b.charCodeAt(at)) return a.codePointAt(at)! - b.codePointAt(at)!;
+  return a.length - b.length;
+}
+
+/** Where a row lies. @see spec/protocol/table.md Z3 */
+export function pathOf(key: string): Digest {
+  mark('Z3');
+  return hash('table-key', key);
+}
+
+export function bytesOfLines(lines: readonly string[]): Uint8Array {
+  return utf8(lines.length === 0 ? '' : `${lines.join('\n')}\n`);
+}
+
+const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+
+/** @throws InvalidRow */
+export function linesOfBytes(bytes: Uint8Array): string[] {
+  let lines: string[];
+  try {
+    lines = decoder.decode(bytes).split('\n');
+  } catch (error) {
+    if (error instanceof TypeError) throw new InvalidRow('it is not UTF-8');
+    throw error;
+  }
+  if (lines.pop() !== '') throw new InvalidRow('its last line has no end');
+  return lines;
+}

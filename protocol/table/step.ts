@@ -1,0 +1,166 @@
+/** Steps: applies the messages of one part to its pages. */
+import { mark } from '../assert.ts';
+import { type AddressedRow, runRows, type StepTally } from './call.ts';
+import { TableFault, tableFailure } from './failure.ts';
+import {
+  blobsOf,
+  pause,
+  stretchLineCount,
+  type TableWork,
+  unlessFailed,
+  writeUnlessEmpty,
+} from './host.ts';
+import {
+  type DraftPage,
+  type PageLimits,
+  pageLimits,
+  readPages,
+  splitPage,
+  type TablePage,
+  writePages,
+} from './page.ts';
+import {
+  byteFuel,
+  partBytesMax,
+  type RoundInput,
+  type RoundPart,
+  roundBytesMax,
+  roundPartCodec,
+  type SteppedPart,
+} from './round.ts';
+import { bytesOfLines, compareKeys, linesOfBytes, textAt, textEnd } from './row.ts';
+
+/** Pages that are held at once. No call has rows of two such groups. */
+const groupPageCount = 64;
+/** UTF-16 units of the values that the steps of one part return: a short message can make a long row. */
+const partLengthMax = 2 * roundBytesMax;
+
+/** The value of one item of a round, and the fuel that it has used. */
+export function* stepPart(
+  part: number,
+  cid: Uint8Array,
+  round: RoundInput,
+  limits: PageLimits = pageLimits,
+): TableWork<{ readonly stepped: SteppedPart; readonly fuel: bigint }> {
+  const tally: StepTally = { sent: [], refused: [], length: 0, made: 0, fuel: 0n };
+  const result = yield* unlessFailed(stepAll(cid, round, limits, tally));
+  const stepped: SteppedPart =
+    'failure' in result ? { kind: 'failed', part, ...result } : { kind: 'done', part, ...result };
+  return { stepped, fuel: tally.fuel };
+}
+
+function* stepAll(cid: Uint8Array, round: RoundInput, limits: PageLimits, tally: StepTally) {
+  const [blob] = yield* blobsOf({ kind: 'read', of: 'other', cids: [cid], bytesMax: partBytesMax });
+  const part = roundPartCodec.decode(blob!);
+  const pages: (readonly TablePage[])[] = [];
+  for (let first = 0; first < part.length; first += groupPageCount)
+    pages.push(yield* stepGroup(part.slice(first, first + groupPageCount), round, limits, tally));
+  const [sent, refused] = [bytesOfLines(tally.sent), bytesOfLines(tally.refused)];
+  const bytes = sent.length + refused.length;
+  checkSize({ ...tally, length: bytes });
+  tally.fuel += byteFuel * BigInt(bytes);
+  return {
+    pages: pages.flat(),
+    sent: yield* writeUnlessEmpty(sent),
+    refused: yield* writeUnlessEmpty(refused),
+    bytes,
+  };
+}
+
+function checkSize({ length, made }: StepTally): void {
+  if (length > roundBytesMax)
+    throw new TableFault(
+      tableFailure('TABLE_TOO_LARGE', `a round sends and refuses at most ${roundBytesMax} bytes`),
+    );
+  if (made > partLengthMax)
+    throw new TableFault(
+      tableFailure('TABLE_TOO_LARGE', 'a round makes too many rows in one place'),
+    );
+}
+
+/** A row with messages, and the lines of its page that it replaces. */
+type PlacedRow = AddressedRow & { readonly first: number; readonly end: number };
+
+/** @see spec/protocol/table.md Z14, Z17 */
+function* stepGroup(
+  group: RoundPart,
+  round: RoundInput,
+  limits: PageLimits,
+  tally: StepTally,
+): TableWork<readonly TablePage[]> {
+  const read = yield* readPages(group.map(({ page }) => page));
+  const rows: (readonly PlacedRow[])[] = [];
+  for (const [at, { page, messages }] of group.entries()) {
+    tally.fuel += byteFuel * BigInt(page.bytes + messages.length);
+    rows.push(yield* addressedRows(read[at]!, linesOfBytes(messages), round));
+  }
+  if (!round.isEdit) yield* runRows(rows.flat(), round, tally, () => checkSize(tally));
+  else
+    for (const row of rows.flat()) {
+      const last = row.messages.at(-1)!;
+      row.value = last.slice(last.indexOf(',') + 1, -1);
+      tally.made += row.value.length;
+    }
+  checkSize(tally);
+  mark('Z17');
+  const drafts: (readonly DraftPage[])[] = [];
+  for (const [at, { page }] of group.entries())
+    drafts.push(yield* splitPage(page.prefix, withRows(read[at]!, rows[at]!), limits));
+  return yield* writePages(drafts.flat());
+}
+
+/** The rows of a page that have messages, in the order of their keys. No other line is parsed. */
+function* addressedRows(
+  lines: readonly string[],
+  waiting: readonly string[],
+  { round, each }: RoundInput,
+): TableWork<readonly PlacedRow[]> {
+  mark('Z14');
+  const inbox = new Map<string, string[]>();
+  if (each !== null) for (const line of lines) inbox.set(textAt(line), [`[0,${each}]`]);
+  for (const [at, line] of waiting.entries()) {
+    const [key, message] = [textAt(line), `[${line.slice(textEnd(line, 1) + 1)}`];
+    if (inbox.get(key)?.push(message) === undefined) inbox.set(key, [message]);
+    if (at % stretchLineCount === stretchLineCount - 1) yield pause;
+  }
+  let end = 0;
+  return [...inbox.keys()].sort(compareKeys).map((key) => {
+    const messages = inbox.get(key)!;
+    // The sort keeps the order of one sender's messages.
+    if (round > 1 && messages.length > 1)
+      messages.sort((a, b) => compareKeys(textAt(a), textAt(b)));
+    const first = placeOf(lines, key, end);
+    const name = JSON.stringify(key);
+    const exists = first < lines.length && textAt(lines[first]!) === key;
+    end = exists ? first + 1 : first;
+    return {
+      key,
+      name,
+      value: exists ? lines[first]!.slice(name.length + 2, -1) : 'null',
+      messages,
+      first,
+      end,
+    };
+  });
+}
+
+/** The first line from a place on whose key is not below a key. */
+function placeOf(lines: readonly string[], key: string, from: number): number {
+  let [low, high] = [from, lines.length];
+  // Where each row has a message, it is the very next.
+  for (let middle = low; low < high; middle = (low + high) >> 1)
+    if (compareKeys(textAt(lines[middle]!), key) < 0) low = middle + 1;
+    else high = middle;
+  return low;
+}
+
+function withRows(lines: readonly string[], rows: readonly PlacedRow[]): readonly string[] {
+  const next: string[] = [];
+  let copied = 0;
+  for (const { name, value, first, end } of rows) {
+    while (copied < first) next.push(lines[copied++]!);
+    if (value !== 'null') next.push(`[${name},${value}]`);
+    copied = end;
+  }
+  return next.concat(lines.slice(copied));
+}
