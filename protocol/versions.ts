@@ -71,6 +71,11 @@ export function latestRules(): number {
   return reachable.at(-1)!;
 }
 
+/** Whether users can reach rules with tables. Until then no command and no route speaks of them. */
+export function offersTables(): boolean {
+  return featuresOf(latestRules()).tables;
+}
+
 /** Whether this program knows the rules of a version. */
 export function isKnownVersion(version: number): boolean {
   return reachable.includes(version);

@@ -134,7 +134,7 @@ async function follow(
             state,
             height,
             reason: reason?.code ?? null,
-            price: BigInt(paid),
+            price: BigInt(paid ?? price),
           };
         isKnown = true;
       } catch (error) {

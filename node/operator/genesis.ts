@@ -15,6 +15,7 @@ import {
   networkId,
   type Seat,
   tokensMax,
+  unusualTerms,
   usualParameters,
 } from '../../protocol/ledger/genesis.ts';
 import {

@@ -98,6 +98,16 @@ export function pageFinder(pages: readonly TablePage[]): (path: Uint8Array) => n
   };
 }
 
+/** The value of a key as JSON; null if the page has no such row. @throws InvalidRow */
+export function rowInPage(page: Uint8Array, key: string): string | null {
+  const front = `[${JSON.stringify(key)},`;
+  return (
+    linesOfBytes(page)
+      .find((line) => line.startsWith(front))
+      ?.slice(front.length, -1) ?? null
+  );
+}
+
 /** A page that is not stored yet. */
 export type DraftPage = Pick<TablePage, 'prefix' | 'rows'> & { readonly blob: Uint8Array };
 

@@ -1,6 +1,7 @@
 // Goal: whatever the rules can write to the state can be written, and read again after a restart.
 // Method: for each kind of key the largest value is written through the accessors of the ledger, and read
 // from a copy of its bytes. A kind of key without such a value, or a key of no kind, fails the test.
+
 import { readdirSync, readFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { expect, test } from 'vitest';
@@ -25,6 +26,12 @@ import {
   type StateKeyKind,
   stateKeyKinds,
 } from '../../protocol/ledger/state-entry.ts';
+import {
+  dueCountMax,
+  queuedCountMax,
+  type TableStore,
+  tableStore,
+} from '../../protocol/ledger/tables/store.ts';
 import { behind } from '../../protocol/ledger/weight.ts';
 import { laneTurnCountMax, sharedBatchCountMax } from '../../protocol/machine/shared-lane.ts';
 import { reasonLengthMax } from '../../protocol/machine/step.ts';
@@ -40,6 +47,14 @@ import {
 import { batchWeight, resultWeightMax } from '../../protocol/machine/weight.ts';
 import { emptyMap, mapEntries, mapUpdate } from '../../protocol/merkle/map.ts';
 import * as limit from '../../protocol/params.ts';
+import { writerCountMax } from '../../protocol/table/change.ts';
+import {
+  eachBytesMax,
+  messageFuelMax,
+  pageCountMax,
+  roundBytesMax,
+  tableBytesMax,
+} from '../../protocol/table/round.ts';
 import { hiddenWorld, smallProgram } from '../support/ledger-world.ts';
 
 const {
@@ -177,6 +192,24 @@ const nonce = by(
   (cursor, until) => cursor.useNonce(id, tokens, until),
   timeMs,
 );
+
+const count = 2 ** 48;
+const size = { root: cid, pages: pageCountMax, rows: count, bytes: tableBytesMax };
+const identity = {
+  owner: id,
+  name: word(72),
+  lossExponent: limit.lossExponentMax,
+  adversary: '1/20',
+} as const;
+const asked = {
+  ...{ writer: id, tag: tokens, batch: { cid, bytes: roundBytesMax }, each: word(eachBytesMax) },
+  ...{ isEdit: true, fuel: messageFuelMax, rounds: 8 },
+};
+const wish = { ...asked, expected: count, budget: tokens };
+const tally = { program: cid, timeMs, round: 8, messages: count, refusals: cid, refused: count };
+const failure = { code: word(64), detail: word(600), key: word(200), line: 2 ** 32 };
+const ofTables = <T>(place: (store: TableStore) => Place<T>, value: NoInfer<T>) =>
+  at<T>(({ cursor }) => place(tableStore(cursor)), value);
 
 const largest: Record<StateKeyKind, readonly Largest[]> = {
   job: by(
@@ -350,6 +383,32 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
       rate: tokens,
     },
     { kind: 'compute', job, answer: serial },
+    {
+      kind: 'gather',
+      job,
+      table: id,
+      input: {
+        root: cid,
+        batch: asked.batch,
+        isEach: true,
+        values: times(limit.jobLaneCountMax, cid),
+      },
+    },
+    {
+      kind: 'step',
+      job,
+      table: id,
+      parts: times(64, cid),
+      input: {
+        table: id,
+        writer: id,
+        timeMs,
+        round: 8,
+        each: asked.each,
+        isEdit: true,
+        fuel: messageFuelMax,
+      },
+    },
     { kind: 'finish', job, answer: serial, values: times(seats, cid) },
     {
       kind: 'shared',
@@ -378,6 +437,21 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
   inbox: at((store) => store.inbox(id, 0), times(inboxPageCount, waiting)),
   finished: at((store) => store.finished(), ids),
   earners: at((store) => store.earners(id), times(laneSlotCountMax, id)),
+  table: ofTables((store) => store.head(id), {
+    ...{ ...identity, ...size, program: cid, writers: times(writerCountMax, id), isDeleted: true },
+    ...{ createdHeight: height, version: count, deposit: tokens, transitions: count },
+  }),
+  'table-queue': ofTables((store) => store.queue(id), times(queuedCountMax + 1, wish)),
+  'table-run': ofTables((store) => store.run(id), {
+    ...{ ...wish, ...tally },
+    stage: { kind: 'storing', ...size, stored: times(seats, id), untilMs: timeMs },
+  }),
+  transition: ofTables((store) => store.transition(id, count), {
+    ...{ number: count, ...identity, ...asked, ...tally, version: count, root: cid },
+    ...{ outcome: { kind: 'failed', failure }, endedHeight: height },
+  }),
+  'tables-due': ofTables((store) => store.due(0), times(dueCountMax, id)),
+  'table-bytes': ofTables((store) => store.bytes(), serial),
 };
 
 /** Returns the kinds of the keys that were written. */

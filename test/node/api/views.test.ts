@@ -312,7 +312,10 @@ describe('keys of the state', () => {
       }
     const hiddenTags = ['due', 'undrawn', 'drawn', 'leaving'];
     const epochTags = ['epoch', 'seats', 'members', 'heard', 'changes', 'bonds', 'sets'];
-    expect([...tags, ...hiddenTags, ...epochTags].sort()).toEqual(Object.keys(stateKeys).sort());
+    const laterTags = ['charge', 'duePage', 'duePages'];
+    expect([...tags, ...hiddenTags, ...epochTags, ...laterTags].sort()).toEqual(
+      Object.keys(stateKeys).sort(),
+    );
   });
 
   test('so is every key of a network of version 2', () => {

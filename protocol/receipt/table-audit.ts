@@ -1,0 +1,219 @@
+/** Audits the proof of a row or the receipt of a transition, offline. */
+import { mark } from '../assert.ts';
+import { sameBytes } from '../brand.ts';
+import { tryDecode } from '../codec/codec.ts';
+import { adversaryDenominator } from '../job/job.ts';
+import {
+  type TableHead,
+  type TransitionRecord,
+  tableHeadCodec,
+  tableKeys,
+  transitionCodec,
+} from '../ledger/tables/store.ts';
+import { blobCid, cidDigest, isCid } from '../merkle/blob.ts';
+import { verifyInclusion } from '../merkle/list.ts';
+import { compare, formatRatio, ratio } from '../ratio.ts';
+import { tableAddress } from '../table/change.ts';
+import { isUnder, pageCodec, rowInPage } from '../table/page.ts';
+import { InvalidRow, pathOf } from '../table/row.ts';
+import {
+  type AuditVerdict,
+  type CheckOutcome,
+  fails,
+  holds,
+  skips,
+  untold,
+  verdictOf,
+} from './finding.ts';
+import { frontVersion } from './magic.ts';
+import {
+  auditStateProof,
+  type ProvedEntry,
+  type StateAudit,
+  type StateAuditOptions,
+  type StateFinding,
+} from './state-audit.ts';
+import {
+  type TableProof,
+  tableProofCodec,
+  tableProofMagic,
+  tableProofVersion,
+} from './table-proof.ts';
+import { type Policy, policyLoss, type Trust } from './trust.ts';
+
+/** One line of an audit. The checks are `file`, those of a state proof, `table`, `row` if it shows one, and `policy`. */
+export type TableFinding = Omit<StateFinding, 'check'> & {
+  readonly check: StateFinding['check'] | 'file' | 'table' | 'row' | 'policy';
+};
+
+/** What a file shows of a table. It says nothing about later blocks. */
+export type ProvedOfTable = { readonly table: Uint8Array } & (
+  | {
+      readonly kind: 'row';
+      readonly head: TableHead;
+      readonly key: string;
+      /** As JSON; null if the table has no such row. */
+      readonly value: string | null;
+    }
+  | { readonly kind: 'transition'; readonly record: TransitionRecord }
+);
+
+export type TableAudit = {
+  readonly findings: readonly TableFinding[];
+  readonly verdict: AuditVerdict;
+  /** Code of the finding that decided; null when verified. */
+  readonly code: string | null;
+  /** Of the state proof in it; null if the file cannot be read. */
+  readonly state: StateAudit | null;
+  /** Null unless verified. A verified receipt can show that its transition has failed. */
+  readonly proved: ProvedOfTable | null;
+};
+
+/** Any bytes give an audit. @see spec/protocol/table.md Z50 to Z53 */
+export function auditTableProof(
+  bytes: Uint8Array,
+  trust: Trust | null,
+  options: StateAuditOptions = {},
+): TableAudit {
+  const findings: TableFinding[] = [];
+  const tell = <T>(
+    check: TableFinding['check'],
+    { value, ...said }: CheckOutcome<T> = skips(
+      'AUDIT_NOT_REACHED',
+      'rests on the checks before it',
+    ),
+  ): T | null => {
+    findings.push({ check, ...said });
+    return value;
+  };
+  const file = tell('file', readFile(bytes));
+  const state = file && auditStateProof(file.state, trust, options);
+  findings.push(...(state?.findings ?? []));
+  let shown = tell('table', state?.proved ? checkEntry(file!, state.proved) : undefined);
+  if (file?.about.kind === 'row')
+    shown = tell('row', shown?.kind === 'row' ? checkRow(shown, file.about) : undefined);
+  tell(
+    'policy',
+    shown
+      ? checkTerms(
+          shown.kind === 'row' ? shown.head : shown.record,
+          state!.proof!.final.version!,
+          trust!.policy,
+        )
+      : undefined,
+  );
+  const { verdict, code } = verdictOf(findings);
+  return { findings, verdict, code, state, proved: verdict === 'verified' ? shown : null };
+}
+
+function readFile(bytes: Uint8Array): CheckOutcome<TableProof> {
+  mark('Z50');
+  const version = frontVersion(bytes, tableProofMagic);
+  if (version === null)
+    return untold(
+      'TABLE_PROOF_FOREIGN',
+      'it is neither the proof of a row nor the receipt of a transition',
+    );
+  if (version !== tableProofVersion)
+    return untold(
+      'TABLE_PROOF_VERSION',
+      `it is of version ${version}, and this program reads ${tableProofVersion}`,
+    );
+  const file = tryDecode(tableProofCodec, bytes);
+  if (file === null) return fails('TABLE_PROOF_MALFORMED', 'it is damaged, or cut short');
+  return holds(`${bytes.length} bytes, about a ${file.about.kind}`, file);
+}
+
+/** The key must be the one that the entry itself names: a machine can write any bytes under its own keys. */
+function checkEntry(
+  { about }: TableProof,
+  { network, key, value }: ProvedEntry,
+): CheckOutcome<ProvedOfTable> {
+  mark('Z51');
+  const other = fails(
+    'AUDIT_TABLE',
+    `its state proof is not of ${about.kind === 'row' ? 'a table' : 'a transition'}`,
+  );
+  if (about.kind === 'row') {
+    const head = value && tryDecode(tableHeadCodec, value);
+    const table = head && tableAddress(network, head.owner, head.name);
+    if (head === null || !sameBytes(key, tableKeys.head(table!))) return other;
+    if (head.isDeleted) return fails('AUDIT_TABLE', 'the table was deleted');
+    return holds(`version ${head.version}, with ${head.rows} rows in ${head.pages} pages`, {
+      kind: 'row',
+      table: table!,
+      head,
+      key: about.key,
+      value: null,
+    });
+  }
+  const record = value && tryDecode(transitionCodec, value);
+  const table = record && tableAddress(network, record.owner, record.name);
+  if (record === null || !sameBytes(key, tableKeys.transition(table!, record.number))) return other;
+  const { number, version, outcome } = record;
+  const end =
+    outcome.kind === 'done' ? `made version ${version + 1}` : `failed, and left version ${version}`;
+  return holds(`transition ${number} ${end}`, { kind: 'transition', table: table!, record });
+}
+
+function checkRow(
+  shown: Extract<ProvedOfTable, { kind: 'row' }>,
+  { key, page, index, path, lines }: Extract<TableProof['about'], { kind: 'row' }>,
+): CheckOutcome<ProvedOfTable> {
+  mark('Z52');
+  const { root, pages: size } = shown.head;
+  if (
+    !isCid(root) ||
+    !verifyInclusion({
+      root: cidDigest(root),
+      size,
+      index,
+      leaf: pageCodec.encode(page),
+      proof: path,
+    })
+  )
+    return fails('AUDIT_ROW', 'the page is not under the root of the table');
+  if (!isUnder(pathOf(key), page.prefix))
+    return fails('AUDIT_ROW', 'the key belongs to another page');
+  if (!sameBytes(blobCid(lines), page.cid))
+    return fails('AUDIT_ROW', 'these are not the rows of the page');
+  try {
+    const value = rowInPage(lines, key);
+    return holds(
+      `page ${index}, which is the key's, has ${value === null ? 'no such row' : 'the row'}`,
+      { ...shown, value },
+    );
+  } catch (error) {
+    if (error instanceof InvalidRow)
+      return fails('AUDIT_ROW', `the page cannot be read: ${error.message}`);
+    throw error;
+  }
+}
+
+/** The seats change in a table's life, so the assumed shares are compared, and not counts of seats. */
+function checkTerms(
+  { lossExponent, adversary }: Pick<TableHead, 'lossExponent' | 'adversary'>,
+  rules: number,
+  policy: Policy,
+): CheckOutcome<true> {
+  mark('Z53');
+  const loss = ratio(1n, 10n ** BigInt(lossExponent));
+  const liars = adversary === 'max' ? 'fewer than a third' : `at most ${adversary}`;
+  const worth = `if ${liars} of the seats lie together, any version in the table's life is wrong with a probability of at most ${formatRatio(loss)}`;
+  const weaker = [
+    (policy.rules?.includes(rules) ?? true) ? [] : [`rules of version ${rules}`],
+    policy.tiers.includes('exact') ? [] : ['tier exact'],
+    compare(loss, policyLoss(policy)) <= 0
+      ? []
+      : [`loss ${formatRatio(loss)} where ${policy.loss} is asked`],
+    adversaryDenominator(adversary) <= adversaryDenominator(policy.adversary)
+      ? []
+      : [`adversary ${adversary} where ${policy.adversary} is asked`],
+  ].flat();
+  if (weaker.length === 0) return holds(worth, true);
+  return untold(
+    'AUDIT_POLICY',
+    `valid, but weaker than your policy: ${weaker.join(', ')}; ${worth}`,
+    true,
+  );
+}
