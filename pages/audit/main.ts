@@ -27,6 +27,8 @@ import { auditJobs, claimedJob, isBundle } from '../../protocol/receipt/bundle.t
 import { TrustError } from '../../protocol/receipt/error.ts';
 import { proofKindOf } from '../../protocol/receipt/kind.ts';
 import { auditStateProof } from '../../protocol/receipt/state-audit.ts';
+import { auditTableProof } from '../../protocol/receipt/table-audit.ts';
+import { isTableProof } from '../../protocol/receipt/table-proof.ts';
 import {
   devTrust,
   parseTrust,
@@ -35,7 +37,7 @@ import {
 } from '../../protocol/receipt/trust.ts';
 import { moduleMagic } from '../../protocol/wasm/outline.ts';
 import { byId, count, visible } from '../elements.ts';
-import { type Report, receiptReport, stateReport } from './report.ts';
+import { type Report, receiptReport, stateReport, tableReport } from './report.ts';
 
 declare const workerSource: string;
 
@@ -69,7 +71,7 @@ async function take(files: readonly File[], as?: keyof Copies): Promise<void> {
   // Copies belong to the receipt that they came with, or after.
   await findSupplied(files, given);
   copies = proof === before ? { ...copies, ...given } : given;
-  if (proof === null || proofKindOf(proof.bytes) === 'state-proof') {
+  if (proof === null || proofKindOf(proof.bytes) === 'state-proof' || isTableProof(proof.bytes)) {
     for (const { name } of Object.values(given).flat())
       notices.push(`${visible(name)} is no receipt, state proof or trust file.`);
     copies = {};
@@ -105,7 +107,7 @@ async function takeFile(file: File, given: Copies, as?: keyof Copies): Promise<s
     given.program = file;
     return null;
   }
-  if (as === undefined && (proofKindOf(start) !== null || isBundle(start))) {
+  if (as === undefined && (proofKindOf(start) !== null || isBundle(start) || isTableProof(start))) {
     if (file.size > proofBytesMax) return 'is larger than any receipt or state proof';
     proof = { name: file.name, bytes: new Uint8Array(await file.arrayBuffer()) };
     return null;
@@ -175,6 +177,7 @@ async function reportOf(name: string, bytes: Uint8Array, given: Copies): Promise
   const clock = { nowMs: Date.now() };
   if (proofKindOf(bytes) === 'state-proof')
     return stateReport(auditStateProof(bytes, believed, clock));
+  if (isTableProof(bytes)) return tableReport(auditTableProof(bytes, believed, clock));
   const supplied = given.supplied && new Uint8Array(await given.supplied.arrayBuffer());
   const input =
     given.input &&

@@ -9,6 +9,7 @@ import {
   questionRows,
 } from '../../node/cli/print/question.ts';
 import { entryWords } from '../../node/cli/print/state.ts';
+import { tableFacts } from '../../node/cli/print/table-facts.ts';
 import { tableOf } from '../../node/sql/format.ts';
 import { sqlQuestionOf } from '../../node/sql/question.ts';
 import { hex } from '../../protocol/brand.ts';
@@ -17,7 +18,8 @@ import { type Audit, type Conclusion, failureSentence } from '../../protocol/rec
 import type { AuditVerdict, Finding } from '../../protocol/receipt/finding.ts';
 import { sourceOf } from '../../protocol/receipt/question.ts';
 import { developmentSentence, signerSentences } from '../../protocol/receipt/signers.ts';
-import type { StateAudit, StateFinding } from '../../protocol/receipt/state-audit.ts';
+import type { StateAudit } from '../../protocol/receipt/state-audit.ts';
+import type { TableAudit, TableFinding } from '../../protocol/receipt/table-audit.ts';
 import { element, visible } from '../elements.ts';
 import { resultView, textView } from './result.ts';
 import { seatsView } from './seats.ts';
@@ -105,6 +107,37 @@ export function stateReport({ verdict, code, findings, signers, proved }: StateA
     sections.splice(1, 0, section('The entry', entry, ...doubts));
   }
   return { sections, needsTrust: trustCodes.includes(code ?? '') };
+}
+
+export function tableReport({ verdict, code, findings, state, proved }: TableAudit): Report {
+  const isDev = state?.signers?.isDevelopment ?? false;
+  const needsTrust = trustCodes.includes(code ?? '');
+  if (proved === null) {
+    const panel = verdictPanel(verdict, codeWords(verdict, code!, isDev), { isDev });
+    return { sections: [panel, findingsView(findings)], needsTrust };
+  }
+  const hasFailed = proved.kind === 'transition' && proved.record.outcome.kind === 'failed';
+  const words =
+    proved.kind === 'row'
+      ? 'The table had this under the key at that time.'
+      : hasFailed
+        ? 'The transition failed, and left the table as it was.'
+        : 'The network applied this batch to the table, as a whole.';
+  const rows = tableFacts(proved, state!.proved!).map((one) => ({
+    ...one,
+    name: capitalized(one.name),
+  }));
+  const sentences = [
+    `${capitalized(findings.at(-1)!.because)}.`,
+    ...signerSentences(state!.signers!),
+  ];
+  const sections = [
+    verdictPanel(verdict, words, { isDev, hasFailed }),
+    section(`The ${proved.kind}`, facts(rows)),
+    section('How sure it is', ...sentences.map((one) => element('p', {}, one))),
+    findingsView(findings),
+  ];
+  return { sections, needsTrust };
 }
 
 export function section(title: string, ...children: readonly (Node | string)[]): HTMLElement {
@@ -205,7 +238,7 @@ const statusWords = {
   unknown: 'cannot tell',
 } as const;
 
-function findingsView(findings: readonly (Finding | StateFinding)[]): HTMLElement {
+function findingsView(findings: readonly (Finding | TableFinding)[]): HTMLElement {
   const rows = findings.map((finding) => {
     const { check, status, code, because } = finding;
     const lane = 'lane' in finding ? finding.lane : null;

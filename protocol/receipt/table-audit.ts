@@ -15,7 +15,7 @@ import { verifyInclusion } from '../merkle/list.ts';
 import { compare, formatRatio, ratio } from '../ratio.ts';
 import { tableAddress } from '../table/change.ts';
 import { isUnder, pageCodec, rowInPage } from '../table/page.ts';
-import { InvalidRow, pathOf } from '../table/row.ts';
+import { InvalidRow, parseJsonText, pathOf, valueText } from '../table/row.ts';
 import {
   type AuditVerdict,
   type CheckOutcome,
@@ -43,7 +43,15 @@ import { type Policy, policyLoss, type Trust } from './trust.ts';
 
 /** One line of an audit. The checks are `file`, those of a state proof, `table`, `row` if it shows one, and `policy`. */
 export type TableFinding = Omit<StateFinding, 'check'> & {
-  readonly check: StateFinding['check'] | 'file' | 'table' | 'row' | 'policy';
+  readonly check:
+    | StateFinding['check']
+    | 'file'
+    | 'table'
+    | 'row'
+    | 'policy'
+    | 'same-input'
+    | 'same-program'
+    | 'reexecution';
 };
 
 /** What a file shows of a table. It says nothing about later blocks. */
@@ -179,6 +187,8 @@ function checkRow(
     return fails('AUDIT_ROW', 'these are not the rows of the page');
   try {
     const value = rowInPage(lines, key);
+    if (value !== null && valueText(parseJsonText(value)) !== value)
+      throw new InvalidRow('it is not canonical');
     return holds(
       `page ${index}, which is the key's, has ${value === null ? 'no such row' : 'the row'}`,
       { ...shown, value },

@@ -8,6 +8,8 @@ import { auditJobs, isBundle } from '../../../protocol/receipt/bundle.ts';
 import { proofKindOf } from '../../../protocol/receipt/kind.ts';
 import { renewTrust, type SignedHistory } from '../../../protocol/receipt/renewal.ts';
 import { auditStateProof } from '../../../protocol/receipt/state-audit.ts';
+import { auditTableProof } from '../../../protocol/receipt/table-audit.ts';
+import { isTableProof } from '../../../protocol/receipt/table-proof.ts';
 import { type Checkpoint, formatTrust, type Trust } from '../../../protocol/receipt/trust.ts';
 import { readInputCopy } from '../../client/input-copy.ts';
 import { reexecute } from '../../client/reexecute.ts';
@@ -138,7 +140,8 @@ export const verify = defineCommand({
     const name = values.program;
     const copyOf = async (ran: Uint8Array = new Uint8Array()): Promise<ProgramCopy> =>
       (await import('../shared/program-copy.ts')).programCopy(name!, ran, context);
-    const isOfJobs = !isAnswerProof(bytes) && proofKindOf(bytes) !== 'state-proof';
+    const isOfJobs =
+      !isAnswerProof(bytes) && !isTableProof(bytes) && proofKindOf(bytes) !== 'state-proof';
     const given = name !== undefined && isOfJobs ? { name, path: context.resolvePath(name) } : null;
     const { ran, supplied, copy: program } = await readProgram({ file, bytes }, given, copyOf);
     const isFolder = hasFiles(ran);
@@ -160,6 +163,26 @@ export const verify = defineCommand({
       if (renew && trust?.kind === 'checkpoint')
         await writeRenewed(context.resolvePath(trustName!), trust, verified, context);
     };
+    if (isTableProof(bytes)) {
+      if (hasOutputs || count > 0 || (input ?? out ?? source) !== null)
+        throw usageError(
+          `${file} is about a table`,
+          'It takes only --trust, --renew and --program.',
+        );
+      const { sameProgram, tellTableProof, withFinding } = await import(
+        '../shared/verify-table.ts'
+      );
+      const trust = await readTrust(trustName, context);
+      let audit = auditTableProof(bytes, trust, { suite: nativeSuite, nowMs: Date.now() });
+      if (audit.proved !== null && name !== undefined)
+        audit = withFinding(
+          audit,
+          'same-program',
+          sameProgram(audit.proved, (await copyOf()).bytes),
+        );
+      if (audit.verdict === 'verified') await remember(trust, audit.state!.proof!);
+      return tellTableProof(audit, output);
+    }
     if (proofKindOf(bytes) === 'state-proof') {
       if (count > 0 || input !== null)
         throw usageError(

@@ -6,7 +6,8 @@ import { assuranceSentence } from '../../../protocol/receipt/assurance.ts';
 import { type Audit, type Conclusion, failureSentence } from '../../../protocol/receipt/audit.ts';
 import type { AuditVerdict, Check, Finding } from '../../../protocol/receipt/finding.ts';
 import { developmentSentence, signerSentences } from '../../../protocol/receipt/signers.ts';
-import type { StateAudit, StateFinding } from '../../../protocol/receipt/state-audit.ts';
+import type { StateAudit } from '../../../protocol/receipt/state-audit.ts';
+import type { TableFinding } from '../../../protocol/receipt/table-audit.ts';
 import type { OutputComparison } from '../../outputs/compare.ts';
 import { tableLines, tableOf } from '../../sql/format.ts';
 import { sqlQuestionOf } from '../../sql/question.ts';
@@ -153,7 +154,7 @@ export function signerLines({ signers }: Signed): readonly string[] {
   return signers === null ? [] : signerSentences(signers);
 }
 
-function signersDocument({ signers }: Signed) {
+export function signersDocument({ signers }: Signed) {
   const takeover = signers?.takeover ?? null;
   return (
     signers && { ...signers, takeover: takeover && { ...takeover, tokens: `${takeover.tokens}` } }
@@ -163,17 +164,21 @@ function signersDocument({ signers }: Signed) {
 const row = (name: string, text: string): string => `${name.padEnd(12)}${text}`;
 
 /** Scripts look for the word, which a stranger's name or parameters must not bring in. */
-const withoutVerdict = (line: string): string => line.replaceAll('VERIFIED', '\\u{56}ERIFIED');
+export const withoutVerdict = (line: string): string =>
+  line.replaceAll('VERIFIED', '\\u{56}ERIFIED');
 
 /** The lines of the findings that decide. The others are details, which are printed here. */
-function findingLines(findings: readonly (Finding | StateFinding)[], output: Output): string[] {
-  const decides = ({ status, code }: Finding | StateFinding): boolean =>
+export function findingLines(
+  findings: readonly (Finding | TableFinding)[],
+  output: Output,
+): string[] {
+  const decides = ({ status, code }: Finding | TableFinding): boolean =>
     status !== 'ok' && code !== 'AUDIT_NOT_REACHED';
   for (const one of findings) if (!decides(one)) output.detail(findingLine(one));
   return findings.filter(decides).map(findingLine);
 }
 
-function findingLine({ status, code, because, ...looked }: Finding | StateFinding): string {
+function findingLine({ status, code, because, ...looked }: Finding | TableFinding): string {
   const name = 'lane' in looked && looked.lane !== null ? `lane ${looked.lane}` : looked.check;
   return `${marks[status]}  ${name}: ${withoutVerdict(oneLine(because))}${code === null ? '' : ` (${code})`}`;
 }

@@ -8,6 +8,7 @@ import { isAnswerProof } from '../../../protocol/receipt/answer-proof.ts';
 import { claimedJob, isBundle } from '../../../protocol/receipt/bundle.ts';
 import { proofKindOf } from '../../../protocol/receipt/kind.ts';
 import { sourceOf } from '../../../protocol/receipt/question.ts';
+import { isTableProof } from '../../../protocol/receipt/table-proof.ts';
 import {
   devTrust,
   parseTrust,
@@ -46,7 +47,10 @@ export async function readProof(file: string): Promise<Uint8Array> {
   if (found.size > proofFileBytesMax)
     throw other(`has ${found.size} bytes, more than any receipt or state proof`);
   const bytes = new Uint8Array(await readFile(file));
-  if (proofKindOf(bytes) === null && !isAnswerProof(bytes) && !isBundle(bytes))
+  if (
+    proofKindOf(bytes) === null &&
+    ![isAnswerProof, isBundle, isTableProof].some((is) => is(bytes))
+  )
     throw other('is neither a receipt nor a state proof');
   return bytes;
 }
