@@ -5,6 +5,7 @@ import { packForm } from '../../protocol/input/form.ts';
 import { type Manifest, packProgram } from '../../protocol/wasm/manifest.ts';
 import { judgeForAny } from '../executor/program.ts';
 import { rejected } from '../program/error.ts';
+import { packTableMark } from '../program/kind.ts';
 import { programOutput } from '../program/output.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../temporary.ts';
 import type { BuildOptions, ProgramSources } from './languages/compiler.ts';
@@ -32,7 +33,8 @@ export async function buildProgram(
     const takesFiles = input.kind === 'files' || programOutput(module) === 'files';
     const rule = takesFiles ? ({ kind: 'whole' } as const) : cut;
     const packed = packProgram(module, { abi: 1, name, version, cut: rule });
-    const bytes = packForm(packed, takesFiles ? { kind: 'files' } : input);
+    const formed = packForm(packed, takesFiles ? { kind: 'files' } : input);
+    const bytes = recipe.isTable ? packTableMark(formed) : formed;
     const judgement = judgeForAny(bytes);
     if (judgement.kind === 'rejected') throw rejected(name, judgement);
     return bytes;

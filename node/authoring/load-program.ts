@@ -1,11 +1,12 @@
 /** Finds a program by its name, its project or its file, and checks that it can be executed. */
 
-import { createReadStream } from 'node:fs';
+import { createReadStream, existsSync } from 'node:fs';
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { largeRewriterVersion } from '../../protocol/params.ts';
+import { offersTables } from '../../protocol/versions.ts';
 import { limitBytes } from '../../protocol/wasm/admit.ts';
 import { ProgramError } from '../../protocol/wasm/error.ts';
 import { admittedParts } from '../program/admitted.ts';
@@ -25,6 +26,8 @@ export async function loadProgram(
   program: string,
   resolvePath: (path: string) => string,
 ): Promise<Program> {
+  // A user's own `bank` comes first.
+  if (program === 'bank' && offersTables() && !existsSync(resolvePath(program))) return loadBank();
   const file = await programFile(program, resolvePath);
   const name = basename(file, '.wasm');
   let bytes: Uint8Array;
@@ -45,6 +48,20 @@ export async function loadProgram(
   if (!file.endsWith('.wasm') && !isModule(bytes)) await refuseSource(program, file);
   const parts = admittedParts(bytes, (detail) => rejected(program, detail));
   return { name, bundled: file === bundledProgram(name), ...parts };
+}
+
+let bank: Promise<Program> | undefined;
+
+/** The example of a table. It comes as a source, since its module holds a JavaScript engine. */
+function loadBank(): Promise<Program> {
+  bank ??= (async () => {
+    const { openProject } = await import('./project.ts');
+    const { buildProgram } = await import('./build.ts');
+    const bytes = await buildProgram((await openProject(join(programsFolder, 'bank'))).recipe);
+    const parts = admittedParts(bytes, (detail) => rejected('bank', detail));
+    return { name: 'bank', bundled: true, ...parts };
+  })();
+  return bank;
 }
 
 /** For a module that is too large to be read, as commands are with their debugging information. */

@@ -18,6 +18,7 @@ import { fileURLToPath } from 'node:url';
 import { z } from 'zod';
 import { declaredCountMax, type InputForm } from '../../protocol/input/form.ts';
 import { itemBytesMax } from '../../protocol/params.ts';
+import { offersTables } from '../../protocol/versions.ts';
 import { type CutRule, programNameMax, programVersionMax } from '../../protocol/wasm/manifest.ts';
 import { makeFolder } from '../folders.ts';
 import { KitError } from '../program/error.ts';
@@ -63,6 +64,7 @@ const projectSchema = z.strictObject({
   ]) satisfies z.ZodType<CutRule>,
   input: inputSchema.optional(),
   machine: z.boolean().optional(),
+  table: z.boolean().refine(offersTables, 'this release has no tables').optional(),
 });
 
 /** The folder of a program. */
@@ -98,8 +100,10 @@ export async function openProject(folder: string): Promise<Project> {
   if (!success) throw wrong(`${projectFile}: ${z.prettifyError(error)}`, error);
   if (project.input?.kind === 'rows' && project.cut.kind === 'fixed')
     throw wrong(`${projectFile}: rows cannot be cut by size; expected "cut": {"kind":"lines"}`);
+  if (project.table && (project.machine || project.input !== undefined))
+    throw wrong(`${projectFile}: the program of a table has neither "machine" nor "input"`);
   const source = join(folder, 'source');
-  const { machine: isMachine = false, ...described } = project;
+  const { machine: isMachine = false, table: isTable = false, ...described } = project;
   return {
     folder,
     isMachine,
@@ -108,6 +112,7 @@ export async function openProject(folder: string): Promise<Project> {
       sources: [source],
       entry: languages[project.language].entry,
       isOwn: true,
+      ...(isTable && { isTable }),
     },
     target: join(folder, `${project.name}.wasm`),
     tests: join(folder, 'tests'),

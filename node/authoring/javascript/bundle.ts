@@ -26,11 +26,16 @@ export type Bundle = {
 };
 
 /** @throws KitError PROGRAM_BUILD_FAILED with places in the author's files, PROGRAM_PROJECT */
-export async function bundle(source: string, entry: string): Promise<Bundle> {
+export async function bundle(source: string, entry: string, isTable = false): Promise<Bundle> {
   if (!existsSync(join(source, entry))) throw sourceless(source, entry);
   const folder = resolve(source);
   const plain = await rebundle({ folder, start: { entryPoints: [`./${entry}`] } });
-  if (!plain.exports.includes('step') || plain.exports.includes('map')) return plain;
+  if (isTable && !plain.exports.includes('step'))
+    throw buildFailed(
+      `the build of ${entry}`,
+      `the program of a table exports a step: write "export function step(row, message, context) {…"`,
+    );
+  if (isTable || !plain.exports.includes('step') || plain.exports.includes('map')) return plain;
   const contents = `${await readFile(machineLibrary, 'utf8')}
     import * as program from './${entry}';
     export const render = renderOf(program);

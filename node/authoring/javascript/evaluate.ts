@@ -20,6 +20,8 @@ export type ScriptSetting = {
   readonly takesRows: boolean;
   /** Whether an item is a file with its path. */
   readonly takesFiles: boolean;
+  /** Whether it is the program of a table. */
+  readonly isTable: boolean;
   /** Whether the author encodes items and decodes values. */
   readonly encodes: boolean;
   readonly polyfills: string;
@@ -72,7 +74,7 @@ type EngineFunction = (...values: number[]) => number;
 export async function evaluate(
   { linkable, functions, heapAt }: OpenedEngine,
   { now, later }: Scripts,
-  { entry, takesRows, takesFiles, encodes, polyfills, used, needed }: ScriptSetting,
+  { entry, takesRows, takesFiles, isTable, encodes, polyfills, used, needed }: ScriptSetting,
 ): Promise<Evaluated> {
   const pages = Math.ceil(heapAt / pageBytes) + sparePages;
   const linked = instrument(link(linkable, { pages, exported: functions }));
@@ -138,8 +140,8 @@ export async function evaluate(
   assert(broken === 0, 'the prelude is right');
   const extended = async (name: string) =>
     call(run(name, await readFile(new URL(name, prelude), 'utf8'), false)[0], plainKit)[0];
-  const kit =
-    takesFiles || encodes ? await extended(takesFiles ? 'files.js' : 'noise.js') : plainKit;
+  const extension = isTable ? 'table.js' : takesFiles ? 'files.js' : encodes ? 'noise.js' : null;
+  const kit = extension === null ? plainKit : await extended(extension);
   const failed = (reason: string) => buildFailed(`the evaluation of ${entry}`, reason);
   const textOf = (name: string, ...given: readonly number[]): string =>
     readText(c.QTS_GetString!(context, call(property(kit, name), ...given)[0]));

@@ -17,7 +17,7 @@
  * script mentions (`names.ts`).
  *
  * A script with a `map` alone turns files into files; `programs/javascript/files.js` adds the rest.
- * Likewise `noise.js`, for a script that encodes its items.
+ * Likewise `noise.js`, for a script that encodes its items, and `table.js`, for the step of a table.
  *
  * The module also carries the script as text, for the readers of its receipts. The same sources and
  * versions give the same bytes.
@@ -32,7 +32,7 @@ import { scriptModule } from './module.ts';
 
 export const javaScript: Compiler = {
   compile: async (recipe, target, options) => {
-    const bundled = await bundle(recipe.sources[0], recipe.entry);
+    const bundled = await bundle(recipe.sources[0], recipe.entry, recipe.isTable);
     const { input = { kind: 'bytes' } } = recipe;
     const { exports } = bundled;
     const makesFiles =

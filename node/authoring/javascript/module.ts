@@ -19,7 +19,7 @@ const moduleBytesMax = programBytesMax - 1_024;
  */
 export async function scriptModule(
   bundled: Bundle,
-  { entry, input }: Pick<ProgramSources, 'entry' | 'input'>,
+  { entry, input, isTable = false }: Pick<ProgramSources, 'entry' | 'input' | 'isTable'>,
   { signal, warn = () => {} }: BuildOptions,
 ): Promise<Uint8Array> {
   const engine = await openEngine();
@@ -28,7 +28,8 @@ export async function scriptModule(
     entry,
     takesRows: input?.kind === 'rows',
     takesFiles: input?.kind === 'files',
-    encodes: encodes(bundled, entry, input?.kind === 'files'),
+    isTable,
+    encodes: !isTable && encodes(bundled, entry, input?.kind === 'files'),
     polyfills: await polyfillScript(used.mentioned),
     used: used.unguarded.map(({ name }) => name),
     needed: neededNames(used, bundled),
@@ -52,7 +53,7 @@ export async function scriptModule(
 
   // Outside ASCII, columns are counted differently; short lines keep the places of errors right.
   const later = await rebundle(bundled, { charset: 'utf8', lineLimit: 500 });
-  const values = await valueBundle(bundled, entry);
+  const values = isTable ? null : await valueBundle(bundled, entry);
   const mixed = values === null ? null : linked(await evaluated({ now: values, later }));
   const isMixed = mixed !== null && mixed.length <= moduleBytesMax;
   const deferred = isMixed ? mixed : linked(await evaluated({ now: null, later }));

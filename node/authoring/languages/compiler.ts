@@ -21,6 +21,8 @@ export type ProgramSources = {
   readonly isOwn?: true;
   /** The form of the input; by default, items are the bytes of the file. */
   readonly input?: InputForm | undefined;
+  /** Whether it is the program of a table. */
+  readonly isTable?: boolean;
 };
 
 export type BuildOptions = {

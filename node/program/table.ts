@@ -1,0 +1,83 @@
+/** Runs the work on a table on this computer: blobs in memory, and the program in a sandbox. */
+import { hex } from '../../protocol/brand.ts';
+import { blobCid, type Cid, formatCid, listBlob } from '../../protocol/merkle/blob.ts';
+import type { TableReply, TableRequest, TableWork } from '../../protocol/table/host.ts';
+import { emptyTableList } from '../../protocol/table/page.ts';
+import type { CallOutcome } from '../ports.ts';
+import type { SandboxedProgram } from './program.ts';
+
+export type TableSandbox = Pick<SandboxedProgram, 'executor' | 'programPath' | 'signal'>;
+export type TableRead = Extract<TableRequest, { kind: 'read' }>;
+
+/** This computer could not do the work, which says nothing about the transition. */
+export class TableHostError extends Error {
+  override readonly name = 'TableHostError';
+  readonly code: 'TABLE_NOT_RUN' = 'TABLE_NOT_RUN';
+}
+
+/** Blobs by their content ids. */
+export class TableBlobs {
+  readonly #blobs = new Map([[hex(emptyTableList.cid), emptyTableList.bytes]]);
+
+  get(cid: Uint8Array): Uint8Array | undefined {
+    return this.#blobs.get(hex(cid));
+  }
+
+  /** @param cid - Of a list, or of bytes that were checked against it. */
+  put(bytes: Uint8Array, cid: Uint8Array = blobCid(bytes)): Uint8Array {
+    this.#blobs.set(hex(cid), bytes);
+    return cid;
+  }
+}
+
+export type MemoryTableHost = {
+  readonly blobs: TableBlobs;
+  /** Null for work that calls no program, such as an edit. */
+  readonly sandbox: TableSandbox | null;
+  /** Puts the blobs of a request into `blobs`, once one is missing. */
+  readonly fetch?: (wanted: TableRead) => Promise<void>;
+  /** Hears of each call: its fuel, its time, and where it failed. */
+  readonly onCall?: (outcome: Exclude<CallOutcome, { kind: 'local' }>, input: Uint8Array) => void;
+};
+
+const noParameters = new Uint8Array(0);
+
+/** Such as `driveTable(runTransition(input), { blobs, sandbox })`. @throws TableHostError */
+export async function driveTable<T>(work: TableWork<T>, host: MemoryTableHost): Promise<T> {
+  let next = work.next();
+  while (!next.done) next = work.next(await reply(next.value, host));
+  return next.value;
+}
+
+async function reply(request: TableRequest, host: MemoryTableHost): Promise<TableReply> {
+  const { blobs, sandbox } = host;
+  switch (request.kind) {
+    case 'read': {
+      const cids = request.cids.filter((cid) => blobs.get(cid) === undefined);
+      if (cids.length > 0) await host.fetch?.({ ...request, cids });
+      return request.cids.map((cid) => {
+        const bytes = blobs.get(cid);
+        if (bytes !== undefined && bytes.length <= request.bytesMax) return bytes;
+        throw new TableHostError(`the blob ${formatCid(cid as Cid)} is missing or too long`);
+      });
+    }
+    case 'write':
+      return request.blobs.map((bytes) => blobs.put(bytes));
+    case 'write-list': {
+      const { bytes, cid } = listBlob(request.entries);
+      return [blobs.put(bytes, cid)];
+    }
+    case 'call': {
+      if (sandbox === null) throw new TableHostError('the transition needs its program');
+      const { executor, programPath, signal } = sandbox;
+      const { input, fuel } = request;
+      const outcome = await executor.render(programPath, noParameters, input, fuel, signal);
+      if (outcome.kind === 'local') throw new TableHostError(outcome.reason);
+      host.onCall?.(outcome, input);
+      return outcome;
+    }
+    case 'pause':
+      sandbox?.signal.throwIfAborted();
+      return undefined;
+  }
+}
