@@ -7,7 +7,8 @@
  * - `build.ts` compiles a project with one of `languages/`, or with `javascript/`, and appends its
  *   manifest. `stamp.ts` detects a build that is older than its sources.
  * - `test-case.ts` runs a test case as a whole job in the local sandbox (`local-job.ts`), in several
- *   orders. `machine-test.ts` does so for the program of a machine.
+ *   orders. `machine-test.ts` does so for the program of a machine, `table-test.ts` for that of a
+ *   table, whose law `table-check.ts` checks.
  * - `bench.ts` measures fuel, time and memory.
  * - `load-program.ts` finds the module that a command names, and `workspace.ts` gives it a sandbox.
  */
@@ -139,6 +140,7 @@ const reads = {
   lines: { input: { kind: 'lines' } },
   table: { input: { kind: 'rows', columns: { site: 'text', amount: 'number' } } },
   machine: { machine: true },
+  step: { table: true },
 } as const;
 
 /**
@@ -161,7 +163,12 @@ export async function beginProject(
   try {
     // Otherwise `cp` would make it, recursively.
     await makeFolder(draft);
-    const template = { lines: language, table: `table-${language}`, machine: 'machine' }[kind];
+    const template = {
+      lines: language,
+      table: `table-${language}`,
+      machine: 'machine',
+      step: 'step',
+    }[kind];
     await cp(join(programsFolder, `template-${template}`), draft, { recursive: true });
     const shared = join(programsFolder, `shared-${language}`, 'source');
     // Files of the template take precedence. Some languages share none.

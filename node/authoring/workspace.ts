@@ -14,6 +14,7 @@ import { findFiles } from '../program/find-files.ts';
 import type { FuelLimits } from '../program/fuel.ts';
 import { chooseLimits } from '../program/fuel-limits.ts';
 import { checkParameters, filesInput } from '../program/input.ts';
+import { refuseTableProgram } from '../program/kind.ts';
 import { type Items, noItems } from '../program/laws/runner.ts';
 import {
   countItems,
@@ -88,6 +89,7 @@ export async function openItems(
   inputPaths: InputPaths,
 ): Promise<OpenedInput> {
   const { program, files, signal } = sandboxed;
+  refuseTableProgram(program, 'a job');
   const named = [inputPaths ?? []].flat();
   if (program.exports.generates) {
     if (named.length > 0) throw new ClientError({ code: 'INPUT_NEEDLESS', program: program.name });

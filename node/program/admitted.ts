@@ -3,6 +3,7 @@ import { largeRewriterVersion, paidJobVersion } from '../../protocol/params.ts';
 import { featuresOf } from '../../protocol/versions.ts';
 import type { ProgramErrorDetail } from '../../protocol/wasm/error.ts';
 import { judgeForAny } from '../executor/program.ts';
+import { refuseTableProgram } from './kind.ts';
 import type { Program } from './program.ts';
 
 /** @throws what `refuse` makes, if no rewriter admits it */
@@ -33,8 +34,10 @@ export function rewriterFields({ bytes, firstRefusal }: Program, rules: number) 
   return { version: paidJobVersion, rewriter: largeRewriterVersion, programBytes: bytes.length };
 }
 
-/** @throws the refusal of a program that needs rewriter 2 */
-export function machineProgram({ bytes, firstRefusal }: Program): Uint8Array {
+/** @throws the refusal of a program that needs rewriter 2, or is that of a table */
+export function machineProgram(program: Program): Uint8Array {
+  const { bytes, firstRefusal } = program;
+  refuseTableProgram(program, 'a machine');
   if (firstRefusal !== undefined)
     throw firstRefusal('a job can run such a program, a machine cannot');
   return bytes;

@@ -12,6 +12,7 @@ export type KitErrorDetail = Readonly<
   | { code: 'PROGRAM_NAME'; name: string; like: string }
   | { code: 'PROGRAM_EXISTS'; folder: string }
   | { code: 'PROGRAM_NO_TESTS'; folder: string }
+  | { code: 'PROGRAM_TEST_FILE'; file: string; reason: string }
   | { code: 'PROGRAM_NOT_BUILT'; file: string; folder: string }
   | { code: 'PROGRAM_STALE'; file: string; folder: string; reason: string }
 >;
@@ -40,6 +41,8 @@ function describeKit(detail: KitErrorDetail): string {
       return `${detail.folder} already exists and was not changed`;
     case 'PROGRAM_NO_TESTS':
       return `${detail.folder} has no tests: no file NAME.expected or NAME.input`;
+    case 'PROGRAM_TEST_FILE':
+      return `${detail.file}: ${detail.reason}`;
     case 'PROGRAM_NOT_BUILT':
       return `${detail.file} does not exist: the program was not built. ${buildText(detail.folder)}`;
     case 'PROGRAM_STALE':
@@ -58,6 +61,7 @@ export type ClientErrorDetail = Readonly<
   | { code: 'PROGRAM_AMBIGUOUS'; program: string; bundled: string }
   | { code: 'PROGRAM_IS_SOURCE'; program: string; project: string; what: string }
   | { code: 'PROGRAM_REJECTED'; program: string; reason: string; rejection: string }
+  | { code: 'PROGRAM_KIND'; program: string; reason: string }
   | { code: 'PARAMETERS_NOT_JSON'; reason: string }
   | { code: 'PARAMETERS_TOO_LONG'; bytes: number; bytesMax: number }
   | { code: 'INPUT_MISSING'; program: string }
@@ -123,6 +127,8 @@ function describe(detail: ClientErrorDetail): string {
       );
     case 'PROGRAM_REJECTED':
       return `${detail.program} cannot be run: ${detail.reason} (${detail.rejection})`;
+    case 'PROGRAM_KIND':
+      return `${detail.program} ${detail.reason}`;
     case 'PARAMETERS_NOT_JSON':
       return `--params is not JSON: ${detail.reason}`;
     case 'PARAMETERS_TOO_LONG':

@@ -1,5 +1,7 @@
 /** Tells the programs of jobs, machines and tables apart, before one is run as another. */
+import { ClientError } from './error.ts';
 import { sectionText, withSection } from './output.ts';
+import type { Program } from './program.ts';
 
 const kindSection = 'anwansi.kind';
 
@@ -10,4 +12,28 @@ export function packTableMark(program: Uint8Array): Uint8Array {
 /** Whether its project says so. The ledger does not ask. */
 export function isTableProgram(program: Uint8Array): boolean {
   return sectionText(program, kindSection) === 'table';
+}
+
+/** @throws ClientError PROGRAM_KIND */
+export function refuseTableProgram({ name, bytes }: Program, wanted: 'a job' | 'a machine'): void {
+  if (!isTableProgram(bytes)) return;
+  const reason = `is the program of a table, not of ${wanted}: use anwansi table create, or program test and program check`;
+  throw new ClientError({ code: 'PROGRAM_KIND', program: name, reason });
+}
+
+/**
+ * The bytes of a program for a table. One of another toolchain has no mark, and is taken if it can be
+ * called at all.
+ * @throws ClientError PROGRAM_KIND, PROGRAM_REJECTED
+ */
+export function tableProgram({ name, bytes, bundled, exports, firstRefusal }: Program): Uint8Array {
+  if (firstRefusal !== undefined)
+    throw firstRefusal('a job can run such a program, a table cannot');
+  if (isTableProgram(bytes)) return bytes;
+  const script = sectionText(bytes, 'anwansi.source');
+  if (script === null && !bundled && exports.render) return bytes;
+  const reason = script?.includes('this is a machine')
+    ? 'is the program of a machine, not of a table; if its step is meant for rows, put "table": true into its program.json and build it again'
+    : 'is the program of a job, not of a table: anwansi program new NAME --for-table makes one';
+  throw new ClientError({ code: 'PROGRAM_KIND', program: name, reason });
 }

@@ -64,12 +64,11 @@
         name = names[at];
         const part = value[name];
         if (part === undefined) continue;
-        text +=
-          (text === '' ? '' : ',') +
-          (labels[name] ??= `${quoted(name)}:`) +
-          written(part, depth + 1);
+        const label = (labels[name] ??= `${quoted(name)}:`);
+        const isSmall = typeof part === 'number' && (part | 0) === part;
+        text += (text === '' ? '{' : ',') + label + (isSmall ? part : written(part, depth + 1));
       }
-      return `{${text}}`;
+      return text === '' ? '{}' : text + '}';
     } catch (thrown) {
       if (thrown instanceof Flaw && name !== undefined) thrown.path.unshift(name);
       throw thrown;
@@ -105,7 +104,7 @@
     )
       refuse(`cannot send: a key is a text of 1 to ${keyBytesMax} bytes`);
     try {
-      answer.push(`>[${stringify(to)},${textOf(message)}]`);
+      answer.push('>[' + stringify(to) + ',' + textOf(message) + ']');
     } catch (thrown) {
       if (thrown instanceof Flaw) refuse(`cannot send ${thrown}`);
       throw thrown;
@@ -122,25 +121,34 @@
   const render = (text) => {
     if (!text.startsWith('{"table":'))
       return '{"refuse":"this is the program of a table, not of a machine: use anwansi table create"}';
-    const lines = text.split('\n');
-    const { writer, timeMs, round } = parse(lines[0]);
+    const start = text.indexOf('\n');
+    const { writer, timeMs, round } = parse(text.slice(0, start));
     const from = { writer, key: null };
     const context = { key: '', from, timeMs, round, send, refuse };
-    const end = lines.length - 1;
+    // One list for all lines: `key, row` and `from, message`, with 1 before a message and 0 before a row.
+    const given = parse(
+      text
+        .slice(start + 2)
+        .replaceAll(']\n=[', ',0,')
+        .replaceAll(']\n[', ',1,') || '[]',
+    );
+    /** Needed only to undo a step. */
+    let lines;
     answer = [];
-    for (let at = 1; at < end; ) {
-      const head = lines[at++];
-      let [key, row] = parse(head.slice(1));
+    for (let at = 0; at < given.length; ) {
+      const first = at;
+      const key = given[at];
+      let row = given[at + 1];
       /** The row after its last accepted message. A step may have changed the object since. */
       let saved = null;
-      for (let isLast = false; !isLast; ) {
-        const given = parse(lines[at++]);
-        isLast = at === end || lines[at][0] === '=';
+      at += 3;
+      for (let isLast = false; !isLast; at += 3) {
+        isLast = given[at + 2] !== 1;
         context.key = key;
-        from.key = round === 1 ? null : given[0];
+        from.key = round === 1 ? null : given[at];
         const length = answer.length;
         try {
-          const next = step(row, given[1], context);
+          const next = step(row, given[at + 1], context);
           if (refusal === null) {
             // The next step gets what it would get from the host, in a call of its own.
             isSorted = !isLast;
@@ -149,19 +157,20 @@
           }
         } catch (thrown) {
           if (refusal === null) {
-            answer.push(`?${stringify([given[0], errorOf(thrown)])}`, '');
+            answer.push(`?${stringify([given[at], errorOf(thrown)])}`, '');
             return answer.join('\n');
           }
         }
         if (refusal !== null) {
           answer.length = length;
-          answer.push(`!${stringify([given[0], refusal])}`);
+          answer.push(`!${stringify([given[at], refusal])}`);
           refusal = null;
-          saved ??= stringify(parse(head.slice(1))[1]);
+          lines ??= text.split('\n');
+          saved ??= lines[1 + first / 3].slice(stringify(key).length + 3, -1);
         }
         if (!isLast) row = parse(saved);
       }
-      answer.push(`=${saved}`);
+      answer.push('=' + saved);
     }
     if (kit.hidden() !== '') throw new Error(`a catch hid this: ${kit.hidden()}`);
     answer.push('');

@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import type { PredictedFailure } from '../../program/failure.ts';
 import { foreseenCode, foreseenSentence } from '../../program/forecast.ts';
+import { isTableProgram } from '../../program/kind.ts';
 import type { Program } from '../../program/program.ts';
 import { shellWord } from '../../text.ts';
 import { defineCommand } from '../frame/command.ts';
@@ -71,6 +72,12 @@ export const programCheck = defineCommand({
       throw usageError(`a seed has at most ${seedLengthMax} letters`, 'Choose a shorter one.');
     if (file !== undefined) await checkTarget(file);
     const start = await sandboxProgram(context, program, params ?? '');
+    if (isTableProgram(start.program.bytes)) {
+      if (params !== undefined || file !== undefined)
+        throw usageError('the check of a table has no --params or --report', 'Leave them out.');
+      const { checkTableProgram } = await import('../shared/table-check.ts');
+      return checkTableProgram(context, start, { program, input, runs, seed });
+    }
     const opened = await openItems(start, input);
     const { sandboxed, items } = opened;
     if (opened.reading != null) context.output.note(opened.reading);

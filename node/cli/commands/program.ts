@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { ProtocolError } from '../../../protocol/errors.ts';
+import { offersTables } from '../../../protocol/versions.ts';
 import { type Language, languageNames, languages } from '../../authoring/languages/languages.ts';
 import { bundledProgram } from '../../authoring/load-program.ts';
 import type { TestedCase } from '../../authoring/test-case.ts';
@@ -14,6 +15,10 @@ import { defineCommand } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import { unwritable, writeTarget } from '../frame/options.ts';
 import { resultDocument } from '../print/audit.ts';
+
+const tableOptions = {
+  forTable: { kind: 'flag', describe: 'The step of a table that validators keep, in ts.' },
+} as const;
 
 export const programNew = defineCommand({
   name: 'program new',
@@ -38,11 +43,17 @@ export const programNew = defineCommand({
     },
     table: { kind: 'flag', describe: 'A program over the rows of a table, in ts or js.' },
     machine: { kind: 'flag', describe: 'The program of a machine, not of jobs, in ts.' },
+    ...(offersTables() ? tableOptions : ({} as typeof tableOptions)),
   },
-  run: async ({ output, resolvePath }, { name: folder, machine, table, lang: given }) => {
+  run: async ({ output, resolvePath }, { name: folder, machine, table, forTable, lang: given }) => {
+    if (forTable && (machine || table))
+      throw usageError('--for-table excludes --machine and --table', 'Use one.');
+    if (forTable && (given ?? 'ts') !== 'ts')
+      throw usageError(`there is no template of a step for --lang ${given}`, 'Use --lang ts.');
     if (machine && table) throw usageError('--machine and --table exclude each other', 'Use one.');
     const { hasAssemblyScript } = await import('../../authoring/languages/assemblyscript.ts');
-    const lang = given ?? (!machine && !table && hasAssemblyScript(folder) ? 'as' : 'ts');
+    const lang =
+      given ?? (!machine && !table && !forTable && hasAssemblyScript(folder) ? 'as' : 'ts');
     if (machine && lang !== 'ts')
       throw usageError(`there is no template of a machine for --lang ${lang}`, 'Use --lang ts.');
     if (table && lang !== 'ts' && lang !== 'js')
@@ -50,7 +61,7 @@ export const programNew = defineCommand({
         `there is no template of a table for --lang ${lang}`,
         'Use --lang ts or js.',
       );
-    const kind = machine ? 'machine' : table ? 'table' : 'lines';
+    const kind = forTable ? 'step' : machine ? 'machine' : table ? 'table' : 'lines';
     const { beginProject } = await import('../../authoring/project.ts');
     const { recipe } = await beginProject(folder, lang as Language, kind).catch(
       (error: unknown) => {
@@ -68,10 +79,15 @@ export const programNew = defineCommand({
     output.note(`  anwansi program build ${shown}`);
     output.note(`  anwansi program test ${shown}`);
     if (machine) output.note(`  anwansi machine create ${shown}`);
-    else {
+    else if (forTable) {
+      output.note(`  anwansi program check ${shown}`);
+      output.note(`  anwansi table create ${shown}`);
+    } else {
       output.note(`  anwansi program check ${shown} --input YOUR-DATA`);
       output.note(`  anwansi program bench ${shown} --input YOUR-DATA`);
     }
+    if (table && offersTables())
+      output.note('this is a job over CSV files; --for-table makes the step for anwansi table');
     output.result({ folder, name: recipe.name, language: recipe.language }, folder);
   },
 });
@@ -142,6 +158,7 @@ export const programTest = defineCommand({
     const { builtModule } = await import('../../authoring/stamp.ts');
     const { testCase } = await import('../../authoring/test-case.ts');
     const { testMachine } = await import('../../authoring/machine-test.ts');
+    const { testTable } = await import('../../authoring/table-test.ts');
     const { output } = context;
     const seed = given ?? randomBytes(4).toString('hex');
     const project = await openProject(folder);
@@ -155,8 +172,9 @@ export const programTest = defineCommand({
     const told: TestedCase[] = [];
     if (keep !== null) await makeKeptFolder(keep);
     const kept = new Map<TestedCase, string>();
+    const test = project.recipe.isTable ? testTable : project.isMachine ? testMachine : testCase;
     for (const one of cases) {
-      const tested = await (project.isMachine ? testMachine : testCase)(sandboxed, one, seed);
+      const tested = await test(sandboxed, one, seed);
       told.push(tested);
       if (keep === null || tested.differing === null) continue;
       const file = join(keep, `${tested.name}.found`);

@@ -1,6 +1,7 @@
 /** The command `run`: runs a program as a job on a network and keeps its receipt. */
 import { loadProgram } from '../../authoring/load-program.ts';
 import { ClientError } from '../../program/error.ts';
+import { refuseTableProgram } from '../../program/kind.ts';
 import { programOutput, takesFiles } from '../../program/output.ts';
 import { type Command, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
@@ -82,6 +83,7 @@ export function runOn(
         throw usageError('--input and --each exclude each other', 'Give one of them.');
       const paths = [...values.input, ...each];
       const program = await loadProgram(values.program, context.resolvePath);
+      refuseTableProgram(program, 'a job');
       const { outputOptions } = await import('../shared/result-files.ts');
       const { values: outputs, ...made } = await outputOptions(program, values, context);
       const work = async () => {

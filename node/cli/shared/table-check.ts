@@ -1,0 +1,72 @@
+/** The command `program check` for the program of a table. */
+import { readFile } from 'node:fs/promises';
+import { join, relative } from 'node:path';
+import { openProject, readCases } from '../../authoring/project.ts';
+import { isFile, projectFile } from '../../authoring/project-folder.ts';
+import { checkTable } from '../../authoring/table-check.ts';
+import { readBatches } from '../../authoring/table-test.ts';
+import { findFiles } from '../../program/find-files.ts';
+import type { SandboxedProgram } from '../../program/program.ts';
+import { plainText } from '../../text.ts';
+import type { Context } from '../frame/command.ts';
+import { exitCodes, usageError } from '../frame/error.ts';
+
+/** Of a line that shows rows. */
+const lengthMax = 1_000;
+
+type TableCheckValues = {
+  readonly program: string;
+  readonly input: readonly string[];
+  readonly runs: number;
+  readonly seed: string;
+};
+
+/** Those that are named, else the tests of its project. */
+async function batchFiles({ program, input }: TableCheckValues, { resolvePath }: Context) {
+  if (input.length > 0) return (await findFiles(input, {})).map(({ path }) => path);
+  const folder = resolvePath(program);
+  if (!(await isFile(join(folder, projectFile))))
+    throw usageError(
+      'the check of a table needs rows and messages',
+      'Give --input FILE, with lines of {"key":…,"value":…} and then of {"key":…,"message":…}.',
+    );
+  const { cases } = await readCases(await openProject(folder));
+  return cases.flatMap(({ inputPath }) => inputPath ?? []);
+}
+
+export async function checkTableProgram(
+  context: Context,
+  sandboxed: SandboxedProgram,
+  values: TableCheckValues,
+): Promise<number> {
+  const checks = [];
+  for (const path of await batchFiles(values, context)) {
+    const file = relative(context.resolvePath('.'), path);
+    const batches = readBatches(file, await readFile(path));
+    checks.push({ file, ...(await checkTable(sandboxed, batches, values)) });
+  }
+  const lines = checks.flatMap(({ file, messages, fuel, failures, ways }) => [
+    `${file}: ${messages} messages${fuel === null ? '' : `; a call with one of them takes up to ${fuel} units of fuel`}`,
+    ...failures.map((failure) => `none  ${failure}`),
+    ...ways.map(({ way, difference }) =>
+      difference === null ? `ok    the same ${way}` : `FAIL  ${way}, ${difference}`,
+    ),
+  ]);
+  const isRefuted = checks.some(({ ways }) => ways.some(({ difference }) => difference !== null));
+  const isTested = checks.some(({ messages }) => messages > 0);
+  const [verdict, last, exitCode] = isRefuted
+    ? [
+        'refuted',
+        'REFUTED: the step keeps something in a variable; keep it in the row',
+        exitCodes.refuted,
+      ]
+    : isTested
+      ? ['passed', 'passed: no result depends on how keys are grouped', exitCodes.done]
+      : ['untested', 'UNTESTED: no batch with a message was applied', exitCodes.inconclusive];
+  const files = checks.map((one) => ({ ...one, fuel: one.fuel?.toString() ?? null }));
+  const text = [...lines, `${last} (seed ${values.seed})`].map((line) =>
+    plainText(line, lengthMax),
+  );
+  context.output.result({ verdict, seed: values.seed, files }, text.join('\n'));
+  return exitCode;
+}
