@@ -51,6 +51,10 @@ export async function answerBatch(
   );
   const found = await store.readAll(cids);
   mark('W48');
+  return encodeBatchAnswer(found);
+}
+
+export function encodeBatchAnswer(found: readonly (Uint8Array | null)[]): Uint8Array {
   const head = new DataView(new ArrayBuffer(1 + 4 + 4 * found.length));
   head.setUint8(0, answerKind);
   head.setUint32(1, found.length);
@@ -66,6 +70,7 @@ export async function answerBatch(
 export function readBatchAnswer(
   digests: readonly Uint8Array[],
   answer: Uint8Array,
+  bytesMax: number = smallBlobBytesMax,
 ): readonly (Uint8Array | null)[] | null {
   if (answer.length < 5 || answer[0] !== answerKind) return null;
   const view = new DataView(answer.buffer, answer.byteOffset, answer.length);
@@ -81,7 +86,7 @@ export function readBatchAnswer(
     }
     const bytes = answer.subarray(at, at + length);
     at += length;
-    if (length > smallBlobBytesMax || !sameBytes(nativeSha256(bytes), digests[place]!)) return null;
+    if (length > bytesMax || !sameBytes(nativeSha256(bytes), digests[place]!)) return null;
     found.push(bytes);
   }
   return at === answer.length ? found : null;

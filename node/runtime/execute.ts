@@ -41,6 +41,7 @@ import {
   type SupplyParts,
   supplyItems,
 } from './supply.ts';
+import { runTableTask, type TableLaneParts, tableTaskOf } from './table-lane.ts';
 
 /** What running a lane needs of its node. */
 export type LaneParts = SupplyParts & {
@@ -53,6 +54,8 @@ export type LaneParts = SupplyParts & {
   readonly keep: (cid: Uint8Array) => void;
   /** Keeps the values of subtasks, for programs whose outputs are fetched from the seats. */
   readonly outputs?: Pick<KeptOutputs, 'put'>;
+  /** Absent where no lane is a table's. */
+  readonly tables?: TableLaneParts;
   /** Changes what is told, in a seat that plays a liar. */
   readonly lie: boolean;
   /** Told of a program whose result depends on the order; null where nobody is to look at that. */
@@ -92,6 +95,14 @@ async function execute(
   signal: AbortSignal,
 ): Promise<LaneOutcome> {
   const { job } = duty.signed;
+  const tableTask = tableTaskOf(duty);
+  if (tableTask !== null)
+    return runTableTask(
+      duty,
+      tableTask,
+      { ...parts, ...parts.tables!, bring: supply.bring },
+      signal,
+    );
   const programPath = await bringProgram(job, { ...parts, ...supply }, signal, hex(duty.job));
   if (duty.task !== undefined)
     return runLedgerTask(duty, { ...parts, ...supply, programPath, signal });

@@ -17,6 +17,7 @@ import type { JobLabel } from './job-label.ts';
 import type { StoreFailure, StoreTrouble } from './job-places.ts';
 import type { MachineLists } from './machine-index.ts';
 import type { NodeOutputs } from './outputs.ts';
+import type { NodeTables } from './tables.ts';
 
 /** What watchers hear of. Each is a fact about this node, not a promise. */
 export type NodeEvent =
@@ -66,6 +67,7 @@ export type AnwansiNode = {
   readonly rules: LedgerRules;
   readonly blobs: Blobs;
   readonly machines: MachineLists;
+  readonly tables: NodeTables;
   readonly outputs: NodeOutputs;
   /** The seat of this node; null for an observer. */
   readonly seat: number | null;

@@ -11,6 +11,7 @@
  *   of each.
  * - `supply.ts` gets a lane's items: from the disk, from an object store (`lane-places.ts`,
  *   `job-places.ts`), or from peers.
+ * - `tables.ts` computes, keeps and serves the pages of tables.
  * - `order-check.ts` notices programs whose result depends on the order of values.
  * - `sync.ts` asks peers for blocks, `receipts.ts` gathers receipts, `queries.ts` answers the API.
  *
@@ -41,6 +42,7 @@ import { judgeRules, readGossip } from '../../protocol/replica/validate-gossip.t
 import { featuresOf, latestRules, versionAt } from '../../protocol/versions.ts';
 import { answerBlob } from '../network/blob-fetch.ts';
 import { judging } from '../network/gossip.ts';
+import { isTableRequest } from '../network/page-requests.ts';
 import type { StoreChange, Topic } from '../ports.ts';
 import { StorageError } from '../storage/error.ts';
 import type { Submission } from '../storage/jobs.ts';
@@ -98,6 +100,8 @@ export async function startNode(options: NodeOptions): Promise<AnwansiNode> {
     return await startParts(parts);
   } catch (error) {
     await parts.network.stop();
+    await parts.tables.stop();
+    await parts.tables.close();
     await parts.store.close();
     await parts.blobs.close();
     throw error;
@@ -110,7 +114,10 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   const directory = storeDirectoryOf(options.directory);
   // Where seats change, a seat has another number in another epoch: its key tells.
   const expected = hasEpochs(rules) ? undefined : seat;
-  const kept = await readKept(store, directory, expected, parts.machines.noteKey);
+  const kept = await readKept(store, directory, expected, (key) => {
+    parts.machines.noteKey(key);
+    parts.tables.noteKey(key);
+  });
   const genesis = genesisChain(rules);
   if (hasEpochs(rules))
     await refuseOtherKey(store, directory, keys?.publicKey ?? null, kept.final ?? genesis, rules);
@@ -142,6 +149,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   await parts.journals.remove((job) => !open.has(job));
   await parts.outputs.prune();
   if (hasMachines(parts, final)) await parts.machines.restore(store, final);
+  parts.tables.restore(final);
   await blobs.trim();
   const certified = kept.finalCertificate?.block ?? null;
   if (kept.final !== null && certified !== null && sameBytes(certified, kept.final.hash))
@@ -177,6 +185,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
         const lost = effect.ended.filter(({ record }) => record.state !== 'settled');
         track(parts.outputs.prune(lost.map(({ id }) => hex(id))));
       }
+      parts.tables.follow({ chain: final, rules: ledger });
       if (hasMachines(parts, final)) {
         parts.machines.follow(final);
         parts.programs.fetchMissing();
@@ -188,6 +197,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
       tell(parts, { kind: 'final', chain: final, ended: effect.ended });
     },
   });
+  parts.tables.start(driver);
   const served = servedBlobs(parts);
   const halt = (reason: unknown): void => {
     if (parts.failure !== null) return;
@@ -209,7 +219,8 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
       answer: (protocol, body) => {
         if (protocol === 'sync')
           return driver.whenWritten((state) => answerSync(state, store, body));
-        return protocol === 'places' ? parts.places.answer(body) : answerBlob(served, body);
+        if (protocol === 'places') return parts.places.answer(body);
+        return isTableRequest(body) ? parts.tables.answer(body) : answerBlob(served, body);
       },
     });
     // A boot whose words could not be kept is no start, and that is the first thing to be told.
@@ -225,7 +236,9 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
     await duties.stop();
     await fleet?.stop();
     await parts.programs.stop();
+    await parts.tables.stop();
     await network.stop();
+    await parts.tables.close();
     await Promise.all(asking);
     await pins.settled();
     await store.close();

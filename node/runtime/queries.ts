@@ -67,6 +67,7 @@ export function faceOf(parts: Parts, driver: Driver, stop: () => Promise<void>):
     storeFailures: parts.places.failures,
     storeTrouble: parts.places.lastTrouble,
     machines: parts.machines,
+    tables: parts.tables.face,
     outputs: nodeOutputs(parts),
     ...transactionAnswers(parts.transactions, driver),
     label: jobLabels(store, blobs),

@@ -31,6 +31,7 @@ import { type JobPlaces, jobPlaces } from './job-places.ts';
 import { createMachineIndex, type MachineIndex } from './machine-index.ts';
 import { type KeptPrograms, keepPrograms } from './machine-programs.ts';
 import type { NodeEvent, NodeFailure, UnknownVote } from './node-interface.ts';
+import { openTables, type TableService } from './tables.ts';
 import { createTransactionBook, type TransactionTracker } from './transactions.ts';
 
 /** Maximum number of jobs whose first sender is remembered. */
@@ -40,6 +41,8 @@ const keptResultCountMax = 2_048;
 
 /** Share of the quota that the outputs of jobs may have. */
 const outputShare = 1 / 2;
+/** Replaced versions of tables may have as many bytes as this share of the quota. */
+const retiredShare = 1 / 4;
 
 // Nodes of one process share this cache of verified signatures.
 export const suite = rememberingSuite(nativeSuite);
@@ -107,6 +110,7 @@ export type Parts = {
   readonly transactions: TransactionTracker;
   readonly machines: MachineIndex;
   readonly programs: KeptPrograms;
+  readonly tables: TableService;
   readonly places: JobPlaces;
   /** Protects the inputs of jobs that were submitted here from eviction. */
   readonly pins: JobPins;
@@ -155,17 +159,26 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
     ...{ directory: join(directory, 'outputs'), blobs, bytesMax: quotaBytes * outputShare },
     isOpen: (job) => parts !== undefined && isOpenJob(parts, job),
   });
+  const failed = (reason: unknown): void =>
+    tell({ listeners, options }, { kind: 'failed', reason, fatal: false });
+  const tables = await openTables({
+    ...{ directory: join(directory, 'tables'), retiredBytesMax: quotaBytes * retiredShare },
+    ...{ rules, keys, network, blobs, programs, failed },
+    fetchBlob: (cid, bytesMax, { signal, patienceMs }) =>
+      fetch({ network, blobs }, cid, bytesMax, signal, { absentMsMax: patienceMs }),
+  }).catch(async (error: unknown) => {
+    await store.close();
+    throw error;
+  });
   parts = {
-    ...{ options, rules, store, blobs, network, listeners, origin, outputs },
+    ...{ options, rules, store, blobs, network, listeners, origin, outputs, tables },
     journals: await openJournals({ directory: join(directory, 'lanes') }),
     lastHeard: new Map(),
     clocks: createSeatClocks(options.seat),
     pending: new Map(),
     transactions: createTransactionBook(),
     programs,
-    places: jobPlaces(store, network, (reason) =>
-      tell({ listeners, options }, { kind: 'failed', reason, fatal: false }),
-    ),
+    places: jobPlaces(store, network, failed),
     machines: createMachineIndex(programs.replace),
     pins: jobPins(blobs),
     stored: null,
@@ -227,6 +240,7 @@ export function laneParts(parts: Parts, duty: Duty): LaneParts {
       tell(parts, { kind: 'progress', job: hex(duty.job), seat: duty.seat, items }),
     keep: (cid) => keepResult(parts, cid),
     outputs: parts.outputs,
+    tables: parts.tables.lane,
     lie: options.fault === 'wrong-result',
     refused: options.unchecked
       ? null

@@ -63,6 +63,7 @@ export type SignatureDomain =
   | 'transaction'
   | 'consent'
   | 'ready'
+  | 'seat-peer'
   | 'entries';
 
 /**

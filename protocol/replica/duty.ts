@@ -10,6 +10,7 @@ import { currentWave } from '../lane/revealed/lane.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
 import { seatsOf } from '../ledger/epochs/epoch-change.ts';
 import { featuresOfJob, hidesClaims, type JobRecord } from '../ledger/jobs/record.ts';
+import { machineStore } from '../ledger/machines/store.ts';
 import { machinePrice } from '../ledger/pricing.ts';
 import { type LaneRef, StateCursor } from '../ledger/state.ts';
 import { openJobs } from './block-content.ts';
@@ -134,13 +135,17 @@ export function startDuties(
       ...(featuresOfJob(record).paidCombines && !paysCombines(signed.job)
         ? { isRationed: true as const }
         : {}),
-      ...(record.tier === 'ledger'
+      ...(record.tier === 'ledger' || (ledger.features.tables && isTableStep(cursor, job))
         ? { task: { map: chain.map, price: machinePrice(ledger) } }
         : {}),
     };
     state.duties.set(key, { duty, drawnHeight, outcome: null });
     state.effects.push({ kind: 'execute', duty });
   }
+}
+
+function isTableStep(cursor: StateCursor, job: Uint8Array): boolean {
+  return machineStore(cursor).task(job).get()?.kind === 'step';
 }
 
 /**

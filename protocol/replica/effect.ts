@@ -29,7 +29,7 @@ export type Duty = {
   readonly patienceMs: number;
   /** The job could have paid for its combines, and does not: the seat gives them only so much. */
   readonly isRationed?: true;
-  /** Of a job whose value the ledger reads: a state that has its task, and the network's price. */
+  /** Of a job that the ledger reads, or a table's step: a state that has its task, and the network's price. */
   readonly task?: { readonly map: StateMap; readonly price: bigint };
 };
 

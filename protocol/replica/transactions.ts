@@ -180,7 +180,8 @@ export function pruneTransactions(
     const trial = tryTransaction(chain, signed, rules);
     work += trial.work;
     if (trial.code !== null) failing.add(hex(signed.transaction.account));
-    const isKept = pool.own.has(id) && trial.code !== 'EVIDENCE_KNOWN';
+    const isLate = trial.code === 'EVIDENCE_KNOWN' || trial.code === 'TABLE_NOT_STORING';
+    const isKept = pool.own.has(id) && !isLate;
     if (isKept || trial.code === null) noteTrial(pool, id, trial);
     else drop(id);
   }

@@ -13,6 +13,8 @@ export type TableRequest =
       readonly kind: 'read';
       readonly of: TableBlobKind;
       readonly cids: readonly Uint8Array[];
+      /** Of pages: they say who holds each. */
+      readonly prefixes?: readonly string[];
       readonly bytesMax: number;
     }
   /** The reply is their content ids. */

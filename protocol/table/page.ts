@@ -73,8 +73,15 @@ export function* writePageList(pages: readonly TablePage[]): TableWork<Uint8Arra
 
 /** The lines of each page. */
 export function* readPages(pages: readonly TablePage[]): TableWork<string[][]> {
-  const cids = pages.filter(({ rows }) => rows > 0).map(({ cid }) => cid);
-  const blobs = yield* blobsOf({ kind: 'read', of: 'page', cids, bytesMax: pageLimits.bytes });
+  const filled = pages.filter(({ rows }) => rows > 0);
+  const [cids, prefixes] = [filled.map(({ cid }) => cid), filled.map(({ prefix }) => prefix)];
+  const blobs = yield* blobsOf({
+    kind: 'read',
+    of: 'page',
+    cids,
+    prefixes,
+    bytesMax: pageLimits.bytes,
+  });
   let at = 0;
   return pages.map(({ rows }) => (rows > 0 ? linesOfBytes(blobs[at++]!) : []));
 }

@@ -1,0 +1,64 @@
+/** The requests by which peers exchange the pages of tables, and learn which seat a peer is. */
+import { concatBytes, sameBytes } from '../../protocol/brand.ts';
+import { CodecError } from '../../protocol/codec/error.ts';
+import { type Cid, cidDigest, rawCid } from '../../protocol/merkle/blob.ts';
+import { digestBytes } from '../../protocol/params.ts';
+import { pageLimits } from '../../protocol/table/page.ts';
+import type { TableShelf } from '../storage/table-shelf.ts';
+import { encodeBatchAnswer, readBatchAnswer } from './blob-batch.ts';
+
+/** The first byte of each, in the `blob` protocol. Older nodes refuse them. */
+const marks = { pages: 3, presence: 4, seat: 5 } as const;
+/** Pages of one request for their bytes (2 MiB at most), and of one for their presence. */
+export const askedPageCountMax = { pages: 32, presence: 1_024 } as const;
+
+export const seatRequest: Uint8Array = Uint8Array.of(marks.seat);
+
+export const isTableRequest = (body: Uint8Array): boolean =>
+  body[0] === marks.pages || body[0] === marks.presence || body[0] === marks.seat;
+
+const digestsOf = (cids: readonly Uint8Array[]) => cids.map((cid) => cidDigest(cid as Cid));
+
+/** The mark, the table, then the digests of pages. */
+export function encodePageRequest(
+  kind: 'pages' | 'presence',
+  table: Uint8Array,
+  cids: readonly Uint8Array[],
+): Uint8Array {
+  return concatBytes(Uint8Array.of(marks[kind]), table, ...digestsOf(cids));
+}
+
+/** Each page, checked, or null where the peer lacks it. Null for what is no answer to this request. */
+export function readPageAnswer(
+  cids: readonly Uint8Array[],
+  answer: Uint8Array,
+): readonly (Uint8Array | null)[] | null {
+  const found = readBatchAnswer(digestsOf(cids), answer, pageLimits.bytes);
+  return found?.length === cids.length ? found : null;
+}
+
+/**
+ * Pages are sent like a batch of blobs; their presence as a byte for each, 1 or 0.
+ * @param seatProof - Empty for a node without keys.
+ * @throws {@link CodecError}
+ */
+export async function answerTableRequest(
+  shelf: Pick<TableShelf, 'has' | 'read'>,
+  seatProof: () => Uint8Array,
+  body: Uint8Array,
+): Promise<Uint8Array> {
+  if (sameBytes(body, seatRequest)) return seatProof();
+  const kind = body[0] === marks.pages ? 'pages' : 'presence';
+  const count = (body.length - 1) / digestBytes - 1;
+  const most = askedPageCountMax[kind];
+  if (body[0] === marks.seat || !Number.isInteger(count) || count < 1 || count > most)
+    throw new CodecError({
+      code: 'CODEC_SHAPE',
+      at: '',
+      expected: `a table and 1 to ${most} digests`,
+    });
+  const field = (at: number) => body.subarray(1 + at * digestBytes, 1 + (at + 1) * digestBytes);
+  const [table, cids] = [field(0), Array.from({ length: count }, (_, at) => rawCid(field(at + 1)))];
+  if (kind === 'presence') return Uint8Array.from(cids, (cid) => Number(shelf.has(table, cid)));
+  return encodeBatchAnswer(await shelf.read(table, cids));
+}

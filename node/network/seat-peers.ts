@@ -1,0 +1,74 @@
+/** Learns which peer has which seat's key. The ledger knows seats by their keys, the network by peer ids. */
+import { concatBytes, type Hex, hex, utf8 } from '../../protocol/brand.ts';
+import type { Digest } from '../../protocol/crypto/hash.ts';
+import { signedMessage } from '../../protocol/crypto/signature.ts';
+import type { CryptoSuite, SeatKeys } from '../../protocol/crypto/suite.ts';
+import { recent } from '../../protocol/lru.ts';
+import { publicKeyBytes, signatureBytes } from '../../protocol/params.ts';
+import { withTimeout } from '../async.ts';
+import type { Network } from '../ports.ts';
+import { seatRequest } from './page-requests.ts';
+import { targetOf } from './relay.ts';
+
+/** Milliseconds for an answer; after which a peer is asked again, with an answer and without. */
+const answerMsMax = 5_000;
+const againMs = { answered: 60_000, silent: 2_000 };
+const peerCountMax = 1_024;
+
+const messageOf = (network: Digest, peer: string) =>
+  signedMessage('seat-peer', network, utf8(peer));
+
+/** A seat's key, and its signature of the own peer id: another peer cannot pass it on as his own. */
+export function seatProof(network: Digest, self: string, keys: SeatKeys | null): Uint8Array {
+  if (keys === null) return new Uint8Array(0);
+  return concatBytes(keys.publicKey, keys.sign(messageOf(network, self)));
+}
+
+/**
+ * The key of each connected peer, or null where none is known.
+ * @param waitMs - How long a peer may take to answer, from when it was first asked.
+ */
+export type PeerKeys = (waitMs: number) => Promise<ReadonlyMap<string, Hex | null>>;
+
+type AskedPeer = {
+  key: Hex | null;
+  againMs: number;
+  firstMs: number;
+  asking: Promise<void> | null;
+};
+
+export function peerKeys(
+  network: Pick<Network, 'peers' | 'request'>,
+  rules: { readonly network: Digest; readonly suite: CryptoSuite },
+): PeerKeys {
+  const known = recent<AskedPeer>(peerCountMax);
+  const ask = async (peer: string, entry: AskedPeer): Promise<void> => {
+    const proof = await network
+      .request(peer, 'blob', seatRequest, AbortSignal.timeout(answerMsMax))
+      .catch(() => null);
+    entry.againMs = performance.now() + againMs[proof === null ? 'silent' : 'answered'];
+    entry.asking = null;
+    if (proof === null) return;
+    const [key, signature] = [proof.subarray(0, publicKeyBytes), proof.subarray(publicKeyBytes)];
+    const isProved =
+      signature.length === signatureBytes &&
+      rules.suite.verify(key, messageOf(rules.network, targetOf(peer)), signature);
+    entry.key = isProved ? hex(key) : null;
+  };
+  return async (waitMs) => {
+    const now = performance.now();
+    const entries = network.peers().map((peer) => {
+      const entry = known.get(peer) ?? { key: null, againMs: 0, firstMs: now, asking: null };
+      known.set(peer, entry);
+      if (now >= entry.againMs) entry.asking ??= ask(peer, entry);
+      return [peer, entry] as const;
+    });
+    const awaited = entries.flatMap(([, { key, asking, firstMs }]) =>
+      key === null && asking !== null && now < firstMs + waitMs
+        ? [withTimeout(asking, firstMs + waitMs - now, () => {})]
+        : [],
+    );
+    await Promise.all(awaited);
+    return new Map(entries.map(([peer, { key }]) => [peer, key]));
+  };
+}

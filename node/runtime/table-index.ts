@@ -1,0 +1,65 @@
+/** Lists the tables of the final state, which has them only under hashed keys. */
+import { type Hex, hex, sameBytes, unhex } from '../../protocol/brand.ts';
+import { StateCursor } from '../../protocol/ledger/state.ts';
+import { type TableStore, tableKeys, tableStore } from '../../protocol/ledger/tables/store.ts';
+import { emptyMap, mapChanges, type StateMap } from '../../protocol/merkle/map.ts';
+import { digestBytes } from '../../protocol/params.ts';
+
+export type ListedTable = {
+  readonly address: Uint8Array;
+  readonly owner: Uint8Array;
+  readonly name: string;
+};
+
+export type TableIndex = {
+  /** To be called with each key of the stored state, before `restore`. */
+  readonly noteKey: (key: Uint8Array) => void;
+  /** Takes the final state of a start. Returns all tables, also deleted ones. */
+  readonly restore: (map: StateMap) => readonly Uint8Array[];
+  /** Returns the tables whose head, queue or run has changed. */
+  readonly follow: (map: StateMap) => readonly Uint8Array[];
+  /** Those that are not deleted. */
+  readonly list: () => readonly ListedTable[];
+  /** The state that it lists. */
+  readonly store: () => TableStore;
+};
+
+const none = new Uint8Array(0);
+const fronts = [tableKeys.head(none), tableKeys.queue(none), tableKeys.run(none)];
+
+function tableOf(key: Uint8Array): Hex | null {
+  const at = key.length - digestBytes;
+  const isOfTable = fronts.some(
+    (front) => front.length === at && sameBytes(front, key.subarray(0, at)),
+  );
+  return isOfTable ? hex(key.subarray(at)) : null;
+}
+
+export function createTableIndex(): TableIndex {
+  let map = emptyMap;
+  const noted = new Set<Hex>();
+  const listed = new Map<Hex, ListedTable>();
+  const store = () => tableStore(new StateCursor(map));
+  const noteKey = (key: Uint8Array): void => {
+    const table = tableOf(key);
+    if (table !== null) noted.add(table);
+  };
+  const take = (next: StateMap): readonly Uint8Array[] => {
+    map = next;
+    const changed = [...noted].map((table) => unhex(table)!);
+    noted.clear();
+    for (const address of changed) {
+      const head = store().head(address).get();
+      if (head === null || head.isDeleted) listed.delete(hex(address));
+      else listed.set(hex(address), { address, owner: head.owner, name: head.name });
+    }
+    return changed;
+  };
+  return {
+    ...{ noteKey, store, restore: take, list: () => [...listed.values()] },
+    follow: (next) => {
+      for (const { key } of mapChanges(map, next)) noteKey(key);
+      return take(next);
+    },
+  };
+}

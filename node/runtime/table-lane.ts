@@ -1,0 +1,169 @@
+/** Executes a lane of a table's gather or step: is the host of `runTableLane` on a seat. */
+import { unreachable } from '../../protocol/assert.ts';
+import { hex } from '../../protocol/brand.ts';
+import { machineStore, type TableTask } from '../../protocol/ledger/machines/store.ts';
+import { StateCursor } from '../../protocol/ledger/state.ts';
+import { tableStore } from '../../protocol/ledger/tables/store.ts';
+import { runTableLane } from '../../protocol/ledger/tables/work.ts';
+import { listBlobStretches } from '../../protocol/merkle/blob.ts';
+import { inlineValueBytesMax } from '../../protocol/params.ts';
+import type { Duty } from '../../protocol/replica/effect.ts';
+import type { LaneOutcome } from '../../protocol/replica/input.ts';
+import type { TableReply, TableRequest } from '../../protocol/table/host.ts';
+import { gatheredCodec } from '../../protocol/table/round.ts';
+import { boundedWork, immediate, unhurried } from '../async.ts';
+import type { Executor } from '../ports.ts';
+import { nameBlob } from '../storage/blob-files.ts';
+import type { Blobs } from '../storage/blobs.ts';
+import { retiredMs, type TableShelf } from '../storage/table-shelf.ts';
+import { bringProgram } from './lane-program.ts';
+import { taskOutcome } from './ledger-task.ts';
+import { Abstention, laneFetchCountMax } from './supply.ts';
+import type { TableSupply } from './table-supply.ts';
+
+/** Milliseconds of work after which consensus has its turn. */
+const spellMs = 8;
+/** Writes of one lane that are under way while it goes on. */
+const writeCountMax = 8;
+
+/** What the lanes of tables need of their node, beside what all lanes need. */
+export type TableLaneParts = {
+  readonly shelf: TableShelf;
+  readonly supply: TableSupply;
+  /** A lane has ended: its transition may have ended before it. */
+  readonly wrote: (table: Uint8Array) => void;
+};
+
+type TableHostParts = TableLaneParts & {
+  readonly blobs: Blobs;
+  readonly executor: Executor;
+  readonly bring: (cid: Uint8Array, bytesMax: number) => Promise<string>;
+  /** In a seat that plays a liar. */
+  readonly lie: boolean;
+};
+
+/** The task of a duty, if it is a table's. */
+export function tableTaskOf({ job, task: state }: Duty): TableTask | null {
+  const task = state && machineStore(new StateCursor(state.map)).task(job).get();
+  return task && 'table' in task ? task : null;
+}
+
+/** Nothing is claimed before all that the next job needs is written. @throws Abstention */
+export async function runTableTask(
+  duty: Duty,
+  task: TableTask,
+  parts: TableHostParts,
+  signal: AbortSignal,
+): Promise<LaneOutcome> {
+  const host = seatHost(duty, task, parts, signal);
+  try {
+    const { value, fuel } = parts.lie
+      ? { value: Uint8Array.of(0), fuel: 0n }
+      : await compute(duty, task, host.answer, signal);
+    if (task.kind === 'step') await host.answer({ kind: 'write', of: 'other', blobs: [value] });
+    await host.written();
+    const gathered = task.kind === 'gather' && !parts.lie ? gatheredCodec.decode(value) : null;
+    if (gathered?.kind === 'done' && gathered.refusals !== null) await host.keep(gathered.refusals);
+    const isInline = task.kind === 'gather' || value.length <= inlineValueBytesMax;
+    return { ...taskOutcome(value, fuel), inlineValue: isInline ? value : null };
+  } finally {
+    await host.written().catch(() => {});
+    parts.wrote(task.table);
+  }
+}
+
+async function compute(
+  duty: Duty,
+  task: TableTask,
+  answer: (request: TableRequest) => Promise<TableReply>,
+  signal: AbortSignal,
+) {
+  const work = runTableLane(task, duty);
+  let untilMs = performance.now() + spellMs;
+  for (let next = work.next(); ; ) {
+    if (next.done === true) return next.value;
+    const reply = await answer(next.value);
+    if (performance.now() >= untilMs) {
+      await immediate();
+      untilMs = performance.now() + spellMs;
+    }
+    if (signal.aborted) throw new Abstention('killed');
+    next = work.next(reply);
+  }
+}
+
+function seatHost(
+  duty: Duty,
+  { table, job }: TableTask,
+  parts: TableHostParts,
+  signal: AbortSignal,
+) {
+  const { shelf, supply, blobs, executor } = parts;
+  // A cancelled transition has no run, and its job runs on.
+  const runMs = tableStore(new StateCursor(duty.task!.map)).run(table).get()?.timeMs ?? 0;
+  const limits = { signal, patienceMs: duty.patienceMs };
+  const writes = boundedWork(writeCountMax, signal);
+  let programPath: string | undefined;
+
+  const read = async (request: Extract<TableRequest, { kind: 'read' }>) => {
+    const { cids, prefixes, bytesMax } = request;
+    const found: (Uint8Array | null)[] = [];
+    if (request.of === 'page') {
+      const wanted = cids.map((cid, at) => ({ cid, prefix: prefixes![at]! }));
+      return whole(await supply.pages({ table, adversary: job.adversary }, wanted, limits));
+    }
+    const reads = boundedWork(laneFetchCountMax, signal);
+    for (const [at, cid] of cids.entries())
+      await reads.add(async (signal) => {
+        [found[at]] = whole([await supply.blob(cid, bytesMax, { ...limits, signal })]) as [
+          Uint8Array,
+        ];
+      });
+    await reads.finish();
+    return whole(found);
+  };
+  const store = (cid: Uint8Array, bytes: Uint8Array, manifest: Uint8Array | null) =>
+    writes.add(async () => {
+      await shelf.pin(table, cid, bytes.length, { runMs });
+      await blobs.putAs(cid, bytes, { manifest });
+    });
+  const write = async (request: Extract<TableRequest, { kind: 'write' }>) => {
+    const named = request.blobs.map((bytes) => ({ ...nameBlob(bytes), bytes }));
+    if (request.of === 'page') await writes.add(() => shelf.put(table, named, { runMs }));
+    else for (const { cid, bytes, manifest } of named) await store(cid, bytes, manifest);
+    return named.map(({ cid }) => cid);
+  };
+  const answer = async (request: TableRequest): Promise<TableReply> => {
+    switch (request.kind) {
+      case 'pause':
+        return undefined;
+      case 'read':
+        return read(request);
+      case 'write':
+        return write(request);
+      case 'write-list': {
+        const { cid, bytes } = await unhurried(listBlobStretches(request.entries), signal);
+        await store(cid, bytes, null);
+        return [cid];
+      }
+      case 'call': {
+        programPath ??= await bringProgram(job, parts, signal, hex(duty.job));
+        const { input, fuel } = request;
+        const outcome = await executor.render(programPath, job.parameters, input, fuel, signal);
+        if (outcome.kind === 'local') throw new Abstention(outcome.class);
+        return outcome;
+      }
+      default:
+        return unreachable(request);
+    }
+  };
+  /** For a day, beyond its transition. */
+  const keep = async (cid: Uint8Array): Promise<void> =>
+    shelf.pin(table, cid, (await blobs.size(cid)) ?? 0, { untilMs: Date.now() + retiredMs });
+  return { answer, keep, written: writes.finish };
+}
+
+function whole(found: readonly (Uint8Array | null)[]): readonly Uint8Array[] {
+  if (found.includes(null)) throw new Abstention('unavailable');
+  return found as readonly Uint8Array[];
+}

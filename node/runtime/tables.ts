@@ -1,0 +1,241 @@
+/**
+ * Tables on a node: what it computes, keeps and serves of them.
+ *
+ * - `table-lane.ts` runs the gathers and steps that the own seat is drawn for. What they write is kept
+ *   until their transition has ended.
+ * - `table-holder.ts` fetches the seat's share of each version, and says `stored`.
+ * - `table-supply.ts` gets pages and lists for both and for readers, through `../network/page-fetch.ts`.
+ * - `../storage/table-shelf.ts` has the pages, and knows why each is kept.
+ * - `table-index.ts` lists the tables of the final state.
+ *
+ * This file joins them, and keeps the programs of tables and the batches that wait.
+ */
+import { randomInt } from 'node:crypto';
+import { type Hex, hex, sameBytes } from '../../protocol/brand.ts';
+import type { SeatKeys } from '../../protocol/crypto/suite.ts';
+import type { LedgerRules } from '../../protocol/ledger/chain.ts';
+import { tableHolders } from '../../protocol/ledger/tables/storing.ts';
+import { blobCid, cidCodec, isCid } from '../../protocol/merkle/blob.ts';
+import { rawCodec } from '../../protocol/merkle/cid.ts';
+import { pageFetcher } from '../network/page-fetch.ts';
+import {
+  answerTableRequest,
+  askedPageCountMax,
+  encodePageRequest,
+  readPageAnswer,
+} from '../network/page-requests.ts';
+import { peerKeys, seatProof } from '../network/seat-peers.ts';
+import type { Network } from '../ports.ts';
+import { openTableShelf } from '../storage/table-shelf.ts';
+import type { Driver } from './driver.ts';
+import type { KeptPrograms } from './machine-programs.ts';
+import { type FinalView, shareOf, startHolder } from './table-holder.ts';
+import { createTableIndex, type ListedTable } from './table-index.ts';
+import type { TableLaneParts } from './table-lane.ts';
+import { type TableSupplyParts, tableSupply } from './table-supply.ts';
+
+/** Milliseconds for which peers may lack what a reader wants, and for a seat to say what it has. */
+const readPatienceMs = 1_000;
+const holdingMsMax = 5_000;
+/** Pages that a seat must send of those which it says it has. */
+const sampleCount = 4;
+
+export type WantedTableBlob = {
+  readonly cid: Uint8Array;
+  /** That of a page; null for a list, a batch or refusals. */
+  readonly prefix: string | null;
+  readonly bytesMax: number;
+};
+
+/** What one seat has of the current version of a table. Empty pages do not count. */
+export type TableHolding = {
+  readonly seat: number;
+  /** The pages of its buckets. */
+  readonly due: number;
+  /** Those that it says it has; 0 if it then fails to send a sample; null if it does not answer. */
+  readonly held: number | null;
+};
+
+export type NodeTables = {
+  /** The tables of the final state that are not deleted, in no order. */
+  readonly list: () => readonly ListedTable[];
+  /** From the disk, else from holders; checked. Null if nobody gives it. @throws the signal's reason */
+  readonly read: (
+    table: Uint8Array,
+    wanted: WantedTableBlob,
+    signal: AbortSignal,
+  ) => Promise<Uint8Array | null>;
+  /** Asks every seat. Null for an unknown table, and if nobody gives its list. */
+  readonly holdings: (
+    table: Uint8Array,
+    signal: AbortSignal,
+  ) => Promise<readonly TableHolding[] | null>;
+  /** Bytes of a table's pages on this node: those that it holds, and all. */
+  readonly bytes: (table: Uint8Array) => { readonly held: number; readonly all: number };
+};
+
+export type TableService = {
+  readonly face: NodeTables;
+  readonly lane: TableLaneParts;
+  /** To be called with each key of the stored state, before `restore`. */
+  readonly noteKey: (key: Uint8Array) => void;
+  /** Pins what the tables of a start need. */
+  readonly restore: (final: FinalView['chain']) => void;
+  readonly start: (driver: Pick<Driver, 'state' | 'take'>) => void;
+  readonly follow: (final: FinalView) => void;
+  /** Answers a peer's request about pages. */
+  readonly answer: (body: Uint8Array) => Promise<Uint8Array>;
+  readonly stop: () => Promise<void>;
+  /** After the last lane and the last answer. */
+  readonly close: () => Promise<void>;
+};
+
+export type TableServiceParts = Pick<TableSupplyParts, 'blobs' | 'fetchBlob'> & {
+  readonly directory: string;
+  readonly retiredBytesMax: number;
+  /** Those of the genesis. */
+  readonly rules: LedgerRules;
+  readonly keys: SeatKeys | null;
+  readonly network: Network;
+  readonly programs: KeptPrograms;
+  readonly failed: (reason: unknown) => void;
+};
+
+const emptyPageCid = blobCid(new Uint8Array(0));
+
+export async function openTables(parts: TableServiceParts): Promise<TableService> {
+  const { blobs, network, keys, failed } = parts;
+  const shelf = await openTableShelf({ ...parts, damaged: (table) => holder.doubt(table) });
+  const index = createTableIndex();
+  let driver: Pick<Driver, 'state' | 'take'>;
+  let final: FinalView;
+  let restored: readonly Uint8Array[] = [];
+  let proof: Uint8Array | undefined;
+  const keysOf = peerKeys(network, parts.rules);
+  const supply = tableSupply({
+    ...{ ...parts, shelf, fetchPages: pageFetcher(network, keysOf) },
+    rules: () => final.rules,
+  });
+  const holder = startHolder({
+    ...{ shelf, supply, keys, failed, final: () => final },
+    submit: (signed) => void driver.take({ kind: 'submitted-transaction', signed }),
+    isWaiting: (id) => driver.state().pool.transactions.own.has(id),
+  });
+
+  /** By table: its program, and the blobs that its run and its queue name. */
+  const inputs = new Map<Hex, { program: Uint8Array | null; pinned: readonly Uint8Array[] }>();
+  const keepInputs = (table: Uint8Array): void => {
+    const store = index.store();
+    const [head, run] = [store.head(table).get()!, store.run(table).get()];
+    const batches = [...(run ? [run] : []), ...(store.queue(table).get() ?? [])];
+    const pinned = [run?.program, ...batches.map(({ batch }) => batch?.cid)].flatMap(
+      (cid) => cid ?? [],
+    );
+    const program = head.isDeleted ? null : head.program;
+    const before = inputs.get(hex(table));
+    for (const cid of pinned) blobs.claim(cid);
+    parts.programs.replace(before?.program ?? null, program);
+    for (const cid of before?.pinned ?? []) blobs.release(cid);
+    if (program === null && pinned.length === 0) inputs.delete(hex(table));
+    else inputs.set(hex(table), { program, pinned });
+  };
+
+  const read: NodeTables['read'] = async (table, { cid, prefix, bytesMax }, signal) => {
+    if (!isCid(cid)) return null;
+    if (sameBytes(cid, emptyPageCid)) return new Uint8Array(0);
+    const limits = { signal, patienceMs: readPatienceMs };
+    if (prefix === null) return supply.blob(cid, bytesMax, limits);
+    const head = index.store().head(table).get();
+    if (head === null || cidCodec(cid) !== rawCodec || !/^[01]*$/.test(prefix)) return null;
+    const [page] = await supply.pages(
+      { table, adversary: head.adversary },
+      [{ cid, prefix }],
+      limits,
+    );
+    return page != null && page.length <= bytesMax ? page : null;
+  };
+  const holdings: NodeTables['holdings'] = async (table, signal) => {
+    const { rules } = final;
+    const head = index.store().head(table).get();
+    const listing = head && (await supply.list(head.root, { signal, patienceMs: readPatienceMs }));
+    if (head === null || listing === null) return null;
+    const peers = new Map([...(await keysOf(holdingMsMax))].map(([peer, key]) => [key, peer]));
+    const holders = tableHolders(head, rules);
+    return Promise.all(
+      rules.seats.map(async ({ publicKey }, seat) => {
+        const cids = shareOf(table, holders, seat, listing.pages).map(({ cid }) => cid);
+        const peer = peers.get(hex(publicKey));
+        const ask = (body: Uint8Array): Promise<Uint8Array> =>
+          peer === undefined
+            ? answer(body)
+            : network.request(
+                peer,
+                'blob',
+                body,
+                AbortSignal.any([signal, AbortSignal.timeout(holdingMsMax)]),
+              );
+        const isHere =
+          peer !== undefined || (keys !== null && sameBytes(publicKey, keys.publicKey));
+        const held = isHere ? await countHeld(table, cids, ask).catch(() => null) : null;
+        return { seat, due: cids.length, held };
+      }),
+    );
+  };
+  const answer: TableService['answer'] = (body) =>
+    answerTableRequest(
+      shelf,
+      () => (proof ??= seatProof(parts.rules.network, network.self, keys)),
+      body,
+    );
+
+  return {
+    face: { list: index.list, read, holdings, bytes: shelf.bytes },
+    lane: { shelf, supply, wrote: holder.look },
+    noteKey: index.noteKey,
+    restore: (chain) => {
+      final = { chain, rules: parts.rules };
+      restored = index.restore(chain.map);
+      restored.forEach(keepInputs);
+    },
+    start: (started) => {
+      driver = started;
+      final = { chain: final.chain, rules: driver.state().rules.ledger };
+      restored.forEach(holder.look);
+      restored = [];
+    },
+    follow: (next) => {
+      const before = final;
+      final = next;
+      if (!next.rules.features.tables) return;
+      for (const table of index.follow(next.chain.map)) {
+        keepInputs(table);
+        holder.look(table);
+      }
+      if (next.rules.epoch !== before.rules.epoch)
+        for (const { address } of index.list()) holder.look(address);
+      holder.tick();
+      shelf.expire(next.chain.header.timeMs).catch(failed);
+    },
+    answer,
+    stop: holder.stop,
+    close: shelf.close,
+  };
+}
+
+/** How many of some pages a seat has. @throws if it does not answer */
+async function countHeld(
+  table: Uint8Array,
+  cids: readonly Uint8Array[],
+  ask: (body: Uint8Array) => Promise<Uint8Array>,
+): Promise<number> {
+  const claimed: Uint8Array[] = [];
+  for (let at = 0; at < cids.length; at += askedPageCountMax.presence) {
+    const asked = cids.slice(at, at + askedPageCountMax.presence);
+    const has = await ask(encodePageRequest('presence', table, asked));
+    claimed.push(...asked.filter((_, place) => has[place] === 1));
+  }
+  if (claimed.length === 0) return 0;
+  const sample = Array.from({ length: sampleCount }, () => claimed[randomInt(claimed.length)]!);
+  const sent = readPageAnswer(sample, await ask(encodePageRequest('pages', table, sample)));
+  return sent === null || sent.includes(null) ? 0 : claimed.length;
+}

@@ -1,0 +1,337 @@
+/**
+ * Keeps the pages of tables, and says for how long: each page or blob of a table has a *lease*.
+ *
+ * Pages are in a database of their own. A thousand of them take one write and one flush there, no
+ * quota evicts them, and the votes of the node do not wait behind them. Lists and the blobs of a round
+ * can be long, so they are in the blob store, and their lease pins them.
+ */
+import { existsSync } from 'node:fs';
+import { ClassicLevel } from 'classic-level';
+import { concatBytes, type Hex, hex, sameBytes, unhex } from '../../protocol/brand.ts';
+import { codec, tryDecode } from '../../protocol/codec/codec.ts';
+import { bool, nullable, struct, uint } from '../../protocol/codec/schema.ts';
+import { isCid, rawCid } from '../../protocol/merkle/blob.ts';
+import { digestBytes } from '../../protocol/params.ts';
+import { turns } from '../async.ts';
+import { nativeSha256 } from '../crypto.ts';
+import { makeFolder } from '../folders.ts';
+import type { Blobs } from './blobs.ts';
+import { isFull, StorageError } from './error.ts';
+
+/** Milliseconds for which a replaced version, and the refusals of a transition, stay readable. */
+export const retiredMs = 24 * 3_600_000;
+/** Epochs for which a former holder keeps the pages that are still in the table. */
+const handoverEpochCount = 2;
+/** Bytes that a lease counts at least, so that small ones cannot fill the memory. */
+const countedBytesMin = 4_096;
+
+/** It is kept while any of these says so. */
+type LeaseTerms = {
+  /** As a holder. */
+  isHeld: boolean;
+  /** The first epoch in which it was held, but in no bucket of this seat. */
+  leftEpoch: number | null;
+  /** For the transition that began at this chain time. */
+  runMs: number | null;
+  /** Until this chain time, if there is room. */
+  untilMs: number;
+};
+
+type LeasedBlob = { readonly cid: Uint8Array; readonly isPage: boolean; readonly bytes: number };
+type Lease = LeaseTerms & LeasedBlob & { readonly table: Hex; readonly name: Hex };
+
+const count = uint(2 ** 52);
+const leaseCodec = codec(
+  'table lease',
+  256,
+  struct({
+    ...{ isPage: bool, bytes: count, isHeld: bool },
+    ...{ leftEpoch: nullable(count), runMs: nullable(count), untilMs: count },
+  }),
+);
+
+/** Why something is kept. It adds to the reasons that it has. */
+export type LeaseReason =
+  | { readonly isHeld: true }
+  | { readonly runMs: number }
+  | { readonly untilMs: number };
+
+export type NamedPage = { readonly cid: Uint8Array; readonly bytes: Uint8Array };
+
+/** What a node needs of a table now. Pages and lists are named by their content ids. */
+export type TableNeeds = {
+  /** Those of its buckets, and all that the table has. Null if that is unknown: nothing held goes. */
+  readonly versions: { readonly own: ReadonlySet<Hex>; readonly all: ReadonlySet<Hex> } | null;
+  /** The transitions that began before this chain time have ended. */
+  readonly runMs: number;
+  readonly epoch: number;
+  readonly timeMs: number;
+};
+
+export type TableShelf = {
+  readonly has: (table: Uint8Array, cid: Uint8Array) => boolean;
+  /** Null for a page that is missing or damaged. */
+  readonly read: (table: Uint8Array, cids: readonly Uint8Array[]) => Promise<(Uint8Array | null)[]>;
+  /** The pages must match their ids. They survive the end of the process; a power failure after `hold`. */
+  readonly put: (table: Uint8Array, pages: readonly NamedPage[], why: LeaseReason) => Promise<void>;
+  /** Pins a blob of the blob store, which may come later. */
+  readonly pin: (
+    table: Uint8Array,
+    cid: Uint8Array,
+    bytes: number,
+    why: LeaseReason,
+  ) => Promise<void>;
+  /** Holds those of some pages that are here, durably. Returns whether all are. */
+  readonly hold: (table: Uint8Array, names: Iterable<Hex>) => Promise<boolean>;
+  /** Ends the reasons that have passed. What was held stays for a day. */
+  readonly settle: (table: Uint8Array, needs: TableNeeds) => Promise<void>;
+  /** Removes all of a table. */
+  readonly drop: (table: Uint8Array) => Promise<void>;
+  /** Removes what has no reason left, and the oldest of what is retired where that has no room. */
+  readonly expire: (timeMs: number) => Promise<void>;
+  /** Of a table's pages: those that are held, and all. */
+  readonly bytes: (table: Uint8Array) => { readonly held: number; readonly all: number };
+  readonly close: () => Promise<void>;
+};
+
+export type TableShelfOptions = {
+  /** Created with the first lease. */
+  readonly directory: string;
+  readonly blobs: Pick<Blobs, 'claim' | 'release'>;
+  /** Of all that is kept only for its time. */
+  readonly retiredBytesMax: number;
+  /** Told of a table that has lost a page. */
+  readonly damaged: (table: Uint8Array) => void;
+};
+
+/** The first byte of a key; the table and the content id follow. */
+const fronts = { lease: 0, page: 1 } as const;
+type ShelfWrite =
+  | { type: 'put'; key: Uint8Array; value: Uint8Array }
+  | { type: 'del'; key: Uint8Array };
+
+const keyOf = (front: number, table: Uint8Array, cid: Uint8Array): Uint8Array =>
+  concatBytes(Uint8Array.of(front), table, cid);
+
+/** @throws StorageError STORE_FAILED; later also STORE_NO_SPACE */
+export async function openTableShelf(options: TableShelfOptions): Promise<TableShelf> {
+  const { directory, blobs, retiredBytesMax } = options;
+  const database = shelfDatabase(directory);
+  /** By table: all its leases, and those that are held or of a run. */
+  const tables = new Map<Hex, { readonly all: Map<Hex, Lease>; readonly active: Set<Lease> }>();
+  /** The others, about in the order in which they end. */
+  const retired = new Set<Lease>();
+  let retiredBytes = 0;
+  const { exclusive, settled } = turns();
+  const inTurn = (work: () => Promise<void>) => exclusive('', work);
+
+  const find = (table: Uint8Array, name: Hex) => tables.get(hex(table))?.all.get(name);
+  const unlist = (lease: Lease): void => {
+    const own = tables.get(lease.table)!;
+    own.all.delete(lease.name);
+    own.active.delete(lease);
+    if (retired.delete(lease)) retiredBytes -= Math.max(lease.bytes, countedBytesMin);
+    if (own.all.size === 0) tables.delete(lease.table);
+    if (!lease.isPage) blobs.release(lease.cid);
+  };
+  const list = (lease: Lease): void => {
+    if (!lease.isPage) blobs.claim(lease.cid);
+    const before = tables.get(lease.table)?.all.get(lease.name);
+    if (before !== undefined) unlist(before);
+    const own = tables.get(lease.table) ?? { all: new Map(), active: new Set() };
+    tables.set(lease.table, own);
+    own.all.set(lease.name, lease);
+    if (lease.isHeld || lease.runMs !== null) own.active.add(lease);
+    else {
+      retired.add(lease);
+      retiredBytes += Math.max(lease.bytes, countedBytesMin);
+    }
+  };
+  /** The memory follows the disk, so that it never has a page which is not written yet. */
+  const write = async (
+    leases: readonly Lease[],
+    more: readonly ShelfWrite[] = [],
+    sync = false,
+  ) => {
+    const rows = leases.map((lease): ShelfWrite => {
+      const { table, cid, name: _, ...stored } = lease;
+      const key = keyOf(fronts.lease, unhex(table)!, cid);
+      return { type: 'put', key, value: leaseCodec.encode(stored) };
+    });
+    await database.write([...more, ...rows], sync);
+    leases.forEach(list);
+  };
+  const remove = (leases: readonly Lease[]): Promise<void> => {
+    leases.forEach(unlist);
+    const keys = leases.flatMap(({ table, cid, isPage }) =>
+      (isPage ? [fronts.lease, fronts.page] : [fronts.lease]).map((front) =>
+        keyOf(front, unhex(table)!, cid),
+      ),
+    );
+    return database.write(
+      keys.map((key) => ({ type: 'del', key })),
+      false,
+    );
+  };
+  const extended = (table: Uint8Array, blob: LeasedBlob, why: LeaseReason): Lease => {
+    const name = hex(blob.cid);
+    const lease = find(table, name) ?? {
+      ...{ ...blob, table: hex(table), name },
+      ...{ isHeld: false, leftEpoch: null, runMs: null, untilMs: 0 },
+    };
+    if ('isHeld' in why) return { ...lease, isHeld: true, leftEpoch: null };
+    if ('runMs' in why) return { ...lease, runMs: Math.max(lease.runMs ?? 0, why.runMs) };
+    return { ...lease, untilMs: Math.max(lease.untilMs, why.untilMs) };
+  };
+
+  const found = (await database.leases()).flatMap(([key, value]): Lease[] => {
+    const [table, cid] = [key.subarray(1, 1 + digestBytes), key.subarray(1 + digestBytes)];
+    const terms = tryDecode(leaseCodec, value);
+    return terms === null || !isCid(cid)
+      ? []
+      : [{ ...terms, cid, table: hex(table), name: hex(cid) }];
+  });
+  found.sort((a, b) => a.untilMs - b.untilMs).forEach(list);
+
+  const has: TableShelf['has'] = (table, cid) => find(table, hex(cid))?.isPage === true;
+  return {
+    has,
+    read: async (table, cids) => {
+      const leases = cids.map((cid) => find(table, hex(cid))).filter((lease) => lease?.isPage);
+      const values = await database.read(leases.map((one) => keyOf(fronts.page, table, one!.cid)));
+      const pages = new Map<Hex, Uint8Array>();
+      for (const [at, lease] of leases.entries()) {
+        const bytes = values[at];
+        if (bytes !== undefined && sameBytes(rawCid(nativeSha256(bytes)), lease!.cid))
+          pages.set(lease!.name, bytes);
+        else
+          await inTurn(async () => {
+            if (find(table, lease!.name) !== lease) return;
+            await remove([lease!]);
+            options.damaged(table);
+          });
+      }
+      return cids.map((cid) => pages.get(hex(cid)) ?? null);
+    },
+    put: (table, pages, why) =>
+      inTurn(() =>
+        write(
+          pages.map(({ cid, bytes }) => extended(table, { cid, isPage: true, bytes: bytes.length }, why)),
+          pages
+            .filter(({ cid }) => !has(table, cid))
+            .map(({ cid, bytes }) => ({
+              type: 'put',
+              key: keyOf(fronts.page, table, cid),
+              value: bytes,
+            })),
+        ),
+      ),
+    pin: (table, cid, bytes, why) =>
+      inTurn(() => write([extended(table, { cid, isPage: false, bytes }, why)])),
+    hold: async (table, names) => {
+      let isWhole = true;
+      await inTurn(() => {
+        const changed: Lease[] = [];
+        for (const name of names) {
+          const lease = find(table, name);
+          if (!lease?.isPage) isWhole = false;
+          else if (!lease.isHeld || lease.leftEpoch !== null)
+            changed.push({ ...lease, isHeld: true, leftEpoch: null });
+        }
+        // An empty batch would flush nothing.
+        return write(changed, [{ type: 'del', key: Uint8Array.of(fronts.page) }], true);
+      });
+      return isWhole;
+    },
+    settle: (table, needs) =>
+      inTurn(async () => {
+        const [changed, ended]: [Lease[], Lease[]] = [[], []];
+        for (const lease of tables.get(hex(table))?.active ?? []) {
+          const next = settledLease(lease, needs);
+          if (!next.isHeld && next.runMs === null && next.untilMs <= needs.timeMs)
+            ended.push(lease);
+          else if (next !== lease) changed.push(next);
+        }
+        await write(changed);
+        await remove(ended);
+      }),
+    drop: (table) => inTurn(() => remove([...(tables.get(hex(table))?.all.values() ?? [])])),
+    expire: (timeMs) =>
+      inTurn(() => {
+        const ended: Lease[] = [];
+        let left = retiredBytes;
+        for (const lease of retired) {
+          if (lease.untilMs > timeMs && left <= retiredBytesMax) break;
+          ended.push(lease);
+          left -= Math.max(lease.bytes, countedBytesMin);
+        }
+        return remove(ended);
+      }),
+    bytes: (table) => {
+      const sums = { held: 0, all: 0 };
+      for (const { isPage, isHeld, bytes } of tables.get(hex(table))?.all.values() ?? []) {
+        if (isPage) sums.all += bytes;
+        if (isPage && isHeld) sums.held += bytes;
+      }
+      return sums;
+    },
+    close: async () => {
+      await settled(null);
+      await database.close();
+    },
+  };
+}
+
+/** The same object if nothing changes. */
+function settledLease(before: Lease, { versions, runMs, epoch, timeMs }: TableNeeds): Lease {
+  const lease = before.runMs !== null && before.runMs < runMs ? { ...before, runMs: null } : before;
+  if (!lease.isHeld || versions === null || versions.own.has(lease.name)) return lease;
+  const released = { ...lease, isHeld: false, leftEpoch: null };
+  if (!versions.all.has(lease.name)) return { ...released, untilMs: timeMs + retiredMs };
+  if (lease.leftEpoch === null) return { ...lease, leftEpoch: epoch };
+  return epoch < lease.leftEpoch + handoverEpochCount ? lease : released;
+}
+
+/** Without the checksums of `level.ts`: a page has its hash, and other holders have what is lost. */
+function shelfDatabase(directory: string) {
+  let opening: Promise<ClassicLevel<Uint8Array, Uint8Array>> | null = null;
+  const open = async () => {
+    await makeFolder(directory, 0o700);
+    const database = new ClassicLevel<Uint8Array, Uint8Array>(directory, {
+      ...{ keyEncoding: 'view', valueEncoding: 'view' },
+      ...{ compression: false, writeBufferSize: 16 * 1024 * 1024, maxFileSize: 16 * 1024 * 1024 },
+    });
+    await database.open();
+    return database;
+  };
+  const using = async <T>(
+    action: 'open' | 'read' | 'write',
+    work: (database: Awaited<ReturnType<typeof open>>) => Promise<T>,
+  ): Promise<T> => {
+    try {
+      opening ??= open().catch((error: unknown) => {
+        opening = null;
+        throw error;
+      });
+      return await work(await opening);
+    } catch (cause) {
+      throw isFull(cause)
+        ? new StorageError({ code: 'STORE_NO_SPACE', directory }, { cause })
+        : new StorageError({ code: 'STORE_FAILED', directory, action }, { cause });
+    }
+  };
+  return {
+    leases: async () =>
+      existsSync(directory)
+        ? using('open', (database) => database.iterator({ lt: Uint8Array.of(fronts.page) }).all())
+        : [],
+    read: async (keys: Uint8Array[]): Promise<(Uint8Array | undefined)[]> =>
+      keys.length === 0
+        ? []
+        : using('read', (database) => database.getMany(keys, { fillCache: false })),
+    write: async (writes: ShelfWrite[], sync: boolean): Promise<void> => {
+      if (writes.length > 0) await using('write', (database) => database.batch(writes, { sync }));
+    },
+    close: async (): Promise<void> => (await opening?.catch(() => null))?.close(),
+  };
+}
