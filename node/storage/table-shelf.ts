@@ -216,7 +216,9 @@ export async function openTableShelf(options: TableShelfOptions): Promise<TableS
     put: (table, pages, why) =>
       inTurn(() =>
         write(
-          pages.map(({ cid, bytes }) => extended(table, { cid, isPage: true, bytes: bytes.length }, why)),
+          pages.map(({ cid, bytes }) =>
+            extended(table, { cid, isPage: true, bytes: bytes.length }, why),
+          ),
           pages
             .filter(({ cid }) => !has(table, cid))
             .map(({ cid, bytes }) => ({

@@ -59,6 +59,10 @@ export function viewNode(wish: NodeWish): AnwansiNode {
     readyFor: notForViews,
     failure: () => wish.failure ?? null,
     machines: createMachineIndex(() => undefined),
+    tables: {
+      ...{ list: () => [], read: async () => null, holdings: async () => null },
+      bytes: () => ({ held: 0, all: 0 }),
+    },
     startedAt: wish.startedAt ?? rules.genesis.timeMs,
     state: () => state,
     submission: async (id) =>

@@ -1,0 +1,270 @@
+// Goal: real seats compute the transitions of a table rightly and keep its pages, whatever K of them do.
+// Method: nodes with real disks and sandboxes, of which some lie, stop, lose their disks or leave; each root
+// is compared with that of the same transitions in memory, and each twin goes one seat beyond what holds.
+import { rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterEach, expect, test } from 'vitest';
+import { loadProgram } from '../../node/authoring/load-program.ts';
+import { nativeKeys } from '../../node/crypto.ts';
+import { driveTable, TableBlobs } from '../../node/program/table.ts';
+import { type AnwansiNode, type NodeOptions, startNode } from '../../node/runtime/node.ts';
+import { concatBytes, hex, utf8 } from '../../protocol/brand.ts';
+import type { Genesis } from '../../protocol/ledger/genesis.ts';
+import type { TransitionRecord } from '../../protocol/ledger/tables/store.ts';
+import { tableHolders } from '../../protocol/ledger/tables/storing.ts';
+import { blobCid } from '../../protocol/merkle/blob.ts';
+import { devGenesis, devSeatSeed } from '../../protocol/receipt/dev.ts';
+import { bucketOf } from '../../protocol/table/holders.ts';
+import { runTransition } from '../../protocol/table/table.ts';
+import { createMemoryNetworks } from '../support/memory-network.ts';
+import { createMachines, until } from '../support/nodes.ts';
+import {
+  accountsBatch,
+  applyAt,
+  changeTableAt,
+  createTableAt,
+  pagesAt,
+  readBlobAt,
+  recordAt,
+  sendBatch,
+  tablesAt,
+  transfersBatch,
+  untilHeld,
+} from '../support/table-owner.ts';
+import { signedTransfer } from '../support/transactions.ts';
+
+const patienceMs = 180_000;
+const rows = 6_000;
+const bank = (await loadProgram('bank', (path) => join('/nowhere', path))).bytes;
+const accounts = accountsBatch(rows);
+const transfers = concatBytes(transfersBatch(500, rows), utf8('["a1",{"to":"a2","cents":5000}]\n'));
+
+let remove = async (): Promise<void> => {};
+afterEach(() => remove());
+
+/** Seats that start and stop one by one. */
+async function seatsOf(count: number, changes: Partial<Genesis> = {}) {
+  const {
+    parameters,
+    nonce: _,
+    ...dev
+  } = devGenesis({
+    ...{ seats: count, nonce: new Uint8Array(32), timeMs: Date.now(), version: 4 },
+  });
+  const quick = { ...parameters, stepMinMs: 20, heartbeatMs: 500, commitWindowMs: 1_000 };
+  const machines = await createMachines(count, {
+    changes: { ...dev, parameters: quick, ...changes },
+  });
+  const { genesis, executor, directoryOf } = machines;
+  const networks = createMemoryNetworks();
+  const nodes: AnwansiNode[] = [];
+  const up = new Set<number>();
+  const failures: unknown[] = [];
+  let starts = 0;
+  const stop = (...seats: number[]) =>
+    Promise.all(seats.filter((seat) => up.delete(seat)).map((seat) => nodes[seat]!.stop()));
+  const start = (seats: readonly number[], change = (options: NodeOptions) => options) =>
+    Promise.all(
+      seats.map(async (seat) => {
+        const options = {
+          ...{ genesis, seat, keys: nativeKeys(devSeatSeed(seat)), executor },
+          ...{ network: networks.create(`${seat}.${starts++}`), directory: directoryOf(seat) },
+          blobQuotaBytes: 256 * 1024 * 1024,
+        };
+        nodes[seat] = await startNode(change(options));
+        nodes[seat].watch((event) => event.kind === 'failed' && failures.push(event.reason));
+        up.add(seat);
+      }),
+    );
+  remove = async () => {
+    await stop(...up);
+    await machines.remove();
+    expect(failures).toEqual([]);
+  };
+  const programPath = join(machines.scratch, 'bank.wasm');
+  await writeFile(programPath, bank);
+  const blobs = new TableBlobs();
+  /** The root that the transition of a record has in memory, after those before it. */
+  const rootInMemory = async (table: Uint8Array, record: TransitionRecord, batch: Uint8Array) => {
+    blobs.put(batch);
+    const sandbox = { executor, programPath, signal: AbortSignal.timeout(patienceMs) };
+    const result = await driveTable(runTransition({ ...record, table }), { blobs, sandbox });
+    return 'root' in result ? hex(result.root) : result.failure.code;
+  };
+  const losePages = (...seats: number[]) =>
+    Promise.all(
+      seats.map((seat) => rm(join(directoryOf(seat), 'tables'), { recursive: true, force: true })),
+    );
+  return { nodes, start, stop, rootInMemory, losePages };
+}
+
+const range = (count: number): number[] => [...Array(count).keys()];
+const rootOf = ({ outcome }: TransitionRecord): string =>
+  outcome.kind === 'done' ? hex(outcome.root) : outcome.failure.code;
+const lying = (options: NodeOptions): NodeOptions => ({ ...options, fault: 'wrong-result' });
+
+/** The prefixes of the pages of a version that a node cannot read. */
+async function lostPages(
+  node: AnwansiNode,
+  table: Uint8Array,
+  root?: Uint8Array,
+): Promise<string[]> {
+  const pages = await pagesAt(node, table, root);
+  expect(pages.length).toBeGreaterThan(4);
+  const read = await Promise.all(pages.map((page) => readBlobAt(node, table, page)));
+  return pages
+    .filter(({ cid }, at) => !read[at] || hex(blobCid(read[at])) !== hex(cid))
+    .map(({ prefix }) => prefix);
+}
+
+test(
+  'a liar, then a seat that is down, change no root; the seat catches up; a deleted table goes',
+  async () => {
+    const { nodes, start, stop, rootInMemory } = await seatsOf(4);
+    await Promise.all([start([0, 1, 2]), start([3], lying)]);
+    const node = nodes[0]!;
+    const table = await createTableAt(node, 'bank', bank);
+    expect(node.tables.list().map(({ name }) => name)).toEqual(['bank']);
+    const edit = await applyAt(node, table, { batch: accounts, isEdit: true });
+    expect(rootOf(edit)).toBe(await rootInMemory(table, edit, accounts));
+    const first = await applyAt(node, table, { batch: transfers });
+    expect(rootOf(first)).toBe(await rootInMemory(table, first, transfers));
+    const refusals = await readBlobAt(nodes[3]!, table, { cid: first.refusals! });
+    expect(Buffer.from(refusals!).toString()).toBe('["a1",501,"not enough money"]\n');
+
+    await stop(3);
+    const second = await applyAt(node, table, { batch: transfers });
+    expect(rootOf(second)).toBe(await rootInMemory(table, second, transfers));
+    const holdings = await node.tables.holdings(table, AbortSignal.timeout(patienceMs));
+    expect(holdings![3]!.held).toBeNull();
+    await start([3]);
+    await untilHeld(nodes, table);
+    expect(nodes[3]!.tables.list()).toEqual(node.tables.list());
+    const { bytes } = tablesAt(node).head(table).get()!;
+    const sum = (of: 'held' | 'all') =>
+      nodes.reduce((all, one) => all + one.tables.bytes(table)[of], 0);
+    await until('each page is held by 2 K + 1 seats, and no more', () => sum('held') === 3 * bytes);
+    expect(await lostPages(nodes[3]!, table, first.root)).toEqual([]);
+
+    changeTableAt(node, { kind: 'delete', table });
+    await until('its pages are gone', () => sum('all') === 0);
+    expect(node.tables.list()).toEqual([]);
+  },
+  patienceMs,
+);
+
+test(
+  'twin: where all seats lie, the transition fails and the head stays',
+  async () => {
+    const { nodes, start } = await seatsOf(4);
+    await start(range(4), lying);
+    const table = await createTableAt(nodes[0]!, 'bank', null);
+    const number = await sendBatch(nodes[0]!, table, { batch: accounts, isEdit: true });
+    expect(rootOf(await recordAt(nodes[0]!, table, number))).toBe('TABLE_DAMAGED');
+    expect(tablesAt(nodes[0]!).head(table).get()!.version).toBe(0);
+  },
+  patienceMs,
+);
+
+test(
+  'no page is lost with the disks of any K seats; twin: some are with those of all their holders',
+  async () => {
+    const { nodes, start, stop, losePages } = await seatsOf(4);
+    await start(range(4));
+    const table = await createTableAt(nodes[0]!, 'bank', null);
+    await applyAt(nodes[0]!, table, { batch: accounts, isEdit: true });
+    // The first loses its pages as soon as the head has moved; each finds them again before the next.
+    for (const seat of range(4)) {
+      await stop(seat);
+      await losePages(seat);
+      expect(await lostPages(nodes[(seat + 1) % 4]!, table)).toEqual([]);
+      await start([seat]);
+      await untilHeld(nodes, table);
+    }
+    const [page] = await pagesAt(nodes[0]!, table);
+    const holders = tableHolders({ adversary: 'max' }, nodes[0]!.rules)[
+      bucketOf(table, page!.prefix)
+    ]!;
+    await stop(...range(4));
+    await losePages(...holders);
+    await start(range(4));
+    expect(await lostPages(nodes[0]!, table)).toContain(page!.prefix);
+  },
+  patienceMs,
+);
+
+test.each([
+  { title: 'a transition outlasts a restart of all seats in each of its stages', isLost: false },
+  { title: 'twin: it fails if they lose their pages meanwhile', isLost: true },
+])(
+  '$title',
+  async ({ isLost }) => {
+    const { nodes, start, stop, rootInMemory, losePages } = await seatsOf(4);
+    await start(range(4));
+    const table = await createTableAt(nodes[0]!, 'bank', bank);
+    const edit = await applyAt(nodes[0]!, table, { batch: accounts, isEdit: true });
+    await rootInMemory(table, edit, accounts);
+    const number = await sendBatch(nodes[0]!, table, { batch: transfers });
+    const stageNow = (): string | null => {
+      const run = tablesAt(nodes[0]!).run(table).get();
+      return run && (run.stage.kind === 'storing' ? 'storing' : hex(run.stage.job));
+    };
+    const isOver = () => tablesAt(nodes[0]!).transition(table, number).get() !== null;
+    const seen = new Set<string | null>([null]);
+    while (seen.size < (isLost ? 2 : 7)) {
+      await until('another stage', () => isOver() || !seen.has(stageNow()), 60_000);
+      if (isOver()) break;
+      seen.add(stageNow());
+      await stop(...range(4));
+      if (isLost) await losePages(...range(4));
+      await start(range(4));
+    }
+    const record = await recordAt(nodes[0]!, table, number, 120_000);
+    expect(rootOf(record)).toBe(
+      isLost ? 'TABLE_JOB_FAILED' : await rootInMemory(table, record, transfers),
+    );
+    if (isLost) return;
+    expect(seen.size).toBeGreaterThan(3);
+    expect(await lostPages(nodes[1]!, table)).toEqual([]);
+  },
+  patienceMs,
+);
+
+test(
+  'the share of a seat that leaves goes to others, and it keeps its pages for two epochs',
+  async () => {
+    const leaver = nativeKeys(devSeatSeed(4));
+    const { accounts: funded } = devGenesis({ seats: 5, nonce: new Uint8Array(32), timeMs: 0 });
+    const { nodes, start, stop, rootInMemory } = await seatsOf(5, {
+      epochMs: 3_000,
+      accounts: [{ key: leaver.publicKey, tokens: 1_000_000n }, ...funded],
+    });
+    await start(range(5));
+    const node = nodes[0]!;
+    const table = await createTableAt(node, 'bank', bank);
+    const many = accountsBatch(5 * rows);
+    await rootInMemory(table, await applyAt(node, table, { batch: many, isEdit: true }), many);
+    await untilHeld(nodes, table);
+    const heldBy = (seats: number[]) =>
+      seats.reduce((all, seat) => all + nodes[seat]!.tables.bytes(table).held, 0);
+    const { bytes } = tablesAt(node).head(table).get()!;
+    const share = heldBy([4]);
+    // The twin: as long as it has its seat, the others do not have its share.
+    expect(share).toBeGreaterThan(0);
+    expect(heldBy(range(4))).toBe(3 * bytes - share);
+
+    const leave = signedTransfer(leaver, leaver.publicKey, node.state().final, {
+      ...{ price: 1n, priceMax: 10_000n, actions: [{ kind: 'leave', key: leaver.publicKey }] },
+    });
+    expect(node.submitTransaction(leave).verdict).toBe('accept');
+    await until('it has left', () => nodes[4]!.seat === null);
+    const { epoch } = nodes[4]!.rules;
+    await until('the others have its share', () => heldBy(range(4)) === 3 * bytes);
+    await until('it has let go', () => heldBy([4]) === 0);
+    expect(nodes[4]!.rules.epoch).toBeGreaterThanOrEqual(epoch + 2);
+    await stop(4);
+    const record = await applyAt(node, table, { batch: transfers });
+    expect(rootOf(record)).toBe(await rootInMemory(table, record, transfers));
+  },
+  patienceMs,
+);
