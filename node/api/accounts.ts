@@ -1,6 +1,10 @@
 /** The routes for accounts, and for the transactions that they sign. */
 import { z } from '@hono/zod-openapi';
-import { signedTransactionCodec, transactionId } from '../../protocol/account/transaction.ts';
+import {
+  type Action,
+  signedTransactionCodec,
+  transactionId,
+} from '../../protocol/account/transaction.ts';
 import { hex, unhex } from '../../protocol/brand.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import {
@@ -58,7 +62,7 @@ export function accountRoutes({ node }: ApiParts, backlog: Backlog): readonly Ro
         const { actions, latestMs } = signed.transaction;
         // Seats change, and evidence comes in, under any load.
         const isNewWork =
-          actions.every(({ kind }) => kind === 'transfer' || kind === 'update') &&
+          actions.every(isWork) &&
           latestMs >= node.state().final.header.timeMs &&
           node.transaction(id) === null;
         const submit = () => node.submitTransaction(signed);
@@ -83,6 +87,11 @@ export function accountRoutes({ node }: ApiParts, backlog: Backlog): readonly Ro
       handle: ({ params }) => json(transactionView(node, unhex(params.id)!)),
     }),
   ];
+}
+
+function isWork(action: Action): boolean {
+  if (action.kind === 'table') return ['create', 'apply'].includes(action.change.kind);
+  return action.kind === 'transfer' || action.kind === 'update';
 }
 
 function accountView(node: AnwansiNode, key: Uint8Array): AccountView {

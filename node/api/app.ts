@@ -20,6 +20,7 @@ import { hash, timingSafeEqual } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { OpenAPIHono } from '@hono/zod-openapi';
 import type { Context } from 'hono';
+import { offersTables } from '../../protocol/versions.ts';
 import { savedText } from '../saved-text.ts';
 import { systemReason } from '../system-error.ts';
 import { accountRoutes } from './accounts.ts';
@@ -35,6 +36,7 @@ import { outputRoutes } from './outputs.ts';
 import { pageRoutes } from './pages.ts';
 import { type ApiEnv, isUnexpected, problemOf, problemResponse, type Route } from './route.ts';
 import { statusRoutes } from './status.ts';
+import { tableRoutes } from './tables.ts';
 
 /** Maximum length of a URL: twice that of the longest key. */
 const urlLengthMax = 2_048;
@@ -61,6 +63,7 @@ export function createApi(parts: ApiParts, options: ApiOptions = {}): App {
     ...outputRoutes(parts),
     ...accountRoutes(parts, backlog),
     ...machineRoutes(parts),
+    ...(offersTables() ? tableRoutes(parts) : []),
     ...blobRoutes(parts),
     ...chainRoutes(parts),
     ...pageRoutes(),

@@ -23,6 +23,8 @@ export type ApiServerErrorDetail = Readonly<
   | { code: 'API_JOB_ORDERED'; job: string }
   | { code: 'API_TRANSACTION_UNKNOWN'; transaction: string }
   | { code: 'API_MACHINE_UNKNOWN'; address: string }
+  | { code: 'API_TABLE_UNKNOWN'; what: string }
+  | { code: 'API_TABLE_UNAVAILABLE'; cid: string }
   | { code: 'API_BLOB_UNKNOWN'; cid: string }
   | { code: 'API_BLOCK_UNKNOWN'; block: string }
   | { code: 'API_OUTPUT_UNKNOWN'; hash: string }
@@ -78,6 +80,8 @@ export const apiStatuses: Readonly<Record<ApiServerErrorDetail['code'], number>>
   API_JOB_ORDERED: 409,
   API_TRANSACTION_UNKNOWN: 404,
   API_MACHINE_UNKNOWN: 404,
+  API_TABLE_UNKNOWN: 404,
+  API_TABLE_UNAVAILABLE: 503,
   API_BLOB_UNKNOWN: 404,
   API_BLOCK_UNKNOWN: 404,
   API_OUTPUT_UNKNOWN: 404,
@@ -136,6 +140,10 @@ function describe(detail: ApiServerErrorDetail): string {
       return `this node has not heard of a transaction ${detail.transaction} since it started`;
     case 'API_MACHINE_UNKNOWN':
       return `there is no machine at ${detail.address}`;
+    case 'API_TABLE_UNKNOWN':
+      return `there is ${detail.what}`;
+    case 'API_TABLE_UNAVAILABLE':
+      return `neither this node nor a holder gives ${detail.cid}`;
     case 'API_BLOB_UNKNOWN':
       return `this node does not have the blob ${detail.cid}`;
     case 'API_OUTPUT_UNKNOWN':

@@ -92,6 +92,7 @@ import {
   parseJson,
   type Transport,
   type TransportOptions,
+  transportKey,
 } from './transport.ts';
 
 export {
@@ -243,6 +244,7 @@ export function createClient(options: ClientOptions): Client {
   const stores = storeQuestions(transport);
   return {
     url: transport.url,
+    ...{ [transportKey]: transport },
     ...stores,
     ...chainQuestions(transport),
     ...jobQuestions(transport),

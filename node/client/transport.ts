@@ -69,6 +69,13 @@ export type Transport = {
   readonly pause: (tries: number, signal: AbortSignal | undefined) => Promise<void>;
 };
 
+/** Where a client keeps its transport, for requests that are no part of its released type. */
+export const transportKey = Symbol('transport');
+
+export function transportOf(client: object): Transport {
+  return (client as { readonly [transportKey]: Transport })[transportKey];
+}
+
 const answerMsDefault = 30_000;
 const retriesDefault = 2;
 /** Bytes a second below which an answer is given up, after twice the time for its first byte. */

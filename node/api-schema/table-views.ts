@@ -1,0 +1,120 @@
+/** What the HTTP API says of tables: schemas, and the views of the ledger's records. */
+import { z } from '@hono/zod-openapi';
+import { hex } from '../../protocol/brand.ts';
+import { adversaryWords } from '../../protocol/job/job.ts';
+import type { TableWish, TransitionRecord } from '../../protocol/ledger/tables/store.ts';
+import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
+import type { TableSize } from '../../protocol/table/round.ts';
+
+const address = z.string().regex(/^[0-9a-f]{64}$/);
+const amount = z.string().regex(/^\d{1,20}$/);
+const cid = z.string().regex(/^b[a-z2-7]{58}$/);
+const count = z.number().int().min(0);
+
+const size = { root: cid, pages: count, rows: count, bytes: count };
+const batch = {
+  writer: address,
+  tag: amount,
+  batch: z.object({ cid, bytes: count }).nullable(),
+  /** The message for each row, as JSON. */
+  each: z.string().nullable(),
+  edit: z.boolean(),
+  fuel: amount,
+  roundsMax: count,
+};
+const wish = { ...batch, expected: count.nullable(), budget: amount };
+const tally = { round: count, messages: count, refused: count };
+
+export const tableSchema = z
+  .object({
+    ...{ address, owner: address, name: z.string(), program: cid.nullable() },
+    /** Beside the owner; null for anybody. */
+    writers: z.array(address).nullable(),
+    ...{ loss: z.string(), adversary: z.enum(adversaryWords), version: count, ...size },
+    ...{ deposit: amount, transitions: count, deleted: z.boolean() },
+    /** The transition that is under way. It has a job, or counts the seats that have stored. */
+    run: z
+      .object({
+        ...{ ...wish, ...tally, stage: z.enum(['gather', 'step', 'storing']) },
+        ...{ job: address.nullable(), parts: count.nullable(), stored: count.nullable() },
+      })
+      .nullable(),
+    queue: z.array(z.object(wish)),
+    /** Of the final block that this is of. */
+    ...{ height: count, timeMs: count },
+  })
+  .openapi('Table');
+export type TableView = z.infer<typeof tableSchema>;
+
+export const transitionSchema = z
+  .object({
+    ...{ number: count, ...batch, ...tally, program: cid.nullable() },
+    ...{ timeMs: count, endedHeight: count },
+    before: z.object({ version: count, root: cid }),
+    /** Either this, or the failure. */
+    after: z.object({ version: count, ...size }).nullable(),
+    failure: z
+      .object({
+        ...{ code: z.string(), detail: z.string() },
+        ...{ key: z.string().nullable(), line: count.nullable() },
+      })
+      .nullable(),
+  })
+  .openapi('Transition');
+export type TransitionView = z.infer<typeof transitionSchema>;
+
+export const tableRowSchema = z
+  .object({
+    ...{ key: z.string(), version: count, root: cid },
+    /** Null if there is no such row. */
+    value: z.unknown(),
+  })
+  .openapi('TableRow');
+
+export const tablePageSchema = z
+  .object({
+    ...{ index: count, prefix: z.string().regex(/^[01]*$/), cid, rows: count, bytes: count },
+    /** Whether the version before lacks it; null if that is kept no more. */
+    changed: z.boolean().nullable(),
+  })
+  .openapi('TablePage');
+export type TablePageView = z.infer<typeof tablePageSchema>;
+
+export const tableHoldingSchema = z
+  .object({
+    seat: count,
+    /** The pages of its buckets, and how many of them it says it has; null if it does not answer. */
+    ...{ due: count, held: count.nullable() },
+  })
+  .openapi('TableHolding');
+export type TableHoldingView = z.infer<typeof tableHoldingSchema>;
+
+export const cidView = (bytes: Uint8Array): string => formatCid(bytes as Cid);
+
+export function sizeView({ root, pages, rows, bytes }: TableSize) {
+  return { root: cidView(root), pages, rows, bytes };
+}
+
+function batchView(of: Omit<TableWish, 'expected' | 'budget'>) {
+  return {
+    ...{ writer: hex(of.writer), tag: `${of.tag}` },
+    batch: of.batch && { cid: cidView(of.batch.cid), bytes: of.batch.bytes },
+    ...{ each: of.each, edit: of.isEdit, fuel: `${of.fuel}`, roundsMax: of.rounds },
+  };
+}
+
+export function wishView(of: TableWish): TableView['queue'][number] {
+  return { ...batchView(of), expected: of.expected, budget: `${of.budget}` };
+}
+
+export function transitionView(record: TransitionRecord): TransitionView {
+  const { number, round, messages, refused, program, timeMs, endedHeight, version, outcome } =
+    record;
+  return {
+    ...{ number, ...batchView(record), round, messages, refused },
+    ...{ program: program && cidView(program), timeMs, endedHeight },
+    before: { version, root: cidView(record.root) },
+    after: outcome.kind === 'done' ? { version: version + 1, ...sizeView(outcome) } : null,
+    failure: outcome.kind === 'failed' ? outcome.failure : null,
+  };
+}

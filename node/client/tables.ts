@@ -1,0 +1,261 @@
+/**
+ * Tables for their users: creates them, applies batches, and reads rows with proofs.
+ *
+ * - `tables/batch.ts` checks every line before anything is paid.
+ * - `tables/sample.ts` runs a few messages here; `tables/budget.ts` makes fuel and budget of that.
+ * - `tables/apply.ts` orders a batch, and `tables/follow.ts` finds its record by its *tag*. A *ticket*
+ *   has the tag, and lets a writer who was interrupted learn whether his batch counted.
+ * - `tables/read.ts` audits all that is returned as a row or a result. Lists and status are the node's word.
+ */
+import { hex, unhex } from '../../protocol/brand.ts';
+import { ProtocolError } from '../../protocol/errors.ts';
+import { adversaryDenominator, adversaryWords } from '../../protocol/job/job.ts';
+import { networkId } from '../../protocol/ledger/genesis.ts';
+import type { TableHead } from '../../protocol/ledger/tables/store.ts';
+import { type Cid, parseCid } from '../../protocol/merkle/cid.ts';
+import { devAccount } from '../../protocol/receipt/dev.ts';
+import { parseTrust, type Trust } from '../../protocol/receipt/trust.ts';
+import { defaultAdversary } from '../../protocol/sampling/plan.ts';
+import { tableAddress, writerCountMax } from '../../protocol/table/change.ts';
+import { tableBytesMax } from '../../protocol/table/round.ts';
+import { linesOfBytes } from '../../protocol/table/row.ts';
+import { featuresOf } from '../../protocol/versions.ts';
+import {
+  cidView,
+  type TableHoldingView,
+  type TableView,
+  type TransitionView,
+  transitionView,
+} from '../api-schema/table-views.ts';
+import { type FiledExecutor, threadExecutor } from '../executor/thread.ts';
+import { rulesOf } from './gateway.ts';
+import type { Page, PageOptions } from './http.ts';
+import {
+  type AppliedBatch,
+  type ApplyProgress,
+  applyBatch,
+  outcomeOf,
+  type TransitionOptions,
+} from './tables/apply.ts';
+import {
+  batchesOf,
+  checkRows,
+  oneBatch,
+  type Streamed,
+  type TableMessage,
+  type TableRow,
+} from './tables/batch.ts';
+import { quoted, TableError } from './tables/error.ts';
+import type { BatchTicket } from './tables/follow.ts';
+import { tableQuestions } from './tables/questions.ts';
+import { pagesOf, provedRecord, provedRow, provedVersion } from './tables/read.ts';
+import { liveTable, ofKnownTable, orderChange, type TableSession } from './tables/session.ts';
+import type { TransactionRequest } from './transaction.ts';
+
+export { TableError };
+
+/** Of one edit of a load. Each rewrites most pages, so fewer are faster; each is held in memory. */
+const loadBatchBytes = 16 * 1024 * 1024;
+
+export type TablesOptions = Omit<TransactionRequest, 'actions' | 'sending'> & {
+  /** Default: the node's trust file, with any loss and adversary that a table has. */
+  readonly trust?: Trust | undefined;
+  /** Opens the sandbox in which samples run. Default: this thread. */
+  readonly executor?: (() => Promise<FiledExecutor>) | undefined;
+};
+
+export type TableSettings = {
+  /** An admitted program of rewriter 1; null for none. */
+  readonly program?: Uint8Array | null | undefined;
+  /** The accounts that may write beside the owner. Default: none. */
+  readonly writers?: readonly Uint8Array[] | 'anybody' | undefined;
+};
+
+export type NewTable = TableSettings & {
+  readonly lossExponent?: number | undefined;
+  readonly adversary?: TableHead['adversary'] | undefined;
+  /** A function is called once to check the rows, and again to send them. */
+  readonly rows?: readonly TableRow[] | (() => Streamed<TableRow>) | undefined;
+  readonly batchBytes?: number | undefined;
+  readonly onProgress?: (progress: ApplyProgress, rows: LoadedRows) => void;
+};
+export type LoadedRows = { readonly done: number; readonly total: number };
+
+/**
+ * A table is named by NAME if it is the account's own, by OWNER/NAME, or by its address; both in
+ * hexadecimal. Functions reject with {@link TableError}, or as the HTTP client does.
+ */
+export type Tables = {
+  readonly account: Uint8Array;
+  readonly address: (table: string) => Uint8Array;
+  /** If the load fails, the table exists with the rows of the edits before (TABLE_LOAD_FAILED). */
+  readonly create: (name: string, options?: NewTable) => Promise<TableView>;
+  /** One atomic transition. Returns when its record is final. */
+  readonly apply: (
+    table: string,
+    options: TransitionOptions & { readonly messages?: Streamed<TableMessage> | undefined },
+  ) => Promise<AppliedBatch>;
+  /** Waits for the end of a batch that was sent before. Null if it was not taken, and never will be. */
+  readonly outcome: (ticket: BatchTicket) => Promise<AppliedBatch | null>;
+  /** `value` is null if there is no such row; `proof` is a file for `anwansi verify`. */
+  readonly get: (
+    table: string,
+    key: string,
+  ) => Promise<{ value: unknown; version: number; root: string; loss: string; proof: Uint8Array }>;
+  /** The rows of one version, in the order of its pages. Default: the latest. */
+  readonly rows: (
+    table: string,
+    version?: number | 'before',
+  ) => Promise<AsyncIterable<TableRow> & { version: number; root: string; count: number }>;
+  readonly receipt: (
+    table: string,
+    number: number,
+  ) => Promise<{ transition: TransitionView; receipt: Uint8Array }>;
+  /** The latest first. */
+  readonly log: (table: string, page?: PageOptions) => Promise<Page<TransitionView>>;
+  readonly status: (table: string) => Promise<TableView>;
+  readonly holdings: (table: string) => Promise<readonly TableHoldingView[]>;
+  /** Of one owner, or all. */
+  readonly list: (owner?: Uint8Array, page?: PageOptions) => Promise<Page<TableView>>;
+  /** What is not given stays. */
+  readonly configure: (table: string, settings: TableSettings) => Promise<TableView>;
+  /** Ends a batch that waits or runs. The owner can cancel those of other writers. */
+  readonly cancel: (table: string, tag: bigint, writer?: Uint8Array) => Promise<void>;
+  readonly delete: (table: string) => Promise<void>;
+};
+
+/** @throws TableError TABLES_UNSUPPORTED */
+export async function openTables(options: TablesOptions): Promise<Tables> {
+  const session = await openSession(options);
+  const { ask, account, network } = session;
+  const address = (table: string): Uint8Array => {
+    if (/^[0-9a-f]{64}$/i.test(table)) return unhex(table.toLowerCase())!;
+    const [, owner, name = table] = /^([0-9a-f]{64})\/(.+)$/is.exec(table) ?? [];
+    return tableAddress(network, owner === undefined ? account : unhex(owner.toLowerCase())!, name);
+  };
+  const change = async (table: Uint8Array, asked: Parameters<typeof orderChange>[1]) => {
+    await liveTable(session, table);
+    await orderChange(session, asked);
+  };
+  return {
+    account,
+    address,
+    create: (name, wished = {}) => createTable(session, name, wished),
+    apply: async (table, { messages = [], ...wished }) =>
+      applyBatch(session, address(table), await oneBatch(messages), wished),
+    outcome: (ticket) => outcomeOf(session, ticket),
+    get: async (table, key) => {
+      const { head, text, proof } = await provedRow(session, address(table), key);
+      const [root, loss] = [cidView(head.root), `1e-${head.lossExponent}`];
+      return { value: JSON.parse(text ?? 'null'), version: head.version, root, loss, proof };
+    },
+    rows: async (table, wished) => {
+      const opened = await provedVersion(session, address(table), wished);
+      const { version, root, pages } = opened;
+      return {
+        ...{ version, root, count: pages.reduce((sum, { rows }) => sum + rows, 0) },
+        async *[Symbol.asyncIterator]() {
+          for await (const page of pagesOf(opened))
+            for (const line of linesOfBytes(page)) {
+              const [key, value] = JSON.parse(line);
+              yield { key, value };
+            }
+        },
+      };
+    },
+    receipt: async (table, number) => {
+      const { record, receipt } = await provedRecord(session, address(table), number);
+      return { transition: transitionView(record), receipt };
+    },
+    log: (table, page) => ofKnownTable(ask.transitions(address(table), page)),
+    status: (table) => liveTable(session, address(table)),
+    holdings: (table) => ofKnownTable(ask.holdings(address(table))),
+    list: (owner, page) => ask.tables(page, owner && hex(owner)),
+    configure: async (name, wished) => {
+      const table = address(name);
+      const now = await liveTable(session, table);
+      const settings = await settingsOf(session, wished, {
+        program: now.program === null ? null : parseCid(now.program),
+        writers: now.writers?.map((one) => unhex(one)!) ?? null,
+      });
+      await orderChange(session, { kind: 'configure', table, ...settings });
+      return liveTable(session, table);
+    },
+    cancel: (name, tag, writer = account) =>
+      change(address(name), { kind: 'cancel', table: address(name), writer, tag }),
+    delete: (name) => change(address(name), { kind: 'delete', table: address(name) }),
+  };
+}
+
+async function openSession(options: TablesOptions): Promise<TableSession> {
+  const { node, keys, signal = new AbortController().signal, patience = {} } = options;
+  const [genesis, status] = await Promise.all([node.genesis({ signal }), node.status({ signal })]);
+  const rules = rulesOf(status, genesis);
+  if (!featuresOf(rules).tables)
+    throw new TableError('TABLES_UNSUPPORTED', `the network has rules of version ${rules}`);
+  const trust = options.trust ?? anyTerms(parseTrust(await node.trust({ signal })));
+  let executor: Promise<FiledExecutor> | undefined;
+  return {
+    ...{ node, keys, signal, patience, genesis, trust, network: networkId(genesis) },
+    ...{ ask: tableQuestions(node, { signal }), account: (keys ?? devAccount(0)).publicKey },
+    executor: () => (executor ??= options.executor?.() ?? Promise.resolve(threadExecutor())),
+  };
+}
+
+/** The policy of a node's trust file is not the reader's wish. */
+function anyTerms(trust: Trust): Trust {
+  return { ...trust, policy: { ...trust.policy, loss: '0.1', adversary: '1/20' } };
+}
+
+type StoredSettings = Pick<TableHead, 'program' | 'writers'>;
+
+async function settingsOf(
+  { node, signal }: TableSession,
+  { program, writers }: TableSettings,
+  before: StoredSettings,
+): Promise<StoredSettings> {
+  if (Array.isArray(writers) && writers.length > writerCountMax)
+    throw new TableError('TABLE_MALFORMED', `a table has at most ${writerCountMax} writers`);
+  const cid: Cid | null | undefined = program && (await node.putBlob(program, { signal }));
+  return {
+    program: cid === undefined ? before.program : cid,
+    writers: writers === 'anybody' ? null : (writers ?? before.writers),
+  };
+}
+
+async function createTable(
+  session: TableSession,
+  name: string,
+  { rows = [], batchBytes = loadBatchBytes, lossExponent = 9, onProgress, ...wished }: NewTable,
+): Promise<TableView> {
+  const { node, signal, network, account } = session;
+  if (!/^\w[\w.-]{0,71}$/.test(name) || /^[0-9a-f]{64}$/i.test(name))
+    throw new TableError('TABLE_NAME', `${quoted(name)} cannot be the name of a table`);
+  const open = typeof rows === 'function' ? rows : () => rows;
+  const { rows: total, bytes } = await checkRows(open);
+  if (bytes > tableBytesMax)
+    throw new TableError('TABLE_TOO_LARGE', `a table has at most ${tableBytesMax} bytes`);
+  const usual = defaultAdversary((await node.status({ signal })).seats);
+  const adversary =
+    wished.adversary ?? adversaryWords.find((word) => adversaryDenominator(word) === usual)!;
+  const settings = await settingsOf(session, wished, { program: null, writers: [] });
+  await orderChange(session, { kind: 'create', name, ...settings, lossExponent, adversary });
+  const table = tableAddress(network, account, name);
+  let done = 0;
+  try {
+    for await (const batch of batchesOf(open(), batchBytes)) {
+      await applyBatch(session, table, batch, {
+        isEdit: true,
+        onProgress: (progress) => onProgress?.(progress, { done, total }),
+      });
+      done += batch.count;
+    }
+    if (done !== total)
+      throw new TableError('TABLE_BATCH', 'the rows changed while they were read');
+  } catch (cause) {
+    if (signal.aborted || !(cause instanceof ProtocolError)) throw cause;
+    const message = `the table ${name} was created, and its load stopped after ${done} of ${total} rows with ${cause.code}: ${cause.message}`;
+    throw new TableError('TABLE_LOAD_FAILED', message, {}, { cause });
+  }
+  return liveTable(session, table);
+}

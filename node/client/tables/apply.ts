@@ -1,0 +1,226 @@
+/** Applies one batch: checks, measures and uploads it, orders it, and waits for its record. */
+import { hex, unhex } from '../../../protocol/brand.ts';
+import { machinePrice } from '../../../protocol/ledger/pricing.ts';
+import { mayWrite } from '../../../protocol/ledger/tables/run.ts';
+import {
+  queuedCountMax,
+  type TableHead,
+  type TableWish,
+} from '../../../protocol/ledger/tables/store.ts';
+import { queueFee } from '../../../protocol/ledger/tables/tables.ts';
+import { lesser } from '../../../protocol/machine/value.ts';
+import { blobCid } from '../../../protocol/merkle/blob.ts';
+import { eachBytesMax, messageFuelMax, roundCountMax } from '../../../protocol/table/round.ts';
+import { bytesOfLines } from '../../../protocol/table/row.ts';
+import { cidView, type TransitionView, transitionView } from '../../api-schema/table-views.ts';
+import { ApiError, ClientError } from '../../program/error.ts';
+import type { Client } from '../http.ts';
+import { freshNonce } from '../job.ts';
+import { checkedValue, type TableBatch } from './batch.ts';
+import { budgetFor, fuelFor, withReserve } from './budget.ts';
+import { quoted, TableError } from './error.ts';
+import { type BatchTicket, followBatch, type TransitionProgress } from './follow.ts';
+import { type ProvedRecord, provedHead, provedRefusals, type TableRefusal } from './read.ts';
+import { forecastOf, type TransitionForecast } from './sample.ts';
+import { liveTable, orderChange, type TableSession } from './session.ts';
+
+/**
+ * Keeps the ticket of a batch from before it is sent, so that the same batch is not applied twice
+ * after an interruption. `name` says what the batch is. The caller forgets the ticket once he has acted on the result.
+ */
+export type TicketKeeper = {
+  readonly get: (name: string) => BatchTicket | undefined | Promise<BatchTicket | undefined>;
+  readonly set: (name: string, ticket: BatchTicket) => unknown;
+};
+
+export type TransitionOptions = {
+  /** A message for each row that exists. It comes before the others. */
+  readonly each?: unknown;
+  /** The messages are the new rows, and null deletes. Only for the owner. */
+  readonly isEdit?: boolean | undefined;
+  /** Fails unless the table has this version when the transition begins. */
+  readonly expected?: number | undefined;
+  /** For each message. Default: measured on a sample. */
+  readonly fuel?: bigint | undefined;
+  /** The most that it may cost. The rest comes back. */
+  readonly budget?: bigint | undefined;
+  readonly rounds?: number | undefined;
+  /** A Map will do, for retries within one process. */
+  readonly tickets?: TicketKeeper | undefined;
+  readonly onProgress?: ((progress: ApplyProgress) => void) | undefined;
+};
+
+export type ApplyProgress =
+  | TransitionProgress
+  | { readonly stage: 'resuming'; readonly tag: string }
+  | {
+      readonly stage: 'sending';
+      readonly tag: string;
+      readonly fuel: bigint;
+      readonly budget: bigint;
+    };
+
+/** A complete transition, as its audited receipt shows it. */
+export type AppliedBatch = NonNullable<TransitionView['after']> &
+  Pick<TransitionView, 'number' | 'tag' | 'messages' | 'refused'> & {
+    readonly rounds: number;
+    /** Null if no holder gave them: the transition counts all the same. */
+    readonly refusals: readonly TableRefusal[] | null;
+    /** A file for `anwansi verify`. */
+    readonly receipt: Uint8Array;
+    /** An earlier call with the same tickets had sent it, and nothing was sent now. */
+    readonly resumed: boolean;
+  };
+
+/** In prices: left in the account for the transaction itself, whose price rises with the load. */
+const transactionPrices = 256n;
+
+export async function applyBatch(
+  session: TableSession,
+  table: Uint8Array,
+  batch: TableBatch | null,
+  options: TransitionOptions,
+): Promise<AppliedBatch> {
+  const { isEdit = false, tickets, onProgress } = options;
+  const each = options.each === undefined ? null : checkedValue(options.each, null, null);
+  checkWish(batch, each, options);
+  const named = batch && { cid: blobCid(batch.bytes), bytes: batch.bytes.length };
+  const what = [hex(table), hex(session.account), named && hex(named.cid), each, isEdit];
+  const name = cidView(blobCid(bytesOfLines([JSON.stringify(what)])));
+  const earlier = await tickets?.get(name);
+  if (earlier !== undefined) {
+    onProgress?.({ stage: 'resuming', tag: earlier.tag });
+    const proved = await followBatch(session, earlier, onProgress);
+    if (proved?.record.outcome.kind === 'done')
+      return { ...(await resultOf(session, table, proved, batch)), resumed: true };
+  }
+  const head = await provedHead(session, table);
+  const terms = await termsOf(session, { table, head, batch, each }, options);
+  if (batch !== null)
+    await session.node.putBlob(batch.bytes, { signal: session.signal, ifLacking: true });
+  const tag = freshNonce();
+  onProgress?.({ stage: 'sending', tag: `${tag}`, fuel: terms.fuel, budget: terms.budget });
+  let ticket = { table: hex(table), tag: `${tag}`, since: head.transitions, latestMs: 0 };
+  const submitTransaction: Client['submitTransaction'] = async (signed, asking) => {
+    ticket = { ...ticket, latestMs: Math.max(ticket.latestMs, signed.transaction.latestMs) };
+    await tickets?.set(name, ticket);
+    return session.node.submitTransaction(signed, asking);
+  };
+  await orderChange(
+    { ...session, node: { ...session.node, submitTransaction } },
+    { kind: 'apply', table, tag, batch: named, each, isEdit, ...terms },
+  ).catch((error: unknown) => {
+    // The table tells what the node's list of transactions cannot.
+    if (!(error instanceof TableError) || error.code !== 'TRANSACTION_FATE_UNKNOWN') throw error;
+  });
+  const proved = await followBatch(session, ticket, onProgress);
+  if (proved === null)
+    throw new TableError('TRANSACTION_NOT_INCLUDED_IN_TIME', 'the batch was not taken in time');
+  return resultOf(session, table, proved, batch);
+}
+
+/** Null if the batch of a ticket was never taken. @throws TableError if its transition has failed */
+export async function outcomeOf(session: TableSession, ticket: BatchTicket) {
+  const proved = await followBatch(session, ticket);
+  return proved && resultOf(session, unhex(ticket.table)!, proved, null);
+}
+
+function checkWish(batch: TableBatch | null, each: string | null, options: TransitionOptions) {
+  const { fuel = 1n, rounds = 1, budget = 0n, expected = 0 } = options;
+  const flaw = [
+    batch === null && each === null && 'there is no message',
+    each !== null &&
+      bytesOfLines([each]).length > eachBytesMax + 1 &&
+      `the message for each row has at most ${eachBytesMax} bytes`,
+    (fuel < 1n || fuel > messageFuelMax) && `the fuel of a message is 1 to ${messageFuelMax}`,
+    !(Number.isInteger(rounds) && rounds >= 1 && rounds <= roundCountMax) &&
+      `a transition has 1 to ${roundCountMax} rounds`,
+    budget < 0n && 'a budget is not negative',
+    !(Number.isSafeInteger(expected) && expected >= 0) && 'a version is a whole number',
+  ].find(Boolean);
+  if (flaw) throw new TableError('TABLE_MALFORMED', flaw);
+}
+
+type Work = {
+  readonly table: Uint8Array;
+  readonly head: TableHead;
+  readonly batch: TableBatch | null;
+  readonly each: string | null;
+};
+
+/** Refuses what the ledger would, so that nothing is paid or left in doubt for it. */
+async function termsOf(
+  session: TableSession,
+  work: Work,
+  options: TransitionOptions,
+): Promise<Pick<TableWish, 'fuel' | 'budget' | 'rounds' | 'expected'>> {
+  const { node, signal, genesis, account } = session;
+  const { table, head } = work;
+  const { isEdit = false, expected = null, rounds = isEdit ? 1 : roundCountMax } = options;
+  if (!mayWrite(head, { writer: account, isEdit } as TableWish))
+    throw new TableError(
+      'TABLE_NOT_WRITER',
+      `${hex(account)} may not ${isEdit ? 'edit' : 'write to'} the table ${head.name}`,
+    );
+  if (head.program === null && !isEdit)
+    throw new TableError('TABLE_NO_PROGRAM', `the table ${head.name} has no program`);
+  if (expected !== null && expected < head.version)
+    throw new TableError('TABLE_VERSION', `the table is at version ${head.version}`);
+  const isGiven = options.fuel !== undefined && options.budget !== undefined;
+  const forecast =
+    isEdit || isGiven ? editForecast(work) : await forecastOf(session, { ...work, rounds });
+  const [{ queue, owner }, { seats }, held] = await Promise.all([
+    liveTable(session, table),
+    node.status({ signal }),
+    node.account(account, { signal }),
+  ]);
+  if (queue.length >= queuedCountMax + Number(owner === hex(account)))
+    throw new TableError('TABLE_BUSY', `${queue.length} batches wait for the table`);
+  const fuel = options.fuel ?? (isEdit ? 1n : fuelFor(forecast));
+  const terms = { genesis, seats, head, fuel, isEdit };
+  const price = machinePrice({ genesis });
+  const fees = queueFee(queue.length, price) + transactionPrices * price;
+  const free = BigInt(held.tokens) - fees;
+  const least = options.budget ?? budgetFor(terms, forecast);
+  if (free < least)
+    throw new TableError(
+      'TRANSACTION_TOKENS',
+      `account ${held.key} has ${held.tokens} tokens and needs ${least + fees}, of which what is not used comes back`,
+    );
+  // Half of what is spare stays free, for the account's other work.
+  const ample = lesser(budgetFor(terms, withReserve(forecast, rounds)), (least + free) / 2n);
+  return { fuel, rounds, expected, budget: options.budget ?? (ample > least ? ample : least) };
+}
+
+function editForecast({ head, batch, each }: Work): TransitionForecast {
+  const rows = each === null ? 0 : head.rows;
+  const bytes = (batch?.bytes.length ?? 0) + rows * (each?.length ?? 0);
+  return { fuel: 0n, rounds: [{ messages: (batch?.count ?? 0) + rows, bytes }], growth: bytes };
+}
+
+async function resultOf(
+  session: TableSession,
+  table: Uint8Array,
+  { record, receipt }: ProvedRecord,
+  batch: TableBatch | null,
+): Promise<AppliedBatch> {
+  const transition = transitionView(record);
+  const { after, failure, number, tag, messages, refused, round: rounds } = transition;
+  if (failure !== null) {
+    const { code, detail, key } = failure;
+    const line = failure.line && (batch?.lineOf(failure.line) ?? failure.line);
+    const place = `${line === null ? '' : ` in line ${line}`}${key === null ? '' : ` at the key ${quoted(key)}`}`;
+    throw new TableError(
+      code,
+      `transition ${number} has failed${place}, and has changed nothing: ${detail || code}`,
+      { key, line, transition, receipt },
+    );
+  }
+  const refusals = await provedRefusals(session, table, record, batch?.lineOf).catch(
+    (error: unknown) => {
+      if ([ApiError, ClientError, TableError].some((kind) => error instanceof kind)) return null;
+      throw error;
+    },
+  );
+  return { ...after!, number, tag, messages, refused, rounds, refusals, receipt, resumed: false };
+}

@@ -1,0 +1,164 @@
+/** Checks messages and rows as the seats will, and writes them as batches. */
+import { joinBytes } from '../../../protocol/brand.ts';
+import { roundBytesMax } from '../../../protocol/table/round.ts';
+import {
+  bytesOfLines,
+  InvalidRow,
+  keyText,
+  rowDepthMax,
+  valueText,
+} from '../../../protocol/table/row.ts';
+import { quoted, TableError } from './error.ts';
+
+/** Errors and refusals name its `line`; by default that is its place from 1 on. */
+export type TableMessage = {
+  readonly key: string;
+  readonly message: unknown;
+  readonly line?: number;
+};
+export type TableRow = { readonly key: string; readonly value: unknown; readonly line?: number };
+export type Streamed<T> = Iterable<T> | AsyncIterable<T>;
+
+/** UTF-16 units of lines that are encoded together. */
+const chunkLength = 64 * 1024;
+
+function invalid(error: unknown, what: string, key: string | null, line: number | null): never {
+  if (!(error instanceof InvalidRow)) throw error;
+  const place = [line === null ? [] : `line ${line}`, key === null ? [] : `key ${quoted(key)}`];
+  throw new TableError('TABLE_BATCH', `${place.flat().join(', ') || what}: ${error.message}`, {
+    key,
+    line,
+  });
+}
+
+/** As JSON. @throws TableError TABLE_BATCH */
+export function checkedKey(key: string, line: number | null): string {
+  try {
+    if (key === '') throw new InvalidRow('the key is empty');
+    return keyText(key);
+  } catch (error) {
+    return invalid(error, 'the key', null, line);
+  }
+}
+
+/** As canonical JSON. @throws TableError TABLE_BATCH */
+export function checkedValue(value: unknown, key: string | null, line: number | null): string {
+  try {
+    checkIsJson(value, 0);
+    return valueText(value);
+  } catch (error) {
+    return invalid(error, 'the message for each row', key, line);
+  }
+}
+
+/** `JSON.stringify` would quietly turn such values into null, and null deletes a row. */
+function checkIsJson(value: unknown, depth: number): void {
+  const type = typeof value;
+  if (value === null || type === 'string' || type === 'number' || type === 'boolean') return;
+  const isList = Array.isArray(value);
+  const isPlain =
+    type === 'object' && [Object.prototype, null].includes(Object.getPrototypeOf(value));
+  if (!isList && !isPlain)
+    throw new InvalidRow(`a value is JSON, and ${type === 'object' ? 'a class' : type} is not`);
+  if (depth < rowDepthMax)
+    for (const one of isList ? value : Object.values(value as object)) checkIsJson(one, depth + 1);
+}
+
+/** Lines of `[key, message]`. */
+export type TableBatch = {
+  readonly bytes: Uint8Array;
+  readonly count: number;
+  /** The line that a message was given with, by its line in the batch. */
+  readonly lineOf: (line: number) => number;
+};
+
+/** Batches that end with the first chunk of lines that reaches `bytesTarget`. */
+export async function* batchesOf(
+  entries: Streamed<TableMessage | TableRow>,
+  bytesTarget: number,
+): AsyncGenerator<TableBatch> {
+  let [chunks, lines, places]: [Uint8Array[], string[], number[]] = [[], [], []];
+  let [bytes, length, count] = [0, 0, 0];
+  const encode = (): void => {
+    chunks.push(bytesOfLines(lines));
+    [bytes, lines, length] = [bytes + chunks.at(-1)!.length, [], 0];
+  };
+  const batch = (): TableBatch => {
+    const [all, given] = [joinBytes(chunks), places];
+    [chunks, places, bytes] = [[], [], 0];
+    return { bytes: all, count: given.length, lineOf: (line) => given[line - 1] ?? line };
+  };
+  for await (const entry of entries) {
+    count++;
+    const { key, line = count } = entry;
+    const value = 'message' in entry ? entry.message : entry.value;
+    lines.push(`[${checkedKey(key, line)},${checkedValue(value, key, line)}]`);
+    places.push(line);
+    length += lines.at(-1)!.length;
+    if (length >= Math.min(chunkLength, bytesTarget)) encode();
+    if (bytes >= bytesTarget) yield batch();
+  }
+  encode();
+  if (bytes > 0) yield batch();
+}
+
+/** Null if there is no message. @throws TableError TABLE_BATCH, TABLE_TOO_LARGE */
+export async function oneBatch(entries: Streamed<TableMessage | TableRow>) {
+  for await (const batch of batchesOf(entries, roundBytesMax + 1)) {
+    if (batch.bytes.length <= roundBytesMax) return batch;
+    const fitting = batch.bytes.subarray(0, roundBytesMax);
+    const line = batch.lineOf(fitting.reduce((sum, byte) => sum + Number(byte === 0x0a), 1));
+    throw new TableError(
+      'TABLE_TOO_LARGE',
+      `a batch has at most ${roundBytesMax} bytes, and line ${line} is the first beyond them`,
+      { line },
+    );
+  }
+  return null;
+}
+
+/** 53 bits, so that a key takes 8 bytes of memory. Equal ones are compared in full afterwards. */
+function fingerprint(key: string): number {
+  let [low, high] = [0x811c9dc5, 0x1b873593];
+  for (let at = 0; at < key.length; at++) {
+    low = Math.imul(low ^ key.charCodeAt(at), 0x01000193);
+    high = Math.imul((high << 13) ^ (high >>> 19) ^ key.charCodeAt(at), 0x5bd1e995);
+  }
+  return (high >>> 11) * 2 ** 32 + (low >>> 0);
+}
+
+/**
+ * Checks all rows, and that no key comes twice. Reads them a second time only if one may.
+ * @throws TableError TABLE_BATCH, TABLE_KEY_TWICE
+ */
+export async function checkRows(
+  open: () => Streamed<TableRow>,
+): Promise<{ readonly rows: number; readonly bytes: number }> {
+  let [prints, rows, bytes] = [new Float64Array(1_024), 0, 0];
+  for await (const { key, value, line = rows + 1 } of open()) {
+    bytes += checkedKey(key, line).length + checkedValue(value, key, line).length + 4;
+    if (rows === prints.length) {
+      const full = prints;
+      prints = new Float64Array(2 * rows);
+      prints.set(full);
+    }
+    prints[rows++] = fingerprint(key);
+  }
+  const sorted = prints.subarray(0, rows).sort();
+  const suspects = new Set(sorted.filter((print, at) => print === sorted[at - 1]));
+  if (suspects.size === 0) return { rows, bytes };
+  const seen = new Map<string, number>();
+  let count = 0;
+  for await (const row of open()) {
+    count++;
+    const { key, line = count } = row;
+    if (seen.has(key))
+      throw new TableError(
+        'TABLE_KEY_TWICE',
+        `lines ${seen.get(key)} and ${line} have the same key ${quoted(key)}`,
+        { key, line },
+      );
+    if (suspects.has(fingerprint(key))) seen.set(key, line);
+  }
+  return { rows, bytes };
+}

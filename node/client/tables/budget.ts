@@ -1,0 +1,77 @@
+/** Chooses the fuel of a message and the budget of a transition, by the ledger's own jobs and escrows. */
+import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import type { MachineLedger, TableTask } from '../../../protocol/ledger/machines/store.ts';
+import { contractsOf, machinePrice } from '../../../protocol/ledger/pricing.ts';
+import { tableDepositOf } from '../../../protocol/ledger/tables/run.ts';
+import type { TableHead, TableRun } from '../../../protocol/ledger/tables/store.ts';
+import { gatherTask, stepTask } from '../../../protocol/ledger/tables/task.ts';
+import { lesser } from '../../../protocol/machine/value.ts';
+import { pageLimits } from '../../../protocol/table/page.ts';
+import { messageFuelMax, partCountMax, roundBytesMax } from '../../../protocol/table/round.ts';
+import type { TransitionForecast } from './sample.ts';
+
+/** A message may use so many times what the dearest of the sample has. */
+const fuelFactor = 3n;
+/** What the messages of a round may use together in any case: few of them make a poor sample. */
+const roundFuelMin = 2n ** 29n;
+const messageFuelMin = 2n ** 14n;
+/** Bytes of a page that is split, at the least on average. */
+const splitPageBytes = 1_024;
+
+export function fuelFor({ fuel, rounds }: TransitionForecast): bigint {
+  const most = Math.max(16, ...rounds.map(({ messages }) => messages));
+  const wished = [fuelFactor * fuel, roundFuelMin / BigInt(Math.min(most, roundBytesMax))];
+  return lesser(
+    wished.reduce((a, b) => (a > b ? a : b), messageFuelMin),
+    messageFuelMax,
+  );
+}
+
+export type BudgetTerms = {
+  readonly genesis: Genesis;
+  readonly seats: number;
+  readonly head: TableHead;
+  readonly fuel: bigint;
+  readonly isEdit: boolean;
+};
+
+/** The escrows of all jobs, since their refunds do not return to the budget, and the deposit for growth. */
+export function budgetFor(
+  { genesis, seats, head, fuel, isEdit }: BudgetTerms,
+  { rounds, growth }: Omit<TransitionForecast, 'fuel'>,
+): bigint {
+  const price = machinePrice({ genesis });
+  // Of all their arguments, the escrow depends only on those that are given here.
+  const ledger = { price, count: () => 0, rules: {} } as unknown as MachineLedger;
+  const any = head.root;
+  const escrow = ({ job: { subtasks: items, fuelItem, fee } }: TableTask): bigint =>
+    contractsOf(genesis).escrow({ items, fuelItem, fee, seats });
+  const gather = (values: readonly Uint8Array[], bytes: number): bigint =>
+    escrow(gatherTask(ledger, any, head, { root: any, batch: null, isEach: false, values }, bytes));
+  const grown = {
+    ...head,
+    bytes: head.bytes + growth,
+    pages: head.pages + Math.ceil(growth / splitPageBytes),
+  };
+  let budget = gather([], rounds[0]?.bytes ?? 0) + tableDepositOf(grown, price) - head.deposit;
+  for (const { messages, bytes } of rounds) {
+    const parts = new Array(Math.max(1, Math.min(partCountMax, messages, grown.pages))).fill(any);
+    // A line of a part also has the number or the key of its sender.
+    const partBytes = Math.min(grown.bytes, messages * pageLimits.bytes) + bytes + 10 * messages;
+    const gathered = { parts, messages, partBytes } as unknown as Parameters<typeof stepTask>[4];
+    const run = { fuel, isEdit, program: null } as TableRun;
+    budget += escrow(stepTask(ledger, any, head, run, gathered)) + gather([any], 0);
+  }
+  return budget > 0n ? budget : 0n;
+}
+
+/** What a sample can miss: every round that is allowed, each twice as large as the largest. */
+export function withReserve(
+  { rounds, growth }: TransitionForecast,
+  roundsMax: number,
+): Omit<TransitionForecast, 'fuel'> {
+  const most = (of: 'messages' | 'bytes'): number =>
+    2 * Math.max(1_024, ...rounds.map((round) => round[of]));
+  const round = { messages: most('messages'), bytes: most('bytes') };
+  return { rounds: new Array(roundsMax).fill(round), growth: 4 * growth + round.bytes + 2 ** 20 };
+}

@@ -1,0 +1,124 @@
+/** Follows a batch to its record, or to the proof that it was never taken. */
+import { hex, sameBytes, unhex } from '../../../protocol/brand.ts';
+import { StateCursor } from '../../../protocol/ledger/state.ts';
+import {
+  type TableWish,
+  tableKeys,
+  tableStore,
+  transitionCountMax,
+} from '../../../protocol/ledger/tables/store.ts';
+import { emptyMap, mapUpdate } from '../../../protocol/merkle/map.ts';
+import { auditStateProof, type ProvedEntry } from '../../../protocol/receipt/state-audit.ts';
+import type { TableView } from '../../api-schema/table-views.ts';
+import { awakeTimer, wait } from '../../async.ts';
+import { outlast } from '../retry.ts';
+import { TableError } from './error.ts';
+import { type ProvedRecord, provedRecord, wrongAnswer } from './read.ts';
+import type { TableSession } from './session.ts';
+
+/** All that is needed to learn what became of a batch. It is plain JSON. */
+export type BatchTicket = {
+  readonly table: string;
+  readonly tag: string;
+  /** Its record has at least this number. */
+  readonly since: number;
+  /** Chain time after which its transaction can be ordered no more. */
+  readonly latestMs: number;
+};
+
+export type TransitionProgress =
+  | { readonly stage: 'sent' }
+  | { readonly stage: 'queued'; readonly ahead: number }
+  | NonNullable<TableView['run']>;
+
+/** Milliseconds between two looks: first less than a block's, then longer while nothing changes. */
+const pauseMs = { first: 50, most: 500 } as const;
+/** Milliseconds after which a network that does not move is waited for no longer. */
+const standstillMsMax = 120_000;
+/** Milliseconds for a full queue of slow transitions. */
+const followMsMax = 6 * 3_600_000;
+
+/** Null if the batch does not count, and never will. @throws TableError TABLE_FATE_UNKNOWN */
+export async function followBatch(
+  session: TableSession,
+  ticket: BatchTicket,
+  onProgress: (progress: TransitionProgress) => void = () => undefined,
+): Promise<ProvedRecord | null> {
+  const { ask, signal } = session;
+  const [table, writer, { tag, since }] = [unhex(ticket.table)!, hex(session.account), ticket];
+  const patient = <T>(question: () => Promise<T>) =>
+    outlast(question, { ...session.patience, signal });
+  const isOwn = (one: { readonly writer: string; readonly tag: string } | null): boolean =>
+    one?.writer === writer && one.tag === tag;
+  const all = awakeTimer(followMsMax);
+  let [still, height, told, pause] = [awakeTimer(standstillMsMax), 0, '', 0];
+  try {
+    while (!still.isOver() && !all.isOver()) {
+      const view = await patient(() => ask.table(table));
+      const place = view.queue.findIndex(isOwn);
+      let progress: TransitionProgress = { stage: 'sent' };
+      if (isOwn(view.run)) progress = view.run!;
+      else if (place >= 0) progress = { stage: 'queued', ahead: place + 1 };
+      else {
+        const filter = { since: `${since}`, writer, tag };
+        const [found] = (await patient(() => ask.transitions(table, { limit: 1 }, filter))).data;
+        if (found !== undefined) {
+          const proved = await patient(() => provedRecord(session, table, found.number));
+          if (isOwn({ writer: hex(proved.record.writer), tag: `${proved.record.tag}` }))
+            return proved;
+          throw wrongAnswer('the receipt of another batch');
+        }
+        if (view.timeMs > ticket.latestMs) {
+          const fate = await patient(() => provedFate(session, ticket));
+          if (fate !== 'open') return fate;
+        }
+      }
+      const isNew = JSON.stringify(progress) !== told;
+      if (isNew) onProgress(progress);
+      told = JSON.stringify(progress);
+      if (view.height > height) {
+        still.clear();
+        [still, height] = [awakeTimer(standstillMsMax), view.height];
+      }
+      pause = isNew ? pauseMs.first : Math.min(1.2 * pause, pauseMs.most);
+      await wait(pause, signal);
+    }
+  } finally {
+    still.clear();
+    all.clear();
+  }
+  throw new TableError('TABLE_FATE_UNKNOWN', `the batch with the tag ${tag} has no record yet`);
+}
+
+/**
+ * A node that hid a batch would make its writer apply it twice, so its absence needs proofs. They are
+ * taken in the order in which a batch moves, so that it cannot slip between two of them.
+ */
+async function provedFate(
+  session: TableSession,
+  { table: address, tag, since, latestMs }: BatchTicket,
+): Promise<ProvedRecord | null | 'open'> {
+  const { node, trust, signal, account } = session;
+  const table = unhex(address)!;
+  const entries: ProvedEntry[] = [];
+  for (const key of [tableKeys.queue(table), tableKeys.run(table), tableKeys.head(table)]) {
+    const bytes = await node.stateProof(key, { signal });
+    const { proved, code } = auditStateProof(bytes, trust, { nowMs: Date.now() });
+    if (proved === null) throw new TableError(code!, 'a proof of the table does not hold');
+    if (!sameBytes(proved.key, key)) throw wrongAnswer('a proof of another entry');
+    if (proved.timeMs <= latestMs || proved.height < (entries.at(-1)?.height ?? 0)) return 'open';
+    entries.push(proved);
+  }
+  const store = tableStore(new StateCursor(mapUpdate(emptyMap, entries)));
+  const isOwn = (one: Pick<TableWish, 'writer' | 'tag'> | null): boolean =>
+    one !== null && `${one.tag}` === tag && sameBytes(one.writer, account);
+  if ([...(store.queue(table).get() ?? []), store.run(table).get()].some(isOwn)) return 'open';
+  const end = store.head(table).get()?.transitions ?? 0;
+  if (end - since > transitionCountMax)
+    throw new TableError('TABLE_FATE_UNKNOWN', 'the records of its time are forgotten');
+  for (let number = since; number < end; number++) {
+    const proved = await provedRecord(session, table, number);
+    if (isOwn(proved.record)) return proved;
+  }
+  return null;
+}

@@ -1,0 +1,137 @@
+/** Reads rows, versions and records of a table, and believes only what is proved. */
+import { sameBytes } from '../../../protocol/brand.ts';
+import type { TableHead, TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
+import { blobCid, verifyListBlob } from '../../../protocol/merkle/blob.ts';
+import { auditTableProof, type ProvedOfTable } from '../../../protocol/receipt/table-audit.ts';
+import { pageFinder, pagesOfList, type TablePage } from '../../../protocol/table/page.ts';
+import { linesOfBytes } from '../../../protocol/table/row.ts';
+import { cidView } from '../../api-schema/table-views.ts';
+import { checkedKey } from './batch.ts';
+import { TableError } from './error.ts';
+import { ofKnownTable, type TableSession } from './session.ts';
+
+/** Pages that are under way at the same time. */
+const aheadCount = 8;
+
+export function wrongAnswer(what: string): TableError {
+  return new TableError('TABLE_ANSWER_WRONG', `the node has sent ${what}`);
+}
+
+function audited({ trust }: TableSession, table: Uint8Array, bytes: Uint8Array): ProvedOfTable {
+  const { proved, code, findings } = auditTableProof(bytes, trust, { nowMs: Date.now() });
+  if (proved === null)
+    throw new TableError(code!, findings.find((finding) => finding.code === code)!.because);
+  if (!sameBytes(proved.table, table)) throw wrongAnswer('a proof of another table');
+  return proved;
+}
+
+export async function provedRow(session: TableSession, table: Uint8Array, key: string) {
+  checkedKey(key, null);
+  const proof = await ofKnownTable(session.ask.rowProof(table, key));
+  const proved = audited(session, table, proof);
+  if (proved.kind !== 'row' || proved.key !== key) throw wrongAnswer('a proof of another row');
+  return { head: proved.head, text: proved.value, proof };
+}
+
+/** By the proof of any row, so that the reader's policy is applied to the table's terms. */
+export async function provedHead(session: TableSession, table: Uint8Array): Promise<TableHead> {
+  return (await provedRow(session, table, '-')).head;
+}
+
+export type ProvedRecord = { readonly record: TransitionRecord; readonly receipt: Uint8Array };
+
+export async function provedRecord(
+  session: TableSession,
+  table: Uint8Array,
+  number: number,
+): Promise<ProvedRecord> {
+  const receipt = await session.ask.receipt(table, number);
+  const proved = audited(session, table, receipt);
+  if (proved.kind !== 'transition' || proved.record.number !== number)
+    throw wrongAnswer('the receipt of another transition');
+  return { record: proved.record, receipt };
+}
+
+/** `line` is that of the batch from 1 on, or the one that its message was given with; null for `each`. */
+export type TableRefusal = {
+  readonly key: string;
+  readonly line: number | null;
+  readonly reason: string;
+};
+
+export async function provedRefusals(
+  { ask }: TableSession,
+  table: Uint8Array,
+  { number, refusals }: TransitionRecord,
+  lineOf: (line: number) => number = (line) => line,
+): Promise<readonly TableRefusal[]> {
+  if (refusals === null) return [];
+  const bytes = await ask.refusals(table, number);
+  if (!sameBytes(blobCid(bytes), refusals)) throw wrongAnswer('other refusals than the record has');
+  return linesOfBytes(bytes).map((text) => {
+    const [key, line, reason] = JSON.parse(text);
+    return { key, line: line === 0 ? null : lineOf(line), reason };
+  });
+}
+
+/** One version of a table, whose pages are checked against its root. */
+export type TableVersion = {
+  readonly version: number;
+  readonly root: string;
+  readonly pages: readonly TablePage[];
+  /** The place of the page that a path is in. */
+  readonly find: (path: Uint8Array) => number;
+  readonly page: (index: number) => Promise<Uint8Array>;
+};
+
+export async function openVersion(
+  { ask }: TableSession,
+  table: Uint8Array,
+  { version, root }: Pick<TableHead, 'version' | 'root'>,
+): Promise<TableVersion> {
+  const list = await ask.list(table, version);
+  if (verifyListBlob(root, list) === null) throw wrongAnswer('a list that is not that of the root');
+  const pages = pagesOfList(root, list);
+  const page = async (index: number): Promise<Uint8Array> => {
+    const { cid, rows } = pages[index]!;
+    const bytes = rows === 0 ? new Uint8Array(0) : await ask.page(table, version, index);
+    if (sameBytes(blobCid(bytes), cid)) return bytes;
+    throw wrongAnswer(`a page ${index} that is not that of version ${version}`);
+  };
+  return { version, root: cidView(root), pages, find: pageFinder(pages), page };
+}
+
+/** The latest version, or an earlier one, whose root is proved by a transition that began with it. */
+export async function provedVersion(
+  session: TableSession,
+  table: Uint8Array,
+  wished?: number | 'before',
+): Promise<TableVersion> {
+  const head = await provedHead(session, table);
+  const version = wished === 'before' ? head.version - 1 : (wished ?? head.version);
+  if (version === head.version) return openVersion(session, table, head);
+  const filter = { version: `${version}` };
+  const [left] =
+    version < 0 ? [] : (await session.ask.transitions(table, { limit: 1 }, filter)).data;
+  if (left === undefined)
+    throw new TableError(
+      'TABLE_VERSION_UNKNOWN',
+      `the table is at version ${head.version}, and has no record of a version ${version}`,
+    );
+  const { record } = await provedRecord(session, table, left.number);
+  if (record.version !== version) throw wrongAnswer('the receipt of another version');
+  return openVersion(session, table, record);
+}
+
+/** The pages in their order; a few are fetched ahead. */
+export async function* pagesOf({ pages, page }: TableVersion): AsyncGenerator<Uint8Array> {
+  const ahead: Promise<Uint8Array>[] = [];
+  for (let next = 0; next < pages.length || ahead.length > 0; ) {
+    while (next < pages.length && ahead.length < aheadCount) {
+      ahead.push(page(next++));
+      // Its failure is thrown when its turn comes, if the reader gets that far.
+      ahead.at(-1)!.catch(() => undefined);
+    }
+    yield await ahead.shift()!;
+  }
+}

@@ -1,0 +1,143 @@
+/** Runs a few messages of a batch on the rows that they are for, to foresee its fuel and its rounds. */
+import { joinBytes } from '../../../protocol/brand.ts';
+import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
+import type { Cid } from '../../../protocol/merkle/cid.ts';
+import { runRows, type StepTally } from '../../../protocol/table/call.ts';
+import { TableFault } from '../../../protocol/table/failure.ts';
+import { rowInPage } from '../../../protocol/table/page.ts';
+import { callBaseFuel, messageFuelMax, type RoundInput } from '../../../protocol/table/round.ts';
+import { linesOfBytes, pathOf, textAt, textEnd } from '../../../protocol/table/row.ts';
+import type { TableBatch } from './batch.ts';
+import { TableError } from './error.ts';
+import { openVersion } from './read.ts';
+import type { TableSession } from './session.ts';
+
+/** Messages of each round. Each may need a page. */
+const sampleCount = 16;
+
+/** What a transition is expected to come to. */
+export type TransitionForecast = {
+  /** What its dearest message has used. */
+  readonly fuel: bigint;
+  readonly rounds: readonly { readonly messages: number; readonly bytes: number }[];
+  /** Bytes by which the table grows. */
+  readonly growth: number;
+};
+
+export type SampledWork = {
+  readonly table: Uint8Array;
+  readonly head: TableHead;
+  readonly batch: TableBatch | null;
+  readonly each: string | null;
+  readonly rounds: number;
+};
+
+/** A message as its row gets it, and how many of the round it stands for. */
+type Sampled = { readonly key: string; readonly message: string; readonly weight: number };
+
+const spread = (length: number): readonly number[] => {
+  const count = Math.min(length, sampleCount);
+  return Array.from({ length: count }, (_, at) => Math.floor((at * length) / count));
+};
+
+function sampleOf({ bytes, count }: TableBatch): readonly Sampled[] {
+  const places = spread(count);
+  let [line, start] = [0, 0];
+  return places.map((place) => {
+    for (; line < place; line++) start = bytes.indexOf(0x0a, start) + 1;
+    const text = linesOfBytes(bytes.subarray(start, bytes.indexOf(0x0a, start) + 1))[0]!;
+    const message = `[${place + 1}${text.slice(textEnd(text, 1))}`;
+    return { key: textAt(text), message, weight: count / places.length };
+  });
+}
+
+/** A message that fails here is not reported: the others of its batch may have prepared its row. */
+export async function forecastOf(
+  session: TableSession,
+  { table, head, batch, each, rounds: roundsMax }: SampledWork,
+): Promise<TransitionForecast> {
+  const version = await openVersion(session, table, head);
+  const fetched = new Map<number, Promise<Uint8Array>>();
+  const pageAt = (index: number): Promise<Uint8Array> =>
+    fetched.get(index) ?? fetched.set(index, version.page(index)).get(index)!;
+  let sample = batch === null ? [] : [...sampleOf(batch)];
+  if (each !== null && head.rows > 0) {
+    // The rows of a page are a random choice already.
+    const lines = linesOfBytes(await pageAt(version.pages.findIndex(({ rows }) => rows > 0)));
+    const places = spread(lines.length);
+    const one = { message: `[0,${each}]`, weight: head.rows / places.length };
+    sample.push(...places.map((at) => ({ ...one, key: textAt(lines[at]!) })));
+  }
+  const rounds: TransitionForecast['rounds'][number][] = [];
+  let [fuel, growth] = [0n, 0];
+  const program = await openProgram(session, head.program!);
+  try {
+    for (let round = 1; round <= roundsMax && sample.length > 0; round++) {
+      const sum = (of: (one: Sampled) => number): number =>
+        Math.ceil(sample.reduce((total, one) => total + one.weight * of(one), 0));
+      const bytes = sum(({ key, message }) => key.length + message.length + 4);
+      rounds.push({ messages: sum(() => 1), bytes });
+      const input = { table, writer: session.account, timeMs: Date.now(), round };
+      const pages = await Promise.all(sample.map(({ key }) => pageAt(version.find(pathOf(key)))));
+      const sent: Sampled[] = [];
+      for (const [at, { key, message, weight }] of sample.entries()) {
+        const before = rowInPage(pages[at]!, key);
+        const ran = await program.step(key, before ?? 'null', message, input);
+        if (ran.fuel > fuel) fuel = ran.fuel;
+        growth += weight * Math.max(0, ran.value.length - (before?.length ?? -key.length - 6));
+        for (const line of ran.sent)
+          sent.push({ key: textAt(line), message: `[${line.slice(textEnd(line, 1) + 1)}`, weight });
+      }
+      const places = spread(sent.length);
+      const share = sent.length / places.length;
+      sample = places.map((at) => ({ ...sent[at]!, weight: sent[at]!.weight * share }));
+    }
+  } finally {
+    await program.close();
+  }
+  return { fuel, rounds, growth: Math.ceil(growth) };
+}
+
+async function openProgram({ node, signal, executor: open }: TableSession, cid: Uint8Array) {
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of node.getBlob(cid as Cid, { signal })) chunks.push(chunk);
+  const executor = await open();
+  const path = await executor.files.write(joinBytes(chunks));
+  const call = async (input: Uint8Array, fuel: bigint) => {
+    const outcome = await executor.render(path, new Uint8Array(0), input, fuel, signal);
+    signal.throwIfAborted();
+    if (outcome.kind !== 'local') return outcome;
+    throw new TableError('TABLE_NOT_RUN', `the program cannot run here: ${outcome.reason}`);
+  };
+  /** What a call without messages uses: a real one shares that among a thousand. */
+  let base: bigint | undefined;
+  const step = async (
+    key: string,
+    value: string,
+    message: string,
+    round: Omit<RoundInput, 'each' | 'isEdit' | 'fuel'>,
+  ) => {
+    const row = { key, name: JSON.stringify(key), value, messages: [message] };
+    const tally: StepTally = { sent: [], refused: [], length: 0, made: 0, fuel: 0n };
+    const input = { ...round, each: null, isEdit: false, fuel: messageFuelMax };
+    const work = runRows([row], input, tally, () => undefined);
+    let fuel = 0n;
+    try {
+      const { value: request } = work.next();
+      if (request?.kind === 'call') {
+        if (base === undefined) {
+          const header = request.input.subarray(0, request.input.indexOf(0x0a) + 1);
+          const empty = await call(header, callBaseFuel);
+          base = empty.kind === 'ok' ? empty.fuel : 0n;
+        }
+        const outcome = await call(request.input, request.fuel);
+        if (outcome.kind === 'ok') fuel = outcome.fuel - base;
+        work.next(outcome);
+      }
+    } catch (error) {
+      if (!(error instanceof TableFault)) throw error;
+    }
+    return { fuel, value: row.value, sent: tally.sent };
+  };
+  return { step, close: () => executor.files.remove(path) };
+}

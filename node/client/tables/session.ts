@@ -1,0 +1,49 @@
+/** What all work with tables shares: the node, the account, the trust, and how a change is ordered. */
+import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import type { Trust } from '../../../protocol/receipt/trust.ts';
+import type { TableChange } from '../../../protocol/table/change.ts';
+import type { TableView } from '../../api-schema/table-views.ts';
+import type { FiledExecutor } from '../../executor/thread.ts';
+import { ApiError } from '../../program/error.ts';
+import type { Client } from '../http.ts';
+import { type TransactionRequest, transact } from '../transaction.ts';
+import { TableError } from './error.ts';
+import type { TableQuestions } from './questions.ts';
+
+export type TableSession = Pick<TransactionRequest, 'keys' | 'patience'> & {
+  readonly node: Client;
+  readonly ask: TableQuestions;
+  readonly genesis: Genesis;
+  readonly network: Uint8Array;
+  readonly account: Uint8Array;
+  readonly trust: Trust;
+  readonly signal: AbortSignal;
+  readonly executor: () => Promise<FiledExecutor>;
+};
+
+/** Signs a change, and waits until it is final. */
+export async function orderChange(session: TableSession, change: TableChange): Promise<void> {
+  const { node, keys, signal, patience = {} } = session;
+  const actions = [{ kind: 'table', change } as const];
+  const { id, state, reason } = await transact({ node, keys, signal, patience, actions });
+  if (state !== 'ordered')
+    throw new TableError(reason ?? 'TRANSACTION_FATE_UNKNOWN', `transaction ${id} is ${state}`);
+}
+
+/** Turns the node's 404 into the error that the ledger has for it. */
+export async function ofKnownTable<T>(answer: Promise<T>): Promise<T> {
+  try {
+    return await answer;
+  } catch (error) {
+    if (error instanceof ApiError && error.code === 'API_TABLE_UNKNOWN')
+      throw new TableError('TABLE_UNKNOWN', error.message, {}, { cause: error });
+    throw error;
+  }
+}
+
+/** On the node's word. @throws TableError TABLE_UNKNOWN */
+export async function liveTable({ ask }: TableSession, table: Uint8Array): Promise<TableView> {
+  const view = await ofKnownTable(ask.table(table));
+  if (view.deleted) throw new TableError('TABLE_UNKNOWN', `the table ${view.name} was deleted`);
+  return view;
+}
