@@ -31,7 +31,7 @@ import { type JobPlaces, jobPlaces } from './job-places.ts';
 import { createMachineIndex, type MachineIndex } from './machine-index.ts';
 import { type KeptPrograms, keepPrograms } from './machine-programs.ts';
 import type { NodeEvent, NodeFailure, UnknownVote } from './node-interface.ts';
-import { openTables, type TableService } from './tables.ts';
+import { openTables, type TableKeeping } from './tables.ts';
 import { createTransactionBook, type TransactionTracker } from './transactions.ts';
 
 /** Maximum number of jobs whose first sender is remembered. */
@@ -110,7 +110,7 @@ export type Parts = {
   readonly transactions: TransactionTracker;
   readonly machines: MachineIndex;
   readonly programs: KeptPrograms;
-  readonly tables: TableService;
+  readonly tables: TableKeeping;
   readonly places: JobPlaces;
   /** Protects the inputs of jobs that were submitted here from eviction. */
   readonly pins: JobPins;

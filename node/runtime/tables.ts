@@ -74,7 +74,7 @@ export type NodeTables = {
   readonly bytes: (table: Uint8Array) => { readonly held: number; readonly all: number };
 };
 
-export type TableService = {
+export type TableKeeping = {
   readonly face: NodeTables;
   readonly lane: TableLaneParts;
   /** To be called with each key of the stored state, before `restore`. */
@@ -90,7 +90,7 @@ export type TableService = {
   readonly close: () => Promise<void>;
 };
 
-export type TableServiceParts = Pick<TableSupplyParts, 'blobs' | 'fetchBlob'> & {
+export type TableKeepingParts = Pick<TableSupplyParts, 'blobs' | 'fetchBlob'> & {
   readonly directory: string;
   readonly retiredBytesMax: number;
   /** Those of the genesis. */
@@ -103,7 +103,7 @@ export type TableServiceParts = Pick<TableSupplyParts, 'blobs' | 'fetchBlob'> & 
 
 const emptyPageCid = blobCid(new Uint8Array(0));
 
-export async function openTables(parts: TableServiceParts): Promise<TableService> {
+export async function openTables(parts: TableKeepingParts): Promise<TableKeeping> {
   const { blobs, network, keys, failed } = parts;
   const shelf = await openTableShelf({ ...parts, damaged: (table) => holder.doubt(table) });
   const index = createTableIndex();
@@ -181,7 +181,7 @@ export async function openTables(parts: TableServiceParts): Promise<TableService
       }),
     );
   };
-  const answer: TableService['answer'] = (body) =>
+  const answer: TableKeeping['answer'] = (body) =>
     answerTableRequest(
       shelf,
       () => (proof ??= seatProof(parts.rules.network, network.self, keys)),
