@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Verifies receipts and state proofs by the pages of spec/protocol, without a network.
+"""Verifies receipts, state proofs and proofs of tables by the pages of spec/protocol, without a network.
 
   python3 spec/check.py FILE... [--trust dev|TRUST.json]
   python3 spec/check.py --vectors
@@ -16,6 +16,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 
 from checker.audit import audited, read_trust  # noqa: E402
+from checker.table import audited_table, is_of_table  # noqa: E402
 from checker.values import Refused  # noqa: E402
 from checker.vectors import differences  # noqa: E402
 
@@ -25,7 +26,7 @@ exit_codes = {'REFUTED': 4, 'CANNOT TELL': 5, 'VERIFIED': 0}
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__.split('\n')[0])
-    parser.add_argument('files', nargs='*', metavar='FILE', help='a receipt or a state proof')
+    parser.add_argument('files', nargs='*', metavar='FILE', help='a receipt or a proof')
     parser.add_argument('--trust', help='"dev" for development networks, or a trust file')
     vectors = Path(__file__).parent / 'vectors'
     parser.add_argument('--vectors', nargs='?', metavar='FOLDER', const=vectors,
@@ -46,7 +47,7 @@ def main():
         parser.error(str(why))
     verdicts = []
     for data in files:
-        _, findings, verdict = audited(data, trust)
+        _, findings, verdict = (audited_table if is_of_table(data) else audited)(data, trust)
         for check, status, because in findings:
             print(f'{check:9} {status:8} {because}')
         print(verdict)

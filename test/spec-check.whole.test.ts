@@ -21,6 +21,8 @@ import { issueReceipt } from '../protocol/receipt/issue.ts';
 import { parseReceipt, receiptCodec } from '../protocol/receipt/receipt.ts';
 import { auditStateProof } from '../protocol/receipt/state-audit.ts';
 import { stateProofCodec } from '../protocol/receipt/state-proof.ts';
+import { auditTableProof } from '../protocol/receipt/table-audit.ts';
+import { isTableProof } from '../protocol/receipt/table-proof.ts';
 import {
   checkpointOf,
   devPolicy,
@@ -44,6 +46,7 @@ import { redrawnScene, rendered, scene } from './support/receipt-scene.ts';
 import { renewalScene } from './support/renewal-scene.ts';
 import { proofOf, resigned } from './support/state-proof-scene.ts';
 import { finishJob, switchable, switchRules } from './support/switching.ts';
+import { tableScene } from './support/table-scene.ts';
 
 const checker = fileURLToPath(new URL('../spec/check.py', import.meta.url));
 const vectors = fileURLToPath(new URL('../spec/vectors/', import.meta.url));
@@ -84,8 +87,9 @@ function checked(cases: readonly Case[], trust: string | null): readonly string[
 function audited(bytes: Uint8Array, trust: Trust | null): string {
   const options = { suite: nativeSuite, nowMs: Date.now() };
   const proof = auditStateProof(bytes, trust, options);
-  const { verdict, findings } =
-    proof.code === 'STATE_PROOF_NOT_A_PROOF'
+  const { verdict, findings } = isTableProof(bytes)
+    ? auditTableProof(bytes, trust, options)
+    : proof.code === 'STATE_PROOF_NOT_A_PROOF'
       ? concludeAudit(auditReceipt(bytes, trust, options), rendered)
       : proof;
   const refuting = findings.find(({ status }) => status === 'failed')?.check ?? '';
@@ -390,6 +394,23 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     expect(compare(changed)).not.toContain('VERIFIED');
   });
 
+  test('rows and transitions of a table: true, forged, damaged, and below a policy', () => {
+    const { world, honest, forged } = tableScene();
+    const files = Object.entries(honest);
+    expect(new Set(compare(files))).toEqual(new Set(['VERIFIED']));
+    expect(new Set(compare(files, null))).toEqual(new Set(['CANNOT TELL']));
+    for (const verdict of compare(forged.map(([name, bytes]) => [name, bytes])))
+      expect(verdict).toMatch(/^REFUTED (row|table)$/);
+    expect(
+      compare([...damaged(['row', honest.row], 16), ...damaged(['done', honest.done], 8)]),
+    ).not.toContain('VERIFIED');
+    const file = join(folder, 'trust.json');
+    for (const stricter of [{ loss: '9e-7' }, { adversary: 'max' }] as const) {
+      writeFileSync(file, formatTrust(checkpointOf(world.genesis, { ...devPolicy, ...stricter })));
+      expect(compare([['row', honest.row]], file)).toEqual(['CANNOT TELL']);
+    }
+  });
+
   test('lies that a quorum signed', () => {
     const quiet = scene({ seats: 7, network: devWorld });
     const disturbed = scene({ seats: 7, network: devWorld, roles: { 1: 'lie', 3: 'silent' } });
@@ -410,7 +431,7 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     const { status, stdout } = run();
     expect(stdout).toMatch(/^(\d+) of \1 vectors are met\n$/);
     expect(status).toBe(0);
-    const names = ['types', 'crypto', 'merkle', 'sampling', 'algebra', 'receipt'];
+    const names = ['types', 'crypto', 'merkle', 'sampling', 'algebra', 'receipt', 'table'];
     for (const name of names) {
       const text = readFileSync(join(vectors, `${name}.json`), 'utf8');
       // The last digest of a file belongs to what its last function gives.

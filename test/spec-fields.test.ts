@@ -1,6 +1,7 @@
 // Goal: the tables of fields in spec/protocol are the structs that are written and read.
 // Method: each table is compared with a value of its type, name by name; the limits that it gives
 // are tried in the codec, at both ends and one beyond.
+
 import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import * as dagCbor from '@ipld/dag-cbor';
@@ -12,6 +13,7 @@ import { hash, uint64 } from '../protocol/crypto/hash.ts';
 import { machineStore } from '../protocol/ledger/machines/store.ts';
 import { keyShape, methodsShape, tagShape } from '../protocol/machine/value.ts';
 import { machineTypes } from './support/machine-cases.ts';
+import { tableTypes } from './support/table-cases.ts';
 import { fourTypes, wireTypes } from './support/wire-cases.ts';
 
 type Step = string | number;
@@ -37,6 +39,7 @@ const within: Readonly<Record<string, readonly [string, ...Step[]]>> = {
   'failed outcome': ['turn result', 0],
   'waiting batch': ['machine', 'inbox', 0],
   failure: ['machine', 'lastFailure'],
+  'table failure': ['transition', 'outcome', 'failure'],
   signer: ['block item in rules 4', 'signers', 0],
 };
 
@@ -72,7 +75,7 @@ type Fields = Record<Step, unknown>;
 
 function find(type: string): Found {
   const [name, ...way] = within[type] ?? [type];
-  const { codec, value } = [...wireTypes, ...machineTypes, ...fourTypes].find(
+  const { codec, value } = [...wireTypes, ...machineTypes, ...fourTypes, ...tableTypes].find(
     (one) => one.name === name,
   )!;
   const read = (from: unknown): Fields | null =>
@@ -92,7 +95,7 @@ function find(type: string): Found {
   for (const step of way) {
     const names = Object.keys(at);
     // A union is written as its kind and a struct of the other fields.
-    const isUnion = names.length !== wire.length;
+    const isUnion = names[0] === 'kind';
     const place = names.indexOf(`${step}`) - (isUnion ? 1 : 0);
     path.push(...(isUnion ? [1] : []), place);
     wire = (isUnion ? (wire[1] as readonly Wire[]) : wire)[place] as readonly Wire[];
@@ -196,6 +199,7 @@ test('there is a table of every struct that a stranger has to read', () => {
     'receipt',
     'state proof',
     'ready',
+    ...['table', 'table page', 'transition', 'table proof'],
     ...Object.keys({ ...within, ...added }),
   ];
   expect(tables.map(({ type }) => type).sort()).toEqual(named.sort());

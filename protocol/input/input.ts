@@ -38,8 +38,8 @@ import {
   TableReader,
 } from './table.ts';
 import {
+  type FirstRows,
   shownCells,
-  type TableHead,
   type TableLayout,
   tableLayout,
   titledColumn,
@@ -156,7 +156,7 @@ export class InputReader {
   }
 
   /** Decides the layout of a table in the forms that tell data from the rest. */
-  #choose(head: TableHead): ReturnType<CellChoice> {
+  #choose(head: FirstRows): ReturnType<CellChoice> {
     const form = this.#form;
     const column = this.#column();
     const declared = form.kind === 'rows' ? (form.columns ?? {}) : null;

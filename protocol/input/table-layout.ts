@@ -6,10 +6,10 @@ import { InputError } from './error.ts';
 type Cells = readonly string[];
 
 /** The first records of a table, and the line in which each begins, and then the next. */
-export type TableHead = { readonly rows: readonly Cells[]; readonly lines: readonly number[] };
+export type FirstRows = { readonly rows: readonly Cells[]; readonly lines: readonly number[] };
 
 /** What the first records are. Records and columns count from 0. */
-export type TableLayout = TableHead & {
+export type TableLayout = FirstRows & {
   /** The record with the titles; null if there is none. */
   readonly header: number | null;
   readonly dataFrom: number;
@@ -51,7 +51,7 @@ type Survey = {
   readonly numeric: readonly number[];
 };
 
-function survey(head: TableHead): Survey {
+function survey(head: FirstRows): Survey {
   const rows = head.rows.slice(0, sampleRowsMax);
   const kinds = rows.map((row) => row.map(kindOf));
   const filled = kinds.map((row) => {
@@ -154,7 +154,7 @@ export type LayoutOptions = {
  * @throws {@link InputError} INPUT_HEADER
  */
 export function tableLayout(
-  head: TableHead,
+  head: FirstRows,
   { headerLine, names, needsTitles }: LayoutOptions,
 ): TableLayout & { readonly isNamed: boolean } {
   const found = survey(head);

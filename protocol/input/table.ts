@@ -4,7 +4,7 @@ import { concatBytes } from '../brand.ts';
 import { itemBytesMax } from '../params.ts';
 import { type DecimalSign, readDecimal } from './decimal.ts';
 import { InputError } from './error.ts';
-import type { TableHead } from './table-layout.ts';
+import type { FirstRows } from './table-layout.ts';
 
 const nothing = new Uint8Array(0);
 const [tab, lineFeed, blank, quote] = [0x09, 0x0a, 0x20, 0x22];
@@ -26,7 +26,7 @@ const separators = [tab, semicolon, 0x7c, comma];
 export type NumberCells = 'none' | 'all' | { readonly column: number | string };
 
 /** Chooses them by the head: some columns, from 0, in the records from `dataFrom` on. */
-export type CellChoice = (head: TableHead) => {
+export type CellChoice = (head: FirstRows) => {
   readonly columns: readonly number[];
   readonly dataFrom: number;
 };
@@ -73,7 +73,7 @@ export class TableReader {
   readonly #wanted: boolean[] = [];
   /** The line from which they are. */
   #dataLine = 0;
-  #head: TableHead | null = null;
+  #head: FirstRows | null = null;
   /** Whether the quotes of the head speak for another separator than the one that was taken. */
   #isMisdivided = false;
   #sign: Sign | null = null;
@@ -141,7 +141,7 @@ export class TableReader {
   }
 
   /** The first records; null until they have arrived. */
-  head(): TableHead | null {
+  head(): FirstRows | null {
     return this.#head;
   }
 

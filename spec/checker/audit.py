@@ -519,9 +519,9 @@ KINDS = {'anwansi-receipt': ('receipt', 'receipt', Receipt),
          'anwansi-state-proof': ('proof', 'state proof', StateProof)}
 
 
-def front(data):
+def front(data, magics=KINDS):
     """The magic and version that bytes begin with, or two None (V4, V59)."""
-    for magic in KINDS:
+    for magic in magics:
         text = encode(magic)
         rest = data[1 + len(text):]
         if data[:1] and data[0] >> 5 == 4 and data[1:].startswith(text) and rest:

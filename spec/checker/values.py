@@ -279,12 +279,13 @@ def genesis(wire):
         version=uint(255), nonce=digest, timeMs=time, parameters=parameters,
         seats=many(a_seat, 4_096, 4), accounts=accounts, contracts=word('none', 'fees')),
         dict(leastFee=tokens, epochMs=uint(366 * 86_400_000), leastBond=tokens),
-        dict(admits=flag))(wire)
+        dict(admits=flag, tableBytes=uint(2**50)))(wire)
     need(read.version > 1 or not hasattr(read, 'leastFee'), 'more fields only from version 2 on')
     need(getattr(read, 'epochMs', 0) not in range(1, 3_000), 'too short epochs')
     need(getattr(read, 'epochMs', 0) == 0 or read.contracts != 'none', 'epochs without a stake')
-    need(not hasattr(read, 'admits') or read.admits and read.epochMs > 0 and read.version >= 4,
-         'admission without epochs, or before version 4')
+    if hasattr(read, 'admits'):
+        need(read.version >= 4 and (read.epochMs > 0 if read.admits else read.tableBytes != 2**36),
+             'admission without epochs, usual terms, or either before version 4')
     return read
 
 
@@ -300,7 +301,7 @@ evidence = data(1_200, 0)
 
 
 def unread(_):
-    raise Refused('an update of machines, which no receipt has')
+    raise Refused('an action on machines or tables, which no receipt has')
 
 
 action = union(
@@ -309,7 +310,7 @@ action = union(
     rekey=struct(key=key, seat=a_seat, consent=signature), entrust=struct(key=key, to=key),
     accuse=struct(about=word('votes', 'proposals', 'commits', 'early'), first=evidence,
                   second=evidence),
-    update=unread, admit=struct(key=key))
+    update=unread, admit=struct(key=key), table=unread)
 signed_transaction = struct(
     transaction=extended(dict(network=digest, account=key, nonce=tokens, latestMs=time,
                               price=tokens, actions=many(action, 16, 1)), dict(priceMax=tokens)),
@@ -362,6 +363,43 @@ state_proof = extended(dict(
     genesisProof=path), handovers)
 
 
+def utf8(most, least=0):
+    def read(wire):
+        try:
+            return data(most, least)(wire).decode()
+        except UnicodeDecodeError:
+            raise Refused('not UTF-8') from None
+    return read
+
+
+def bits(wire):
+    need(set(text(256)(wire)) <= set('01'), 'not zeros and ones')
+    return wire
+
+
+count = uint(2**48)
+page = struct(prefix=bits, cid=cid, rows=uint(1_024), bytes=uint(65_536))
+table_terms = dict(owner=key, name=utf8(72, 1), lossExponent=uint(15, 1), adversary=adversary)
+table_size = dict(root=cid, pages=uint(2**18, 1), rows=count, bytes=uint(2**32))
+table = struct(
+    **table_terms, program=maybe(cid), writers=maybe(many(key, 64)), createdHeight=height,
+    version=count, **table_size, deposit=tokens, transitions=count, isDeleted=flag)
+table_failure = struct(code=text(64), detail=utf8(600), key=maybe(utf8(200)),
+                       line=maybe(uint(2**32)))
+transition = struct(
+    number=count, **table_terms, writer=key, tag=tokens,
+    batch=maybe(struct(cid=cid, bytes=uint(2**26, 1))), each=maybe(utf8(4_096, 1)), isEdit=flag,
+    fuel=uint(2**30, 1), rounds=uint(8, 1), program=maybe(cid), timeMs=time, round=uint(8),
+    messages=count, refusals=maybe(cid), refused=count, version=count, root=cid,
+    outcome=union(done=struct(**table_size), failed=struct(failure=table_failure)),
+    endedHeight=height)
+table_proof = struct(
+    magic=text(19), version=uint(1, 1), state=data(9 * 2**20 + 2**18, 0),
+    about=union(row=struct(key=utf8(200, 1), page=page, index=uint(2**18 - 1), path=path,
+                           lines=data(65_536, 0)),
+                transition=struct()))
+
+
 def blob_manifest(wire):
     read = struct(version=uint(1, 1), size=uint(2**30, 2**18 + 1), blocks=many(cid, 4_096, 2))(wire)
     need(all(one[:4] == b'\x01\x55\x12\x20' for one in read.blocks), 'a block id that is not raw')
@@ -398,6 +436,10 @@ types = {
     'job record': Type(record, 2**22, 2**22),
     'receipt': Type(receipt, (256 + 4 + 32) * 2**20, 2**22),
     'state proof': Type(state_proof, 9 * 2**20 + 2**18, 2**20),
+    'table page': Type(page, 320),
+    'table': Type(table, 4_096),
+    'transition': Type(transition, 8_192),
+    'table proof': Type(table_proof, 9 * 2**20 + 2**18 + 2**17),
     'signed transaction': Type(signed_transaction, 4_224),
     'epoch': Type(an_epoch, 256),
     'members': Type(many(member, 4_096), 2**21, 2**20),

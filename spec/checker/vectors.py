@@ -8,6 +8,7 @@ from .lanes import Table, adversarial, lane_size, noise_plan, permutation
 from .proofs import (Stream, blob_cid, dev_seat, expanded, in_list, in_map, list_root, map_leaf,
                      map_path, map_root, message, secret, sha256, signed_by, tagged, uint64,
                      vrf_output, vrf_prove)
+from .table import canonical, holders, pages_of, parsed
 from .values import Refused, encode, plain, types
 
 raw = bytes.fromhex
@@ -98,6 +99,12 @@ def work(saltKey, subtask, first, plan, values, folds):
             'leaf': tagged('work', subtask, len(plan) // 2 + 1, root_a, stack[0], value)}
 
 
+def table_pages(rows, letters):
+    pages = pages_of({'\uff5e\U0001f600'[at % 2] + str(at): 'x' * letters for at in range(rows)})
+    root = list_root([encode(list(page.values())) for page in pages])
+    return {'pages': pages, 'root': b'\x01\x78\x12\x20' + root}
+
+
 FUNCTIONS = {
     'crypto': {
         'hash': lambda domain, parts: tagged(domain, *(
@@ -129,6 +136,13 @@ FUNCTIONS = {
             'input': tagged('noise-context', raw(drawId), raw(job), lane),
             'salt': tagged('salt', raw(saltKey), subtask, item)},
         'work': work,
+    },
+    'table': {
+        'address': lambda network, owner, name: tagged('table', raw(network), raw(owner), name),
+        'value': lambda text: canonical(parsed(text)),
+        'pages': table_pages,
+        'holders': lambda table, prefix, seats, adversarial: holders(
+            raw(table), prefix, [dev_seat(index)[0] for index in range(seats)], adversarial),
     },
 }
 

@@ -51,7 +51,7 @@ beforeAll(async () => {
     ...{ seats: 4, faulty: 0, fault: null, nonce: dev.nonce, readable: [] },
     kept: {
       genesis: {
-        ...{ ...dev, epochMs: 3_600_000, leastBond: 100n, admits: true },
+        ...{ ...dev, epochMs: 3_600_000, leastBond: 100n, admits: true, tableBytes: 2 ** 30 },
         // A loaded machine must not draw a further seat, which would be paid too.
         parameters: { ...dev.parameters, commitWindowMs: 30_000 },
       },

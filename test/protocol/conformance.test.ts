@@ -1,6 +1,7 @@
 // Goal: what travels has one encoding, the same in every version that calls itself version 1.
 // Method: 1,024 seeded values of each wire type; all encodings pinned by one hash a type in
 // spec/vectors/conformance.json (UPDATE_VECTORS=1 rewrites it); one law for all types.
+
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
@@ -11,11 +12,18 @@ import { tryDecode } from '../../protocol/codec/codec.ts';
 import { installSha256, sha256, uint64 } from '../../protocol/crypto/hash.ts';
 import { machineTypes } from '../support/machine-cases.ts';
 import { replicationTypes } from '../support/replication-cases.ts';
+import { tableTypes } from '../support/table-cases.ts';
 import { fourTypes, wireTypes as sealedTypes } from '../support/wire-cases.ts';
 
 installSha256(nativeSha256);
 
-const wireTypes = [...sealedTypes, ...machineTypes, ...replicationTypes, ...fourTypes];
+const wireTypes = [
+  ...sealedTypes,
+  ...machineTypes,
+  ...replicationTypes,
+  ...fourTypes,
+  ...tableTypes,
+];
 const caseCount = 1_024;
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const file = join(root, 'spec/vectors/conformance.json');

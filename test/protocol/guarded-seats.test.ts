@@ -1,6 +1,7 @@
 // Goal: rules 4 keep what rules 2 let happen: a takeover by lapsed views, a forgery that risks no
 // bond, and pay for a claim that was heard after an abstention. No honest seat pays for that.
 // Method: each attack on a bare ledger of both versions; a lone replica for who brings the evidence.
+
 import { describe, expect, test } from 'vitest';
 import type { Action } from '../../protocol/account/transaction.ts';
 import { hex } from '../../protocol/brand.ts';
@@ -19,7 +20,7 @@ import {
 } from '../../protocol/job/statement.ts';
 import { admittedCountMax, admittedKeys } from '../../protocol/ledger/epochs/admission.ts';
 import { isClosed } from '../../protocol/ledger/epochs/epoch-change.ts';
-import { type Genesis, genesisCodec } from '../../protocol/ledger/genesis.ts';
+import { type Genesis, genesisCodec, tableBytesUsual } from '../../protocol/ledger/genesis.ts';
 import { hiddenRules } from '../../protocol/ledger/jobs/record.ts';
 import { StateCursor, stateKeys } from '../../protocol/ledger/state.ts';
 import { earlyVotes } from '../../protocol/receipt/early-votes.ts';
@@ -85,7 +86,9 @@ describe('an owner of more than f seats who lets the views of others lapse', () 
 
   test('still takes them one by one, unless newcomers must be admitted', () => {
     expect(othersLeft(worldOf(4, 7, { epochMs }), 1)).toBeLessThan(3);
-    expect(othersLeft(worldOf(4, 7, { epochMs, admits: true }), 1)).toBe(4);
+    expect(
+      othersLeft(worldOf(4, 7, { epochMs, admits: true, tableBytes: tableBytesUsual }), 1),
+    ).toBe(4);
   });
 });
 
@@ -98,7 +101,7 @@ describe('where newcomers must be admitted', () => {
     admittedKeys(stateOf(world)).keys.get(hex(keyOf(world, who))) ?? 0;
 
   test('a quorum lets one key join, once', () => {
-    const world = worldOf(4, 4, { admits: true });
+    const world = worldOf(4, 4, { admits: true, tableBytes: tableBytesUsual });
     expect(joins(world, 10)).toEqual(['SEAT_NOT_ADMITTED']);
     expect(order(world, admit(world, 9, 10))).toEqual(['SEAT_UNKNOWN']);
     expect(order(world, ...[0, 1, 1, 1].map((owner) => admit(world, owner, 10)))).toEqual([]);
@@ -113,7 +116,7 @@ describe('where newcomers must be admitted', () => {
   });
 
   test('an owner counts for the seats that he has now, and for his last eight keys', () => {
-    const world = worldOf(4, 4, { admits: true });
+    const world = worldOf(4, 4, { admits: true, tableBytes: tableBytesUsual });
     const entrust = (seat: number, to: number) =>
       acts(world, seat, { kind: 'entrust', key: keyOf(world, seat), to: keyOf(world, to) });
     order(world, admit(world, 0, 10), admit(world, 3, 10), entrust(1, 0), entrust(2, 0));
@@ -132,10 +135,17 @@ describe('where newcomers must be admitted', () => {
     expect(joins(open, 10)).toEqual([]);
     expect(order(old, admit(old, 0, 10))).toEqual(['TRANSACTION_UNSUPPORTED']);
     const reread = (changes: Partial<Genesis>) => () =>
-      genesisCodec.decode(genesisCodec.encode({ ...open.genesis, admits: true, ...changes }));
+      genesisCodec.decode(
+        genesisCodec.encode({
+          ...open.genesis,
+          admits: true,
+          tableBytes: tableBytesUsual,
+          ...changes,
+        }),
+      );
     expect(reread({})().admits).toBe(true);
     for (const changes of [{ version: 3 }, { epochMs: 0 }, { admits: false }])
-      expect(reread(changes)).toThrow(/admitted/);
+      expect(reread(changes)).toThrow(/admitted|the usual one/);
   });
 });
 

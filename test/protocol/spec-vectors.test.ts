@@ -19,9 +19,12 @@ beforeAll(() => {
       writeFileSync(fileOf(name), `${JSON.stringify(vectors, null, 2)}\n`);
 });
 
-test.each(['types', 'crypto', 'merkle', 'sampling', 'algebra', 'receipt'])('%s', (name) => {
-  expect(JSON.parse(readFileSync(fileOf(name), 'utf8'))).toEqual(found[name]);
-});
+test.each(['types', 'crypto', 'merkle', 'sampling', 'algebra', 'receipt', 'table'])(
+  '%s',
+  (name) => {
+    expect(JSON.parse(readFileSync(fileOf(name), 'utf8'))).toEqual(found[name]);
+  },
+);
 
 test('the worked example of the accept rule', () => {
   const { acceptTable } = found.sampling as Record<

@@ -1,4 +1,5 @@
 /** Make the vectors of spec/vectors: what the functions of the specification give for some inputs. */
+
 import {
   foldPlan,
   itemSalt,
@@ -40,8 +41,15 @@ import { laneTable, tableRisk } from '../../protocol/sampling/accept.ts';
 import { beaconInput, nextBeacon } from '../../protocol/sampling/beacon.ts';
 import { drawId, drawSeats } from '../../protocol/sampling/draw.ts';
 import { drawPlan } from '../../protocol/sampling/plan.ts';
+import { tableAddress } from '../../protocol/table/change.ts';
+import { bucketOf, holdersOf } from '../../protocol/table/holders.ts';
+import { emptyTableList } from '../../protocol/table/page.ts';
+import { parseJsonText, valueText } from '../../protocol/table/row.ts';
+import { runTransition, type TransitionResult } from '../../protocol/table/table.ts';
 import { devWorld } from './ledger-world.ts';
 import { scene } from './receipt-scene.ts';
+import { provedTableTypes } from './table-cases.ts';
+import { TableHost } from './table-model.ts';
 import { fourTypes, wireTypes } from './wire-cases.ts';
 import { subtaskWork } from './work.ts';
 
@@ -71,7 +79,7 @@ const some = (name: string): Digest => hash('dev', 'vector', name);
 
 /** Values of a type with their bytes: for each choice of kinds and nulls in it one, at most four. */
 function typeVectors(): Readonly<Record<string, Json>> {
-  const told = [...wireTypes, ...fourTypes].map(({ name, codec, value }) => {
+  const told = [...wireTypes, ...fourTypes, ...provedTableTypes].map(({ name, codec, value }) => {
     const kinds = new Map<string, Json>();
     for (let index = 0; index < 64 && kinds.size < 4; index++) {
       const json = JSON.stringify(plain(kindly(value(index))));
@@ -379,6 +387,66 @@ function receiptVectors(): Json {
   return { trust: 'dev', receipt: plain(made.bytes), gives: plain(gives) };
 }
 
+function tableVectors(): Readonly<Record<string, Vectors>> {
+  const usual = { table: some('table'), writer: some('writer'), timeMs: 0, each: null, fuel: 1n };
+  return {
+    address: vectors(
+      'Z31',
+      [{ network: some('network'), owner: some('owner'), name: 'bänk' }],
+      ({ network, owner, name }) => tableAddress(network, owner, name),
+    ),
+    value: vectors(
+      'Z2',
+      [
+        '{"b": [1.50, -0, 1e2, 1e-7], "a": "\\u00e9\\u001f"}',
+        '{"\\ufb33":1,"\\ud83d\\ude00":0.000001}',
+      ],
+      (text) => valueText(parseJsonText(text)),
+    ),
+    holders: vectors(
+      'Z20, Z21',
+      ['', '1', '0110101'].map((prefix) => ({
+        table: some('table'),
+        prefix,
+        seats: 7,
+        adversarial: 1,
+      })),
+      ({ table, prefix, seats, adversarial }) => {
+        const all = {
+          seats: Array.from({ length: seats }, (_, at) => devSeat(at)),
+          seatSet: some('seats'),
+        };
+        return holdersOf(all, adversarial)[bucketOf(table, prefix)];
+      },
+    ),
+    pages: vectors(
+      'Z1, Z3 to Z5. The key of row i is U+FF5E, or U+1F600 if i is odd, and then i; its value has so many letters x',
+      [
+        { rows: 1, letters: 0 },
+        { rows: 1_024, letters: 1 },
+        { rows: 1_025, letters: 1 },
+        { rows: 24, letters: 16_000 },
+      ],
+      ({ rows, letters }) => {
+        const host = new TableHost();
+        const lines = Array.from({ length: rows }, (_, at) => [
+          `${at % 2 === 0 ? '\uff5e' : '\u{1f600}'}${at}`,
+          'x'.repeat(letters),
+        ]);
+        const input = {
+          ...usual,
+          root: emptyTableList.cid,
+          batch: host.batch(lines),
+          isEdit: true,
+          rounds: 1,
+        };
+        const { root } = host.run(runTransition(input)) as TransitionResult;
+        return { pages: host.pages(root), root };
+      },
+    ),
+  };
+}
+
 /** The files of spec/vectors that are made here, by name. */
 export function makeSpecVectors(): Readonly<Record<string, unknown>> {
   return {
@@ -388,5 +456,6 @@ export function makeSpecVectors(): Readonly<Record<string, unknown>> {
     sampling: samplingVectors(),
     algebra: algebraVectors(),
     receipt: receiptVectors(),
+    table: tableVectors(),
   };
 }

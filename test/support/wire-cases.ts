@@ -504,7 +504,7 @@ export const fourTypes: readonly WireType[] = [
   inFour(genesisCodec, (d) => ({
     ...{ ...genesis(d), version: d.int(255, 4), contracts: 'fees' as const },
     ...{ leastFee: d.big(tokens), epochMs: d.int(2 ** 32, 3_000), leastBond: d.big(tokens) },
-    admits: true,
+    ...{ admits: true, tableBytes: d.int(2 ** 50) },
   })),
   inFour(jobCodec, (d) => ({ ...job(d), programBytes: d.int(2 ** 25, 1) })),
   inFour(recordCodec, (d) => ({

@@ -1,4 +1,4 @@
-/** `verify` for the proof of a row and for the receipt of a transition. */
+/** What `verify` does for the proof of a row and for the receipt of a transition. */
 import { sameBytes } from '../../../protocol/brand.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { type CheckOutcome, fails, holds, verdictOf } from '../../../protocol/receipt/finding.ts';

@@ -1,0 +1,135 @@
+"""Pages of tables, the proof of a row and the receipt of a transition, after table.md."""
+import json
+from decimal import Decimal
+from fractions import Fraction
+
+from .audit import DEV_POLICY, Untold, audited, front
+from .proofs import blob_cid, in_list, tagged, uint64
+from .values import Refused, encode, need, types
+
+MAGICS = ['anwansi-table-proof']
+SHARES = ['1/20', '1/10', '1/5', 'max']
+
+
+def parsed(text):
+    try:
+        return json.loads(text, parse_int=float)
+    except (ValueError, RecursionError):
+        raise Refused('Z2: not JSON') from None
+
+
+def canonical(value, depth=0):
+    """Z2"""
+    if type(value) is float:
+        need(abs(value) < 2**53, 'Z2: too large a number')
+        number = Decimal(repr(value or 0.0)).normalize()
+        return f'{number:e}' if 0 < abs(value) < 1e-6 else f'{number:f}'
+    if type(value) not in (list, dict):
+        return json.dumps(value, ensure_ascii=False)
+    need(depth < 32, 'Z2: too deep')
+    if type(value) is list:
+        return f'[{",".join(canonical(one, depth + 1) for one in value)}]'
+    names = sorted(value, key=lambda name: name.encode('utf-16-be', 'surrogatepass'))
+    return '{' + ','.join(f'{canonical(name)}:{canonical(value[name], depth + 1)}'
+                          for name in names) + '}'
+
+
+def path_of(key):
+    """Z3"""
+    return f'{int.from_bytes(tagged("table-key", key)):0256b}'
+
+
+def pages_of(rows, prefix=''):
+    """Z4"""
+    keys = sorted((key for key in rows if path_of(key).startswith(prefix)), key=str.encode)
+    lines = ''.join(f'{canonical([key, rows[key]], -1)}\n' for key in keys).encode()
+    if len(keys) <= 1_024 and len(lines) <= 65_536:
+        return [{'prefix': prefix, 'cid': blob_cid(lines), 'rows': len(keys), 'bytes': len(lines)}]
+    return pages_of(rows, prefix + '0') + pages_of(rows, prefix + '1')
+
+
+def holders(table, prefix, keys, adversarial):
+    """Z20, Z21"""
+    bucket = (int(prefix.ljust(6, '0')[:6], 2) + table[0]) % 64
+    ranked = sorted(range(len(keys)), key=lambda seat: tagged('table-holder', keys[seat], bucket))
+    return ranked[::-1][:2 * adversarial + 1]
+
+
+class TableProof:
+    """The checks that follow those of its state proof."""
+
+    def __init__(self, about, state, trust):
+        self.about, self.state, self.trust = about, state, trust
+        self.is_row = about.kind == 'row'
+
+    def table(self):
+        """Z51"""
+        carried = self.state.carried
+        need(carried.value is not None, 'Z51: the key holds nothing')
+        self.entry = entry = types['table' if self.is_row else 'transition'].read(carried.value)
+        address = tagged('table', self.state.id, entry.owner, entry.name)
+        name = f'table {address.hex()}, {entry.name!a}'
+        if self.is_row:
+            need(carried.key == b'table/' + address and not entry.isDeleted, 'Z51: not a table')
+            return f'{name}, version {entry.version}'
+        need(carried.key == b'transition/' + address + uint64(entry.number % 8_192),
+             'Z51: not a transition')
+        before = f'{name}: transition {entry.number} from version {entry.version}, {entry.root.hex()}'
+        if entry.outcome.kind == 'failed':
+            return f'{before}, failed: {entry.outcome.failure.code!a}'
+        return f'{before}, to {entry.outcome.root.hex()}'
+
+    def row(self):
+        """Z52"""
+        about, head = self.about, self.entry
+        need(in_list(head.root[4:], head.pages, about.index, encode(about.page.wire), about.path),
+             'Z52: the page is not under the root')
+        need(path_of(about.key).startswith(about.page.prefix), 'Z52: the page of other keys')
+        need(blob_cid(about.lines) == about.page.cid, 'Z52: other lines than those of the page')
+        beginning = f'[{canonical(about.key)},'
+        try:
+            *lines, rest = about.lines.decode().split('\n')
+            found = [line[len(beginning):-1] for line in lines if line.startswith(beginning)][:1]
+            need(rest == '' and all(canonical(parsed(one)) == one and len(one.encode()) <= 16_384
+                                    for one in found), 'Z52: not the lines of a page')
+        except UnicodeError:
+            raise Refused('Z52: not UTF-8') from None
+        return f'{about.key!a} is {ascii(found[0])[1:-1] if found else "absent"}'
+
+    def policy(self):
+        """Z53"""
+        entry, version = self.entry, self.state.version
+        policy = DEV_POLICY if self.trust == 'dev' else self.trust['policy']
+        if not ('exact' in policy['tiers'] and version in policy.get('rules', [version])
+                and Fraction(1, 10**entry.lossExponent) <= Fraction(policy['loss'])
+                and SHARES.index(entry.adversary) >= SHARES.index(policy['adversary'])):
+            raise Untold('Z53: weaker than the policy')
+        return f'loss 1e-{entry.lossExponent} in its life, with the adversary {entry.adversary}'
+
+
+def is_of_table(data):
+    return front(data, MAGICS)[0] is not None
+
+
+def audited_table(data, trust):
+    """As `audited`, after Z50."""
+    if front(data, MAGICS)[1] != 1:
+        return None, [('file', 'unknown', 'Z50: another version')], 'CANNOT TELL'
+    try:
+        carried = types['table proof'].read(data)
+    except Refused as why:
+        return None, [('file', 'failed', f'Z50: {why}')], 'REFUTED'
+    if front(carried.state)[0] != 'anwansi-state-proof':
+        return None, [('proof', 'unknown', 'V59: not a state proof')], 'CANNOT TELL'
+    state, findings, verdict = audited(carried.state, trust)
+    if verdict != 'VERIFIED':
+        return None, findings, verdict
+    proof = TableProof(carried.about, state, trust)
+    for check in ('table', 'row', 'policy') if proof.is_row else ('table', 'policy'):
+        try:
+            findings.append((check, 'ok', getattr(proof, check)()))
+        except Untold as why:
+            return proof, [*findings, (check, 'unknown', str(why))], 'CANNOT TELL'
+        except Refused as why:
+            return proof, [*findings, (check, 'failed', str(why))], 'REFUTED'
+    return proof, findings, 'VERIFIED'
