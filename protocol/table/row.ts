@@ -57,11 +57,48 @@ function canonical(value: unknown, depth: number): string {
 /** @throws InvalidRow */
 export function parseJsonText(text: string): unknown {
   try {
-    return JSON.parse(text);
+    const value = JSON.parse(text);
+    return text.includes('\\') && text.includes('{') ? withExactNames(text) : value;
   } catch (error) {
     if (error instanceof SyntaxError) throw new InvalidRow('it is not JSON');
     throw error;
   }
+}
+
+/**
+ * Parses valid JSON with a number in the place of each name of a field, and then puts the names back.
+ * Node 24 can take a name with an escape for another that the process has seen: after `{"a":1,"\\":1}`
+ * it reads `{"a":1,"\n":1}` as the same. Honest seats would come to different roots.
+ */
+function withExactNames(text: string): unknown {
+  const [names, pieces]: [string[], string[]] = [[], []];
+  const colon = /\s*:/y;
+  let copied = 0;
+  for (let quote = text.indexOf('"'); quote >= 0; ) {
+    const end = textEnd(text, quote);
+    colon.lastIndex = end;
+    if (colon.test(text)) {
+      pieces.push(text.slice(copied, quote), `"n${names.length}"`);
+      names.push(JSON.parse(text.slice(quote, end)));
+      copied = end;
+    }
+    quote = text.indexOf('"', end);
+  }
+  const top: unknown[] = [JSON.parse(pieces.join('') + text.slice(copied))];
+  // Without recursion: the depth is not checked yet.
+  const open: object[] = [top];
+  for (let holder = open.pop(); holder !== undefined; holder = open.pop())
+    for (const [place, part] of Object.entries(holder)) {
+      if (typeof part !== 'object' || part === null) continue;
+      const value = Array.isArray(part)
+        ? part
+        : Object.fromEntries(
+            Object.entries(part).map(([name, one]) => [names[Number(name.slice(1))], one]),
+          );
+      Object.defineProperty(holder, place, { value });
+      open.push(value);
+    }
+  return top[0];
 }
 
 /** A list of so many values. @throws InvalidRow */

@@ -18,7 +18,7 @@ import type { SandboxedProgram } from '../../../node/program/program.ts';
 import { utf8 } from '../../../protocol/brand.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { stream } from '../../../protocol/crypto/stream.ts';
-import { valueText } from '../../../protocol/table/row.ts';
+import { parseJsonText, valueText } from '../../../protocol/table/row.ts';
 import { packageRoot } from '../../support/anwansi-process.ts';
 import { runWords } from '../../support/command-line.ts';
 
@@ -114,7 +114,7 @@ describe('a step in the sandbox', () => {
     for (let round = 1; waiting.length > 0; round++) {
       const next: Sent[] = [];
       for (const { key, from, message } of waiting) {
-        const [row, sent] = [JSON.parse(rows.get(key) ?? 'null'), [] as Sent[]];
+        const [row, sent] = [parseJsonText(rows.get(key) ?? 'null'), [] as Sent[]];
         const context = {
           ...{ key, round, timeMs: 7, from: { key: from, writer: 'a' } },
           send: (to: string, value: unknown) => sent.push({ key: to, from: key, message: value }),
@@ -238,7 +238,8 @@ test('`program check` finds a variable, by each way of grouping', async () => {
   await project('counting', 'let calls = 0; export const step = () => ++calls;');
   const ways = async (count: number) => {
     const lines = Array.from({ length: count }, (_, at) => ({ key: `k${at}`, message: 0 }));
-    writeFileSync(resolvePath('calls'), jsonLines(lines));
+    const rows = lines.map(({ key }) => ({ key, value: 0 }));
+    writeFileSync(resolvePath('calls'), jsonLines([...rows, ...lines]));
     const { document, exitCode } = await anwansi('program check counting --input calls --json');
     expect([document.data.verdict, exitCode]).toEqual(['refuted', 4]);
     return document.data.files[0].ways.map(
