@@ -17,6 +17,7 @@ import {
   writeProved,
 } from '../../node/cli/shared/audit-files.ts';
 import { writeFolder } from '../../node/cli/shared/result-folder.ts';
+import { sameProgram, tellTableProof, withFinding } from '../../node/cli/shared/verify-table.ts';
 import { readInputCopy } from '../../node/client/input-copy.ts';
 import { nativeSuite } from '../../node/crypto.ts';
 import { keptLike } from '../../node/outputs/link.ts';
@@ -32,6 +33,8 @@ import { concludeAudit } from '../../protocol/receipt/audit.ts';
 import { auditJobs } from '../../protocol/receipt/bundle.ts';
 import { proofKindOf } from '../../protocol/receipt/kind.ts';
 import { auditStateProof } from '../../protocol/receipt/state-audit.ts';
+import { auditTableProof } from '../../protocol/receipt/table-audit.ts';
+import { isTableProof } from '../../protocol/receipt/table-proof.ts';
 
 /** Put here by the bundler. */
 declare const keeperText: string;
@@ -108,6 +111,17 @@ async function verify(args: readonly string[], output: Output): Promise<number> 
     return tellStateProof(auditStateProof(bytes, trust, clock), output);
   }
   const name = values.program;
+  if (isTableProof(bytes)) {
+    if ((path ?? out ?? source) !== null)
+      throw usageError(`${file} is about a table`, 'It takes only --trust and --program.');
+    const audit = auditTableProof(bytes, trust, clock);
+    if (audit.proved === null || name === undefined) return tellTableProof(audit, output);
+    const copy = await readModule(name, new Uint8Array());
+    return tellTableProof(
+      withFinding(audit, 'same-program', sameProgram(audit.proved, copy.bytes)),
+      output,
+    );
+  }
   const given = name === undefined ? null : { name, path: name };
   const copyOf = async (ran: Uint8Array): Promise<ProgramCopy> => {
     const copy = await readModule(name!, ran);

@@ -33,9 +33,11 @@ import { devWorld } from '../support/ledger-world.ts';
 import { scene } from '../support/receipt-scene.ts';
 import { fixtures } from '../support/released.ts';
 import { renewalScene } from '../support/renewal-scene.ts';
+import { tableScene } from '../support/table-scene.ts';
+import { unsealedBundle } from '../support/unsealed-bundle.ts';
 
 /** Bytes of the page, compressed, with the readers of all inputs, the parser of SQL and the linker of commands. */
-const pageBytesMax = 310 * 1000;
+const pageBytesMax = 325 * 1000;
 
 const patience = { timeout: 20_000 };
 
@@ -152,6 +154,27 @@ describe('the page', () => {
     const refuted = await report(page, { name: 'flipped.receipt', bytes });
     expect(refuted).toMatch(/^REFUTED\nDo not rely on this file: .*\n.*\.\nFindings/);
     expect(refuted).not.toContain('78498');
+    await page.close();
+  });
+
+  browse('shows a row and a transition of a table, once it knows their rules', async () => {
+    const { honest, forged } = tableScene();
+    const file = (bytes: Uint8Array) => ({ name: 'table.proof', bytes });
+    const released = await openPage();
+    expect(await report(released, file(honest.row))).toMatch(/^CANNOT TELL\n/);
+    await released.close();
+    await writeFile(join(directory, 'unsealed.html'), unsealedBundle(text));
+    const page = await openPage(pathToFileURL(join(directory, 'unsealed.html')).href);
+    expect(await report(page, file(honest.row))).toMatch(/^CANNOT TELL\n.*development network/);
+    await page.click('#trust-dev');
+    await expect
+      .poll(() => verdictOf(page), patience)
+      .toMatch(/^VERIFIED\n.*\nKey\n"a"\nValue\n\{"cents":50,.*at most 1e-6/s);
+    expect(await report(page, file(honest.done))).toMatch(/^VERIFIED\n.*\nAfter\nversion 2, /s);
+    expect(await report(page, file(honest.failed))).toMatch(
+      /^VERIFIED: failed\n.*TABLE_STEP_THREW/s,
+    );
+    expect(await report(page, file(forged[0]![1]))).toMatch(/^REFUTED\n(?!.*cents)/s);
     await page.close();
   });
 

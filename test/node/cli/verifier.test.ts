@@ -1,6 +1,7 @@
 // Goal: `anwansi-verify`, one file without dependencies, says what `anwansi verify` says.
 // Method: the bundle, run by itself, and the command, on what the first release left.
-import { execFile } from 'node:child_process';
+
+import { execFile, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,6 +11,8 @@ import { verifierText } from '../../../packaging/bundle.ts';
 import { packageRoot } from '../../support/anwansi-process.ts';
 import { runWords } from '../../support/command-line.ts';
 import { fixtures } from '../../support/released.ts';
+import { tableScene } from '../../support/table-scene.ts';
+import { unsealedBundle } from '../../support/unsealed-bundle.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-verifier-'));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -33,6 +36,39 @@ test.each(['wordcount.receipt', 'failed.receipt', 'job.proof'])('%s', async (nam
   expect(mine.code, mine.err).toBe(0);
   expect(JSON.parse(mine.out)).toEqual(full.document);
   expect(JSON.parse(mine.out).data.verdict).toBe('verified');
+});
+
+test('a row and a transition: true, forged, and with another program', async () => {
+  writeFileSync(
+    script.replace('.mjs', '-unsealed.mjs'),
+    unsealedBundle(readFileSync(script, 'utf8')),
+  );
+  const { honest, forged } = tableScene();
+  const file = join(directory, 'table.proof');
+  const told = async (bytes: Uint8Array, ...more: string[]) => {
+    writeFileSync(file, bytes);
+    const words = [file, '--trust', 'dev', ...more];
+    const mine = spawnSync(process.execPath, ['anwansi-verify-unsealed.mjs', ...words], {
+      cwd: directory,
+      encoding: 'utf8',
+    });
+    const full = await runWords([verify], ['verify', ...words]);
+    expect([mine.status, mine.stdout]).toEqual([full.exitCode, full.out]);
+    return mine.stdout;
+  };
+  expect(await told(honest.row)).toMatch(
+    /\nkey +"a"\nvalue +\{"cents":50,.*\nVERIFIED row in version 2\n$/s,
+  );
+  expect(JSON.parse(await told(honest.absent, '--json')).data.proved).toMatchObject({
+    key: 'nobody',
+    value: null,
+  });
+  expect(await told(honest.failed)).toMatch(
+    /key "a", line 1\n.*\nVERIFIED: failed transition 2\n$/s,
+  );
+  expect(await told(forged[0]![1])).toMatch(/^(?!.*cents).*REFUTED: AUDIT_ROW\n$/s);
+  const other = join(packageRoot, 'programs/primes/primes.wasm');
+  expect(await told(honest.done, '--program', other)).toMatch(/REFUTED: AUDIT_OTHER_PROGRAM\n$/);
 });
 
 test('what is false, unbelieved or missing has the exit code of its kind', async () => {
