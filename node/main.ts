@@ -2,6 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { offersTables } from '../protocol/versions.ts';
 import { accountNew, accountPublicKey, accountSend, accountShow } from './cli/commands/account.ts';
 import { collectionCommands } from './cli/commands/collection.ts';
 import { collectionDemo } from './cli/commands/collection-demo.ts';
@@ -45,6 +46,7 @@ import { run } from './cli/commands/run.ts';
 import { spec } from './cli/commands/spec.ts';
 import { sql } from './cli/commands/sql.ts';
 import { stateGet } from './cli/commands/state.ts';
+import { tableCommands } from './cli/commands/table.ts';
 import { verify } from './cli/commands/verify.ts';
 import { runProcess } from './cli/frame/frame.ts';
 import { tuneHeap } from './heap.ts';
@@ -68,6 +70,7 @@ const commands = [
   accountShow,
   accountSend,
   ...machineCommands,
+  ...(offersTables() ? tableCommands : []),
   ...collectionCommands,
   collectionCut,
   collectionProve,

@@ -88,7 +88,7 @@ function acting(
   });
 }
 
-async function keysOf(
+export async function keysOf(
   { account, keyFile: file }: AccountValues,
   genesis: Genesis,
   context: Context,

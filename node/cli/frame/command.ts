@@ -202,6 +202,7 @@ const nounSummaries: Readonly<Record<string, string>> = {
   data: 'Name data sets for jobs; store files on a node, and fetch them.',
   account: 'Make keys of accounts, show their tokens and bonds, and send tokens.',
   machine: 'Create machines with state, send them messages, and share access.',
+  table: 'Keep millions of rows on the network, and change them in batches.',
   collection: 'Write, replicate and prove data that needs no coordination.',
   folder: 'Keep a folder equal on several machines.',
   rules: 'Check reaction rules.',

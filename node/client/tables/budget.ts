@@ -71,7 +71,7 @@ export function withReserve(
   roundsMax: number,
 ): Omit<TransitionForecast, 'fuel'> {
   const most = (of: 'messages' | 'bytes'): number =>
-    2 * Math.max(1_024, ...rounds.map((round) => round[of]));
+    2 * Math.max(16, ...rounds.map((round) => round[of]));
   const round = { messages: most('messages'), bytes: most('bytes') };
   return { rounds: new Array(roundsMax).fill(round), growth: 4 * growth + round.bytes + 2 ** 20 };
 }

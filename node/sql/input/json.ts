@@ -17,12 +17,21 @@ export async function* jsonRows(
   const refuse = (line: number, what: string): never => {
     throw new SqlError('SQL_TABLE', `line ${line} of ${options.path} ${what}`);
   };
+  for await (const some of jsonObjects(texts, refuse))
+    yield utf8(some.map(([text, line]) => rowOf(text, line)).join(''));
+}
+
+/** The texts of the objects, some at a time, each with the line in which it begins. */
+export async function* jsonObjects(
+  texts: AsyncIterable<Uint8Array>,
+  refuse: (line: number, what: string) => never,
+): AsyncGenerator<readonly (readonly [text: string, line: number])[], void, undefined> {
   /** The beginning of an object whose end has not come yet. */
   let held: Uint8Array = new Uint8Array(0);
   let [line, firstLine, depth] = [1, 1, 0];
   let [isInList, isInText, isEscaped] = [false, false, false];
   for await (const text of texts) {
-    let rows = '';
+    const objects: [string, number][] = [];
     let start = 0;
     for (let at = 0; at < text.length; at++) {
       const byte = text[at]!;
@@ -38,10 +47,8 @@ export async function* jsonRows(
         isInText = byte === quote;
         if (byte !== close || --depth > 0) continue;
         const object = text.subarray(start, at + 1);
-        rows += rowOf(
-          decoder.decode(held.length === 0 ? object : concatBytes(held, object)),
-          firstLine,
-        );
+        const whole = held.length === 0 ? object : concatBytes(held, object);
+        objects.push([decoder.decode(whole), firstLine]);
         held = held.subarray(0, 0);
       } else if (byte === (isInList ? closeList : openList)) isInList = !isInList;
       else if (byte > blank && byte !== comma)
@@ -56,7 +63,7 @@ export async function* jsonRows(
         firstLine,
         `begins an object of more than ${itemBytesMax} bytes: expected one for each row`,
       );
-    yield utf8(rows);
+    yield objects;
   }
   if (depth > 0) refuse(firstLine, 'begins an object that never ends: the file is cut off');
   if (isInList) refuse(line, 'ends the file within its array: it is cut off');

@@ -1,0 +1,78 @@
+/** What the commands under `table` share: options, the account, and how they print. */
+import { hex } from '../../../protocol/brand.ts';
+import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import type { Tables } from '../../client/tables.ts';
+import { withoutControls } from '../../text.ts';
+import { accountKey, keyFile } from '../commands/account.ts';
+import { keysOf } from '../commands/machine.ts';
+import type { Context, Values } from '../frame/command.ts';
+import { toldAway } from '../print/job.ts';
+import { askNode, dataDirOption, nodeOptions } from './connect.ts';
+
+export const textOption = (placeholder: string, describe: string) =>
+  ({ kind: 'text', placeholder, describe }) as const;
+export const fileOption = (describe: string) =>
+  ({ kind: 'target', placeholder: 'FILE', describe }) as const;
+export const countOption = (placeholder: string, describe: string, min = 0, max = 2 ** 48) =>
+  ({ kind: 'integer', placeholder, describe, min, max }) as const;
+
+export const tableOptions = {
+  ...nodeOptions,
+  keyFile,
+  account: textOption('devN', 'Act as dev0 to dev9 of a development network.'),
+  dataDir: dataDirOption,
+};
+/** For the commands that audit what the node says. */
+export const provingOptions = {
+  ...tableOptions,
+  trust: {
+    ...textOption('FILE|dev', 'Trust file for the proofs (default: that of the node).'),
+    orSource: true,
+  },
+} as const;
+export const tableArgument = {
+  kind: 'text',
+  describe: 'NAME of a table of your own, OWNER/NAME, or an address.',
+} as const;
+
+type TableValues = Values<unknown, typeof tableOptions> & {
+  readonly table?: string;
+  readonly trust?: string | undefined;
+};
+/** `table` is the argument as the client library takes it. */
+type Opened = { readonly tables: Tables; readonly table: string; readonly genesis: Genesis };
+
+/** @param isReading - Then a table of another owner needs no key. */
+export function withTables(
+  context: Context,
+  values: TableValues,
+  isReading: boolean,
+  work: (opened: Opened) => Promise<void>,
+): Promise<undefined> {
+  return askNode(values, context, async (node) => {
+    const { signal } = context;
+    const [{ openTables }, { chosenTrust }, genesis] = await Promise.all([
+      import('../../client/tables.ts'),
+      import('./remote-job.ts'),
+      node.genesis({ signal }),
+    ]);
+    const { table: given = '' } = values;
+    const [, owner, name] = /^([^/]+)\/(.+)$/s.exec(given) ?? [];
+    const table = owner === undefined ? given : `${hex(await accountKey(owner, genesis))}/${name}`;
+    const needsKey = !isReading || (given !== '' && !/^[0-9a-f]{64}(\/|$)/i.test(table));
+    const trust = 'trust' in values ? await chosenTrust(node, values.trust, context) : undefined;
+    const tables = await openTables({
+      ...{ node, signal, patience: { away: toldAway(node.url, context) } },
+      keys: needsKey ? await keysOf(values, genesis, context) : undefined,
+      trust: values.trust === undefined ? undefined : trust,
+      executor: async () => (await import('./machine-answer.ts')).sandboxFor(context),
+    });
+    await work({ tables, table, genesis });
+    return undefined;
+  });
+}
+
+/** Keys, values, names and reasons are strangers' texts. */
+export function printResult({ output }: Context, data: unknown, lines: readonly string[]): void {
+  output.result(data, lines.map(withoutControls).join('\n'), true);
+}

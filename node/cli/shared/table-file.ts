@@ -1,0 +1,244 @@
+/** Reads the rows of a new table and the messages of a batch from files, as people save them. */
+import { RecordFilter, titleCount } from '../../../protocol/input/records.ts';
+import { escapedLineEnds, TableReader } from '../../../protocol/input/table.ts';
+import { type TableLayout, tableLayout } from '../../../protocol/input/table-layout.ts';
+import type { TableMessage, TableRow } from '../../client/tables/batch.ts';
+import { quoted, TableError } from '../../client/tables/error.ts';
+import type { InputFile } from '../../program/input.ts';
+import { peeked, unpacked } from '../../program/unpack.ts';
+import { decoded } from '../../sql/input/decode.ts';
+import { jsonObjects } from '../../sql/input/json.ts';
+
+export type RowFileOptions = {
+  /** The column, or the field of JSON objects, that has the keys. */
+  readonly key?: string | undefined;
+  /** Columns that stay text. */
+  readonly text?: readonly string[];
+  readonly headerLine?: number | undefined;
+  /** Hears the same again each time that the file is read. */
+  readonly note: (text: string) => void;
+  readonly signal?: AbortSignal;
+};
+
+/** Totals are found in spreadsheets, which are small. */
+const totalsBytesMax = 2 * 1024 * 1024;
+const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
+
+function refuse({ path }: InputFile, line: number | null, what: string): never {
+  const place = line === null ? path : `line ${line} of ${path}`;
+  throw new TableError('TABLE_FILE', `${place} ${what}`, { line });
+}
+
+function textOf(file: InputFile, { note, signal }: RowFileOptions) {
+  return decoded(unpacked(file.open(signal), file), note);
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+async function* objectsOf(file: InputFile, options: RowFileOptions) {
+  for await (const some of jsonObjects(textOf(file, options), (...why) => refuse(file, ...why)))
+    yield some.map(([text, line]): readonly [Fields, number] => {
+      try {
+        return [JSON.parse(text), line];
+      } catch {
+        return refuse(file, line, 'begins an object that is not JSON');
+      }
+    });
+}
+
+/** An id that is a whole number stands for its digits. */
+function keyIn(file: InputFile, object: Fields, field: string, line: number): string {
+  const key = Object.hasOwn(object, field) ? object[field] : undefined;
+  if (typeof key === 'string' || Number.isSafeInteger(key)) return `${key}`;
+  if (key === undefined) refuse(file, line, `has no field ${quoted(field)} for its key`);
+  return refuse(file, line, 'has a key that is neither a text nor a whole number below 2^53');
+}
+
+/** Objects with a `key`, and with a `message`; or with a `value`, as an export writes them. */
+export async function* messagesIn(
+  file: InputFile,
+  field: 'message' | 'value',
+  options: RowFileOptions,
+): AsyncGenerator<TableMessage & TableRow> {
+  for await (const some of objectsOf(file, options))
+    for (const [object, line] of some) {
+      if (Object.keys(object).length !== 2 || !('key' in object && field in object))
+        refuse(file, line, `is not of the form {"key":…,"${field}":…}`);
+      const value = object[field];
+      yield { key: keyIn(file, object, 'key', line), message: value, value, line };
+    }
+}
+
+/** Reads a table once to learn the types of its columns. Returns what reads its rows. */
+export async function rowsIn(
+  file: InputFile,
+  options: RowFileOptions,
+): Promise<() => AsyncIterable<TableRow>> {
+  const text = textOf(file, options);
+  const [start] = await peeked(text, 4_096);
+  await text.return();
+  const { key } = options;
+  if (!/^\s*(\[\s*(\{|\]|$)|\{\s*["}])/.test(decoder.decode(start.subarray(0, 4_096))))
+    return delimitedRows(file, options);
+  if (key === undefined) return () => messagesIn(file, 'value', options);
+  return async function* () {
+    for await (const some of objectsOf(file, options))
+      for (const [object, line] of some) {
+        const { [key]: _, ...value } = object;
+        yield { key: keyIn(file, object, key, line), value, line };
+      }
+  };
+}
+
+type Cells = readonly string[];
+type Records = {
+  readonly titles: Cells;
+  readonly rows: readonly (readonly [cells: Cells, line: number])[];
+};
+
+const escaped: Readonly<Record<string, string>> = { t: '\t', n: '\n' };
+const cellsOf = (record: string): string[] =>
+  record.includes('\\')
+    ? record.split('\t').map((cell) => cell.replace(/\\(.)/g, (_, sign) => escaped[sign] ?? sign))
+    : record.split('\t');
+
+/** The records of data, some at a time, each with the line in which it begins. */
+async function* recordsOf(file: InputFile, options: RowFileOptions): AsyncGenerator<Records> {
+  const { key = 'key', headerLine = null, note } = options;
+  const reader = new TableReader(() => ({ columns: [], dataFrom: 0 }));
+  let layout: TableLayout | undefined;
+  let totals = null as RecordFilter | null;
+  let titles: Cells = [];
+  let [index, line, bytes, isShort] = [0, 0, 0, false];
+  const take = (records: Uint8Array): Records => {
+    const rows: Records['rows'][number][] = [];
+    if (records.length === 0) return { titles, rows };
+    if (layout === undefined) {
+      layout = tableLayout(reader.head()!, { headerLine, names: [key], needsTitles: true });
+      totals = new RecordFilter(layout, { action: 'report', plain: [], keepsTotals: false });
+      const header = layout.header === null ? [] : layout.rows[layout.header]!;
+      titles = Array.from({ length: titleCount(layout) }, (_, at) => header[at] ?? '');
+      line = layout.lines[0]!;
+    }
+    bytes += records.length;
+    if (bytes > totalsBytesMax) totals = null;
+    totals?.push(records);
+    const isPadded = titles.length > 1 && titles.slice(1).every((title) => title.startsWith(' '));
+    for (const record of decoder.decode(records).split('\n').slice(0, -1)) {
+      const own = line;
+      line += 1 + (record.includes('\\') ? escapedLineEnds(Buffer.from(record)) : 0);
+      if (index++ < layout.dataFrom) continue;
+      const cells = cellsOf(record);
+      const filled = cells.findLastIndex((cell) => cell.trim() !== '') + 1;
+      if (filled > titles.length)
+        refuse(
+          file,
+          own,
+          `has ${filled} cells, and the table ${titles.length} titles: put a cell with a separator in quotes, or name the line of the titles with --header-line`,
+        );
+      if (filled === 0) continue;
+      if (titles.length > 1 && titles.every((title, at) => title === unmarked(cells[at]))) {
+        note(`line ${own} repeats the column titles, and is left out`);
+        continue;
+      }
+      if (cells.length < titles.length && !isShort)
+        note(`line ${own} is the first with fewer cells than titles; those it lacks are empty`);
+      isShort ||= cells.length < titles.length;
+      rows.push([isPadded ? cells.map((cell) => cell.trim()) : cells, own]);
+    }
+    return { titles, rows };
+  };
+  for await (const text of textOf(file, options)) yield take(reader.push(text));
+  yield take(reader.finish());
+  totals?.finish();
+  for (const said of totals?.notes() ?? []) note(said.replace('program', 'table'));
+}
+
+/** Files that were joined have a byte-order mark before each line of titles. */
+function unmarked(cell = ''): string {
+  return cell[0] === '\ufeff' ? cell.replace(/^\ufeff(?:"([^"]*)")?/, '$1') : cell;
+}
+
+/** What the cells of a column hold. A *code* has only digits, and would change as a number. */
+type Tally = {
+  wholes: number;
+  others: number;
+  code: readonly [cell: string, line: number] | null;
+  other: readonly [cell: string, line: number] | null;
+};
+
+async function delimitedRows(file: InputFile, options: RowFileOptions) {
+  const tallies: Tally[] = [];
+  let titles: Cells = [];
+  for await (const some of recordsOf(file, options)) {
+    ({ titles } = some);
+    while (tallies.length < titles.length)
+      tallies.push({ wholes: 0, others: 0, code: null, other: null });
+    for (const [cells, line] of some.rows)
+      for (const [at, tally] of tallies.entries()) {
+        const cell = cells[at]?.trim() ?? '';
+        if (cell === '') continue;
+        if (!/^-?\d+$/.test(cell)) {
+          tally.others++;
+          tally.other ??= [cell, line];
+        } else if (Number.isSafeInteger(Number(cell)) && `${Number(cell)}` === cell) tally.wholes++;
+        else tally.code ??= [cell, line];
+      }
+  }
+  if (titles.length === 0) refuse(file, null, 'is empty');
+  const names = titles.map((title, at) => title.trim().normalize('NFC') || `column${at + 1}`);
+  const twice = names.find((name, at) => names.indexOf(name) < at);
+  if (twice !== undefined) refuse(file, null, `has two columns ${quoted(twice)}: rename one`);
+  const placeOf = (wished: string, option: string): number => {
+    const loose = (name: string): string => name.trim().normalize('NFC').toLowerCase();
+    const exact = names.indexOf(wished);
+    const at = exact >= 0 ? exact : names.findIndex((name) => loose(name) === loose(wished));
+    const all = names.slice(0, 20).map(quoted).join(', ');
+    if (at < 0)
+      refuse(file, null, `has no column ${quoted(wished)}: ${option} takes one of ${all}`);
+    return at;
+  };
+  const key = placeOf(options.key ?? 'key', '--key');
+  const texts = [key, ...(options.text ?? []).map((name) => placeOf(name, '--text'))];
+  const columns = names
+    .map((name, at) => ({
+      ...{ name, at },
+      isNumber: !texts.includes(at) && isWhole(file, name, tallies[at]!, options.note),
+    }))
+    .filter(({ at }) => at !== key);
+  return async function* (): AsyncGenerator<TableRow> {
+    for await (const { rows } of recordsOf(file, options))
+      for (const [cells, line] of rows) {
+        const fields = columns.map(({ name, at, isNumber }) => {
+          const cell = cells[at] ?? '';
+          return [name, !isNumber ? cell : cell.trim() === '' ? null : Number(cell)];
+        });
+        yield { key: cells[key]?.trim() ?? '', value: Object.fromEntries(fields), line };
+      }
+  };
+}
+
+/** One slip must not quietly turn all amounts into texts, which a program would join and not add. */
+function isWhole(
+  file: InputFile,
+  name: string,
+  { wholes, others, code, other }: Tally,
+  note: RowFileOptions['note'],
+): boolean {
+  const odd = other ?? code;
+  if (odd === null) return wholes > 0;
+  const said = `has ${quoted(odd[0])} in the column ${quoted(name)}`;
+  if (other !== null && wholes >= others)
+    refuse(
+      file,
+      odd[1],
+      `${said}, where others have whole numbers: correct it, or keep the column as text with --text`,
+    );
+  if (
+    other === null ||
+    wholes > 0 ||
+    /^[-+(\p{Sc}\s]*\d[\d.,' \u00a0]*[)%\p{Sc}\s]*$/u.test(odd[0])
+  )
+    note(`line ${odd[1]} ${said}, so all of it stays text`);
+  return false;
+}

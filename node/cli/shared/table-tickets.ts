@@ -1,0 +1,50 @@
+/** Keeps the tickets of batches in the data directory, so that an interrupted command can be repeated. */
+import { readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { z } from 'zod';
+import type { TicketKeeper } from '../../client/tables/apply.ts';
+import { TableError } from '../../client/tables/error.ts';
+import { parseJson } from '../../client/transport.ts';
+import { flushFolder, makeFolder } from '../../folders.ts';
+import { operatorPaths } from '../../operator/files.ts';
+import { systemCode } from '../../system-error.ts';
+
+const ticketSchema = z.object({
+  table: z.string().regex(/^[0-9a-f]{64}$/),
+  tag: z.string().regex(/^\d{1,20}$/),
+  since: z.number().int().min(0),
+  latestMs: z.number().int(),
+});
+
+/** `forget` is for when the user has learnt how the batch ended. */
+export async function ticketFolder(
+  directory: string | null,
+): Promise<TicketKeeper & { readonly forget: () => Promise<void>; readonly file: () => string }> {
+  const folder = join((await operatorPaths(directory)).data, 'table-batches');
+  let file = '';
+  return {
+    file: () => file,
+    get: async (name) => {
+      const path = join(folder, `${name}.json`);
+      const bytes = await readFile(path).catch((error: unknown) => {
+        if (systemCode(error) !== 'ENOENT') throw error;
+      });
+      if (bytes === undefined) return undefined;
+      file = path;
+      const { data } = ticketSchema.safeParse(parseJson(bytes));
+      if (data !== undefined) return data;
+      throw new TableError('TABLE_FATE_UNKNOWN', 'the ticket of an earlier try is damaged');
+    },
+    set: async (name, ticket) => {
+      await makeFolder(folder, 0o700);
+      const path = join(folder, `${name}.json`);
+      await writeFile(`${path}.${ticket.tag}`, JSON.stringify(ticket), { flush: true });
+      await rename(`${path}.${ticket.tag}`, path);
+      await flushFolder(folder);
+      file = path;
+    },
+    forget: async () => {
+      if (file !== '') await rm(file, { force: true });
+    },
+  };
+}

@@ -1,0 +1,42 @@
+/** Tables and their transitions in words, for the command line and the console. */
+import type { TableView, TransitionView } from '../../api-schema/table-views.ts';
+import { cutText } from '../../text.ts';
+
+export function howMany(count: number, one: string, many = `${one}s`): string {
+  return `${count.toLocaleString('en')} ${count === 1 ? one : many}`;
+}
+
+export function versionText({
+  version,
+  rows,
+  pages,
+}: NonNullable<TransitionView['after']>): string {
+  return `version ${version}, ${howMany(rows, 'row')} in ${howMany(pages, 'page')}`;
+}
+
+export function stageText({ stage, round, parts, stored }: NonNullable<TableView['run']>): string {
+  if (stage === 'storing') return `storing the new pages: ${howMany(stored ?? 0, 'seat')} done`;
+  if (stage === 'step') return `round ${round}: running ${howMany(parts ?? 0, 'part')}`;
+  return round === 0 ? 'sorting the batch by page' : `round ${round}: gathering what it has made`;
+}
+
+export function batchText({ edit, batch, each }: TableView['queue'][number] | TransitionView) {
+  const parts = [batch && howMany(batch.bytes, 'byte'), each && `each ${cutText(each, 60)}`];
+  return `${edit ? 'edit' : 'batch'} of ${parts.filter(Boolean).join(' and ')}`;
+}
+
+export function tallyText({
+  messages,
+  round,
+  refused,
+}: Pick<TransitionView, 'messages' | 'round' | 'refused'>): string {
+  return `${howMany(messages, 'message')} in ${howMany(round, 'round')}, ${refused.toLocaleString('en')} refused`;
+}
+
+export function endText(transition: TransitionView): string {
+  const { after, failure } = transition;
+  if (failure === null) return `version ${after?.version}: ${tallyText(transition)}`;
+  const { code, key, line, detail } = failure;
+  const place = [line && ` in line ${line}`, key && ` at ${JSON.stringify(key)}`].filter(Boolean);
+  return `failed with ${code}${place.join('')}${detail && `: ${detail}`}`;
+}
