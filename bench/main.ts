@@ -39,6 +39,8 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   machines: async () => (await import('./machines.ts')).machines,
   messages: async () => (await import('./messages.ts')).messages,
   scale: async () => (await import('./scale.ts')).scale,
+  tables: async () => (await import('./tables.ts')).tables,
+  tableSize: async () => (await import('./table-size.ts')).tableSize,
   collections: async () => (await import('./collections.ts')).collections,
   replicating: async () => (await import('./replicating.ts')).replicating,
   stores: async () => (await import('./stores.ts')).stores,

@@ -45,18 +45,9 @@ export async function startTextbook(
 ): Promise<Textbook> {
   const programPath = join(scratch, 'textbook.wasm');
   await writeFile(programPath, program);
-  // The last key is the client's.
-  const keys = Array.from({ length: seats + 1 }, (_, seat) => nativeKeys(devSeatSeed(seat)));
-  const seal = (from: number, data: unknown): string =>
-    JSON.stringify([from, data, hex(keys[from]!.sign(utf8(JSON.stringify(data))))]);
-  const unseal = (line: string): unknown => {
-    const [from, data, signature] = JSON.parse(line);
-    if (nativeSuite.verify(keys[from]!.publicKey, utf8(JSON.stringify(data)), unhex(signature)!))
-      return data;
-    throw new Error('a wrong signature');
-  };
+  const { publicKey: address } = nativeKeys(devSeatSeed(0));
   const step = async (count: CarriedValue): Promise<CarriedValue> => {
-    const machine = keys[0]!.publicKey;
+    const machine = address;
     const message = plainMessage(madeBy(machine, '', ''), 'add', jsonValue(1));
     const { input, read } = stepCall({
       machine,
@@ -79,7 +70,6 @@ export async function startTextbook(
   /** Returns the count after the first of so many steps, and how many those were. */
   const steps = async (count: CarriedValue, most: number): Promise<[CarriedValue, number]> => {
     if (!isBatched) return [await step(count), 1];
-    const address = keys[0]!.publicKey;
     const messages = [plainMessage(madeBy(address, '', ''), 'add', jsonValue(1))];
     const batch = { from: address, payer: address, budget: 10n ** 6n, messages, upgrade: null };
     const entry = () => ({ value: count, deposit: 2n, envelope: null });
@@ -92,33 +82,70 @@ export async function startTextbook(
     if (last?.kind !== 'applied') throw new Error('the steps fail');
     return [last.update.writes[0]!.value!, outcomes.length];
   };
+  const counts = Array.from({ length: seats }, () => jsonValue(0));
+  const ordering = await startOrdering(
+    { seats, logs: join(scratch, `textbook-${isBatched}`) },
+    async (seat, requests) => {
+      for (let [left, done] = [requests.length, 0]; left > 0; left -= done)
+        [counts[seat], done] = await steps(counts[seat]!, left);
+      return counts[seat]!.text;
+    },
+  );
+  let serial = 0;
+  return {
+    add: (requests) =>
+      ordering.order(Array.from({ length: requests }, () => serial++)).then(Number),
+    stop: ordering.stop,
+  };
+}
+
+export type Ordering = {
+  /** Orders a batch of requests. Returns the result once f + 1 seats have it. */
+  readonly order: (requests: readonly unknown[]) => Promise<string>;
+  readonly stop: () => Promise<void>;
+};
+
+/** @param execute - What a seat makes of a committed batch. No two batches may have the same result. */
+export async function startOrdering(
+  { seats, logs }: { readonly seats: number; readonly logs: string },
+  execute: (seat: number, requests: readonly unknown[]) => Promise<string>,
+): Promise<Ordering> {
+  // The last key is the client's.
+  const keys = Array.from({ length: seats + 1 }, (_, seat) => nativeKeys(devSeatSeed(seat)));
+  const seal = (from: number, data: unknown): string =>
+    JSON.stringify([from, data, hex(keys[from]!.sign(utf8(JSON.stringify(data))))]);
+  const unseal = (line: string): unknown => {
+    const [from, data, signature] = JSON.parse(line);
+    if (nativeSuite.verify(keys[from]!.publicKey, utf8(JSON.stringify(data)), unhex(signature)!))
+      return data;
+    throw new Error('a wrong signature');
+  };
   const lines: Socket[] = [];
   const broadcast = (line: string): void => {
     for (const socket of lines) socket.write(`${line}\n`);
   };
   const tally = new Map<string, number>();
   const counted = (name: string): number => tally.set(name, (tally.get(name) ?? 0) + 1).get(name)!;
-  let answer = (_: number): void => undefined;
+  let answer = (_: string): void => undefined;
 
   const startSeat = async (seat: number) => {
-    const log = await open(join(scratch, `textbook-${isBatched}-${seat}.log`), 'w');
+    const log = await open(`${logs}-${seat}.log`, 'w');
     const server = createServer().listen(0, '127.0.0.1');
     await once(server, 'listening');
     lines.push(
       connect({ host: '127.0.0.1', port: (server.address() as AddressInfo).port, noDelay: true }),
     );
     const [input] = await once(server, 'connection');
-    const sizes = new Map<string, number>();
-    let count = jsonValue(0);
+    const batches = new Map<string, readonly unknown[]>();
     const run = async (): Promise<void> => {
       for await (const line of createInterface({ input })) {
         const { kind, digest, batch } = unseal(line) as Said;
-        if (batch !== undefined) sizes.set(digest, batch.map(unseal).length);
+        if (batch !== undefined) batches.set(digest, batch.map(unseal));
         else if (counted(`${seat} ${kind} ${digest}`) !== quorum(seats)) continue;
         if (kind === 'commit') {
-          for (let [left, done] = [sizes.get(digest)!, 0]; left > 0; left -= done)
-            [count, done] = await steps(count, left);
-          if (counted(count.text) === faultyMax(seats) + 1) answer(Number(count.text));
+          const result = await execute(seat, batches.get(digest)!);
+          batches.delete(digest);
+          if (counted(result) === faultyMax(seats) + 1) answer(result);
           continue;
         }
         await log.write(line);
@@ -131,12 +158,11 @@ export async function startTextbook(
     return { ended: run() };
   };
   const running = await Promise.all(Array.from({ length: seats }, (_, seat) => startSeat(seat)));
-  let serial = 0;
   return {
-    add: (requests) =>
+    order: (requests) =>
       new Promise((resolve) => {
         answer = resolve;
-        const batch = Array.from({ length: requests }, () => seal(seats, serial++));
+        const batch = requests.map((request) => seal(seats, request));
         broadcast(
           seal(0, { kind: 'propose', digest: hex(nativeSha256(utf8(batch.join()))), batch }),
         );

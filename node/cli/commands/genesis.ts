@@ -10,10 +10,20 @@ import {
   genesisCodec,
   networkId,
 } from '../../../protocol/ledger/genesis.ts';
-import { featuresOf, latestRules, usualRules } from '../../../protocol/versions.ts';
+import { featuresOf, latestRules, offersTables, usualRules } from '../../../protocol/versions.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { checkAbsent, checkTarget, parseEpoch, writeNew, writeTarget } from '../frame/options.ts';
+
+const tableOptions = {
+  tableBytes: {
+    kind: 'integer',
+    placeholder: 'BYTES',
+    describe: 'Most bytes of all tables together; 0 allows no rows (rules 4; default: 64 GiB).',
+    min: 0,
+    max: 2 ** 50,
+  },
+} as const;
 
 export const genesisNew = defineCommand({
   name: 'genesis new',
@@ -80,6 +90,7 @@ export const genesisNew = defineCommand({
       kind: 'flag',
       describe: 'A newcomer can join only once a quorum of the seats has admitted it (rules 4).',
     },
+    ...(offersTables() ? tableOptions : ({} as typeof tableOptions)),
     parameters: {
       kind: 'source',
       placeholder: 'FILE',
@@ -113,6 +124,12 @@ export const genesisNew = defineCommand({
     const leastFee = readLeastFee(values.leastFee, rules);
     const epochs = readEpochs({ ...values, rules });
     if (values.admit) checkAdmits(rules, 'epochMs' in epochs);
+    const { tableBytes } = values;
+    if (tableBytes !== undefined && !featuresOf(rules).tables)
+      throw usageError(
+        `--table-bytes is not possible with rules ${rules}`,
+        'Tables need rules 4: add --rules 4, or leave it out.',
+      );
     const out = values.out ?? resolvePath('genesis.cbor');
     const trust = values.trust ?? resolvePath('trust.json');
     if (out === trust)
@@ -137,6 +154,7 @@ export const genesisNew = defineCommand({
       ...(leastFee === undefined ? {} : { leastFee }),
       ...epochs,
       admits: values.admit,
+      ...(tableBytes === undefined ? {} : { tableBytes }),
       nonce: new Uint8Array(randomBytes(32)),
       timeMs: readTime(values.begin),
     });

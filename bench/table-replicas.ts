@@ -1,0 +1,124 @@
+/** The peer of tables: replicas that order a batch by PBFT, all run its steps, and keep a Merkle root. */
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { semaphore } from '../node/async.ts';
+import { createExecutor } from '../node/executor/pool.ts';
+import { driveTable, TableBlobs } from '../node/program/table.ts';
+import { removeTemporaryFolder, temporaryFolder } from '../node/temporary.ts';
+import { hex, utf8 } from '../protocol/brand.ts';
+import { emptyMap, mapRoot, mapUpdate, type StateMap } from '../protocol/merkle/map.ts';
+import { type AddressedRow, runRows, type StepTally } from '../protocol/table/call.ts';
+import type { TableWork } from '../protocol/table/host.ts';
+import { messageFuelMax } from '../protocol/table/round.ts';
+import { compareKeys, linesOfBytes, textAt, textEnd } from '../protocol/table/row.ts';
+import type { PlainBatch } from '../test/support/table-owner.ts';
+import { startOrdering } from './pbft.ts';
+
+export type TableReplicas = {
+  /** Returns when all replicas have the same new root. */
+  readonly apply: (asked: PlainBatch) => Promise<void>;
+  /** A row as JSON. */
+  readonly row: (key: string) => string | undefined;
+  readonly stop: () => Promise<void>;
+};
+
+type OrderedBatch = { readonly lines: readonly string[]; readonly each: string | null };
+type Rows = ReadonlyMap<string, string>;
+
+const rootOver = (map: StateMap, rows: Rows): StateMap =>
+  mapUpdate(
+    map,
+    Array.from(rows, ([key, value]) => ({ key: utf8(key), value: utf8(value) })),
+  );
+
+/**
+ * Rows are in a Map, and nothing of them is written to a disk. Replicas execute one after another from
+ * one copy of the state before: sixteen copies would not fit into the memory.
+ * @param edit - The rows that they begin with.
+ */
+export async function startReplicas(
+  seats: number,
+  program: Uint8Array,
+  edit: Uint8Array,
+): Promise<TableReplicas> {
+  const scratch = temporaryFolder('replicas');
+  const programPath = join(scratch, 'table.wasm');
+  await writeFile(programPath, program);
+  const executor = await createExecutor({ readable: [scratch] });
+  const sandbox = { executor, programPath, signal: new AbortController().signal };
+  const rows = new Map(
+    linesOfBytes(edit).map((line) => [textAt(line), line.slice(textEnd(line, 1) + 1, -1)]),
+  );
+  let map = rootOver(emptyMap, rows);
+  mapRoot(map);
+  const one = semaphore(1);
+  let roots: string[] = [];
+  let ended = Promise.withResolvers<void>();
+  const execute = async (batch: OrderedBatch): Promise<string> => {
+    const changed = await driveTable(rounds(rows, batch), { blobs: new TableBlobs(), sandbox });
+    const next = rootOver(map, changed);
+    const root = hex(mapRoot(next));
+    if (roots.push(root) < seats) return root;
+    map = next;
+    for (const [key, value] of changed) rows.set(key, value);
+    if (new Set(roots).size === 1) ended.resolve();
+    else ended.reject(new Error('the replicas differ'));
+    return root;
+  };
+  const ordering = await startOrdering(
+    { seats, logs: join(scratch, 'log') },
+    async (_, [batch]) => {
+      const leave = await one.take();
+      return execute(batch as OrderedBatch).finally(leave);
+    },
+  );
+  let serial = 0;
+  return {
+    apply: async ({ batch, each = null }) => {
+      [roots, ended] = [[], Promise.withResolvers<void>()];
+      // One signature for the whole batch, as a table has.
+      void ordering.order([{ lines: batch ? linesOfBytes(batch) : [], each, serial: serial++ }]);
+      await ended.promise;
+    },
+    row: (key) => rows.get(key),
+    stop: async () => {
+      await ordering.stop();
+      await executor.close();
+      await removeTemporaryFolder(scratch);
+    },
+  };
+}
+
+/** The rounds of a transition, without pages. Returns the rows that it has changed. */
+function* rounds(rows: Rows, { lines, each }: OrderedBatch): TableWork<Rows> {
+  const changed = new Map<string, string>();
+  const nobody = new Uint8Array(32);
+  const terms = {
+    table: nobody,
+    writer: nobody,
+    timeMs: 0,
+    each,
+    isEdit: false,
+    fuel: messageFuelMax,
+  };
+  let inbox = new Map<string, string[]>();
+  const deliver = (line: string, front: string): void => {
+    const [key, message] = [textAt(line), front + line.slice(textEnd(line, 1) + 1)];
+    if (inbox.get(key)?.push(message) === undefined) inbox.set(key, [message]);
+  };
+  if (each !== null) for (const key of rows.keys()) inbox.set(key, [`[0,${each}]`]);
+  for (const [at, line] of lines.entries()) deliver(line, `[${at + 1},`);
+  for (let round = 1; inbox.size > 0; round++) {
+    const addressed = Array.from(inbox, ([key, messages]): AddressedRow => {
+      if (round > 1) messages.sort((a, b) => compareKeys(textAt(a), textAt(b)));
+      const value = changed.get(key) ?? rows.get(key) ?? 'null';
+      return { key, name: JSON.stringify(key), value, messages };
+    });
+    const tally: StepTally = { sent: [], refused: [], length: 0, made: 0, fuel: 0n };
+    yield* runRows(addressed, { ...terms, round }, tally, () => {});
+    for (const { key, value } of addressed) changed.set(key, value);
+    inbox = new Map();
+    for (const line of tally.sent) deliver(line, '[');
+  }
+  return changed;
+}
