@@ -11,7 +11,7 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 const protocolRows = [
   ['assert', 'brand', 'versions'],
   ['errors'],
-  ['steps', 'lru'],
+  ['steps', 'lru', 'json'],
   ['ratio'],
   ['params'],
   ['codec'],

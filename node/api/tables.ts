@@ -1,6 +1,8 @@
 /** The routes that show tables, their transitions, rows and pages. They are changed by transactions. */
+
 import { z } from '@hono/zod-openapi';
 import { hex, unhex } from '../../protocol/brand.ts';
+import { parseJson } from '../../protocol/json.ts';
 import { machineStore } from '../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import {
@@ -255,7 +257,7 @@ function rowRoute({ node, stateProof }: ApiParts, reader: Reader): Route {
       const lines = await reader.page(table, pages[index]!, signal);
       if (state !== null)
         return bytesResponse(issueRowProof({ state, key, pages, index, lines }), cborType);
-      const value = JSON.parse(rowInPage(lines, key) ?? 'null');
+      const value = parseJson(rowInPage(lines, key) ?? 'null');
       return json({ key, value, version: head.version, root: cidView(head.root) });
     },
   });

@@ -4,8 +4,10 @@
  * Which keys share a call follows from the other rows and messages, so such a step has results that
  * its author cannot foresee.
  */
+
 import { hash } from '../../protocol/crypto/hash.ts';
 import { stream } from '../../protocol/crypto/stream.ts';
+import { textEnd } from '../../protocol/json.ts';
 import type { StepReply } from '../../protocol/machine/turn.ts';
 import { fuelCallMax } from '../../protocol/params.ts';
 import type { TableWork } from '../../protocol/table/host.ts';
@@ -14,7 +16,6 @@ import {
   InvalidRow,
   linesOfBytes,
   parseJsonText,
-  textEnd,
   valueText,
 } from '../../protocol/table/row.ts';
 import type { TableSandbox } from '../program/table.ts';

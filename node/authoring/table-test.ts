@@ -1,8 +1,10 @@
 /** Tests the program of a table: runs the batches of a file as transitions in memory. */
+
 import { readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { z } from 'zod';
 import { unhex, utf8 } from '../../protocol/brand.ts';
+import { textEnd } from '../../protocol/json.ts';
 import { timeMsMax } from '../../protocol/params.ts';
 import type { TableFailure } from '../../protocol/table/failure.ts';
 import type { TableWork } from '../../protocol/table/host.ts';
@@ -22,7 +24,6 @@ import {
   linesOfBytes,
   parseJsonText,
   textAt,
-  textEnd,
   valueText,
 } from '../../protocol/table/row.ts';
 import { runTransition } from '../../protocol/table/table.ts';

@@ -7,9 +7,11 @@
  *   has the tag, and lets a writer who was interrupted learn whether his batch counted.
  * - `tables/read.ts` audits all that is returned as a row or a result. Lists and status are the node's word.
  */
+
 import { hex, unhex } from '../../protocol/brand.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 import { adversaryDenominator, adversaryWords } from '../../protocol/job/job.ts';
+import { parseJson } from '../../protocol/json.ts';
 import { networkId } from '../../protocol/ledger/genesis.ts';
 import type { TableHead } from '../../protocol/ledger/tables/store.ts';
 import { type Cid, parseCid } from '../../protocol/merkle/cid.ts';
@@ -147,7 +149,7 @@ export async function openTables(options: TablesOptions): Promise<Tables> {
     get: async (table, key) => {
       const { head, text, proof } = await provedRow(session, address(table), key);
       const [root, loss] = [cidView(head.root), `1e-${head.lossExponent}`];
-      return { value: JSON.parse(text ?? 'null'), version: head.version, root, loss, proof };
+      return { value: parseJson(text ?? 'null'), version: head.version, root, loss, proof };
     },
     rows: async (table, wished) => {
       const opened = await provedVersion(session, address(table), wished);
@@ -157,7 +159,7 @@ export async function openTables(options: TablesOptions): Promise<Tables> {
         async *[Symbol.asyncIterator]() {
           for await (const page of pagesOf(opened))
             for (const line of linesOfBytes(page)) {
-              const [key, value] = JSON.parse(line);
+              const [key, value] = parseJson(line) as [string, unknown];
               yield { key, value };
             }
         },

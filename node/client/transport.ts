@@ -1,5 +1,6 @@
 /** HTTP requests to a node, each with a timeout and a limit on the size of its answer. */
 
+import { parseJson as parseText } from '../../protocol/json.ts';
 import { problemSchema } from '../api-schema/schemas.ts';
 import { type AwakeTimer, abortable, awakeTimer, wait } from '../async.ts';
 import { ApiError, ClientError } from '../program/error.ts';
@@ -338,7 +339,7 @@ async function refusal(answer: Answer, url: string): Promise<Error> {
 /** The value of JSON bytes; undefined for bytes that are none. */
 export function parseJson(bytes: Uint8Array): unknown {
   try {
-    return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes));
+    return parseText(new TextDecoder('utf-8', { fatal: true }).decode(bytes));
   } catch {
     return undefined;
   }

@@ -1,4 +1,5 @@
 /** Reads and writes the JSON of messages so that no value is rounded, emptied or replaced. */
+import { parseJson } from '../../protocol/json.ts';
 import { MachineError } from './machine-error.ts';
 
 /** Missing before Node 21, and in some browsers. */
@@ -36,7 +37,7 @@ function isRounded(token: string): boolean {
  * @throws SyntaxError; MachineError MESSAGE_INVALID if a part of it would be lost
  */
 export function typedValue(json: string): unknown {
-  const value = JSON.parse(json);
+  const value = parseJson(json);
   const tokens = tokensOf(json);
   const fields: Set<string>[] = [];
   for (const [at, token] of tokens.entries()) {

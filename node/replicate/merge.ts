@@ -1,5 +1,7 @@
 /** Entry of the package `anwansi/replicate/merge`: three-way merges, and documents that use them. */
+
 import { utf8 } from '../../protocol/brand.ts';
+import { parseJson } from '../../protocol/json.ts';
 import { CollectionError } from '../../protocol/replication/error.ts';
 import { exactJson } from '../../protocol/replication/json.ts';
 import { getBlob, putBlob } from './blobs.ts';
@@ -27,7 +29,7 @@ async function readVersions<T>(collection: Collection, key: string) {
     if (bytes === null)
       throw new CollectionError('COLLECTION_BLOB_MISSING', `a version of ${key} has not arrived`);
     try {
-      const value = JSON.parse(new TextDecoder().decode(bytes));
+      const value = parseJson(new TextDecoder().decode(bytes)) as never;
       // What is merged must be exact: no 1e999, and not too deep.
       if (versions.length > 1) exactJson(value, documentDepthMax);
       return value;

@@ -13,8 +13,10 @@
  *
  * The rules are in spec/protocol/execution.md.
  */
+
 import { mark } from '../assert.ts';
 import { concatBytes, utf8 } from '../brand.ts';
+import { parseJson } from '../json.ts';
 import { itemBytesMax } from '../params.ts';
 import { ProgramError } from '../wasm/error.ts';
 import { programManifest } from '../wasm/manifest.ts';
@@ -377,7 +379,7 @@ export function linesOfFile(item: Uint8Array, form: InputForm): number {
 /** The value of a parameter; undefined for text that is no JSON object. */
 function givenValue(parameters: string, name: string): unknown {
   try {
-    return (JSON.parse(parameters) as Readonly<Record<string, unknown>> | null)?.[name];
+    return (parseJson(parameters) as Readonly<Record<string, unknown>> | null)?.[name];
   } catch {
     return undefined;
   }

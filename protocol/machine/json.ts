@@ -1,6 +1,8 @@
 /** Reads the JSON that programs return and that built-in machines are sent, strictly. */
+
 import { CodecError } from '../codec/error.ts';
 import type { Shape } from '../codec/schema.ts';
+import { parseJson } from '../json.ts';
 
 /** JSON that is not what was expected. Its message is the same on every host. */
 export class Unexpected extends Error {}
@@ -14,7 +16,7 @@ export function expected(what: string): never {
 export function parseFields(text: string): JsonFields {
   let data: unknown;
   try {
-    data = JSON.parse(text);
+    data = parseJson(text);
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
   }

@@ -1,5 +1,7 @@
 /** Gathers: puts the pages that a round has made into the list, and sorts messages by page for the next. */
+
 import { mark } from '../assert.ts';
+import { textEnd } from '../json.ts';
 import { valueBytesMax } from '../params.ts';
 import { TableFault, tableFailure } from './failure.ts';
 import {
@@ -45,7 +47,6 @@ import {
   parseTuple,
   pathOf,
   textAt,
-  textEnd,
   valueText,
 } from './row.ts';
 

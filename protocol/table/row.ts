@@ -1,7 +1,9 @@
 /** The keys and values of a table, and the lines in which they are written. */
+
 import { mark } from '../assert.ts';
 import { utf8 } from '../brand.ts';
 import { type Digest, hash } from '../crypto/hash.ts';
+import { parseJson, textEnd } from '../json.ts';
 import type { TableFailure } from './failure.ts';
 import { TableFault } from './failure.ts';
 
@@ -57,48 +59,11 @@ function canonical(value: unknown, depth: number): string {
 /** @throws InvalidRow */
 export function parseJsonText(text: string): unknown {
   try {
-    const value = JSON.parse(text);
-    return text.includes('\\') && text.includes('{') ? withExactNames(text) : value;
+    return parseJson(text);
   } catch (error) {
     if (error instanceof SyntaxError) throw new InvalidRow('it is not JSON');
     throw error;
   }
-}
-
-/**
- * Parses valid JSON with a number in the place of each name of a field, and then puts the names back.
- * Node 24 can take a name with an escape for another that the process has seen: after `{"a":1,"\\":1}`
- * it reads `{"a":1,"\n":1}` as the same. Honest seats would come to different roots.
- */
-function withExactNames(text: string): unknown {
-  const [names, pieces]: [string[], string[]] = [[], []];
-  const colon = /\s*:/y;
-  let copied = 0;
-  for (let quote = text.indexOf('"'); quote >= 0; ) {
-    const end = textEnd(text, quote);
-    colon.lastIndex = end;
-    if (colon.test(text)) {
-      pieces.push(text.slice(copied, quote), `"n${names.length}"`);
-      names.push(JSON.parse(text.slice(quote, end)));
-      copied = end;
-    }
-    quote = text.indexOf('"', end);
-  }
-  const top: unknown[] = [JSON.parse(pieces.join('') + text.slice(copied))];
-  // Without recursion: the depth is not checked yet.
-  const open: object[] = [top];
-  for (let holder = open.pop(); holder !== undefined; holder = open.pop())
-    for (const [place, part] of Object.entries(holder)) {
-      if (typeof part !== 'object' || part === null) continue;
-      const value = Array.isArray(part)
-        ? part
-        : Object.fromEntries(
-            Object.entries(part).map(([name, one]) => [names[Number(name.slice(1))], one]),
-          );
-      Object.defineProperty(holder, place, { value });
-      open.push(value);
-    }
-  return top[0];
 }
 
 /** A list of so many values. @throws InvalidRow */
@@ -116,13 +81,6 @@ export function blaming<T>(blame: () => Omit<TableFailure, 'detail'>, work: () =
     if (error instanceof InvalidRow) throw new TableFault({ ...blame(), detail: error.message });
     throw error;
   }
-}
-
-/** Where the text that begins at a quote of a line ends: behind its closing quote. */
-export function textEnd(line: string, quote: number): number {
-  let at = quote + 1;
-  while (at < line.length && line[at] !== '"') at += line[at] === '\\' ? 2 : 1;
-  return at + 1;
 }
 
 /** The text that begins at a quote of a line which a host wrote; by default its key. @throws InvalidRow */

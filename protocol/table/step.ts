@@ -1,5 +1,7 @@
 /** Steps: applies the messages of one part to its pages. */
+
 import { mark } from '../assert.ts';
+import { textEnd } from '../json.ts';
 import { type AddressedRow, runRows, type StepTally } from './call.ts';
 import { TableFault, tableFailure } from './failure.ts';
 import {
@@ -28,7 +30,7 @@ import {
   roundPartCodec,
   type SteppedPart,
 } from './round.ts';
-import { bytesOfLines, compareKeys, linesOfBytes, textAt, textEnd } from './row.ts';
+import { bytesOfLines, compareKeys, linesOfBytes, textAt } from './row.ts';
 
 /** Pages that are held at once. No call has rows of two such groups. */
 const groupPageCount = 64;

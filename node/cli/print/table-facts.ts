@@ -1,5 +1,7 @@
 /** What the proof of a row or the receipt of a transition shows, for people and for programs. */
+
 import { hex } from '../../../protocol/brand.ts';
+import { parseJson } from '../../../protocol/json.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { formatCid, isCid } from '../../../protocol/merkle/cid.ts';
 import type { ProvedEntry } from '../../../protocol/receipt/state-audit.ts';
@@ -71,5 +73,5 @@ export function provedTableDocument(proved: ProvedOfTable): Readonly<Record<stri
 }
 
 function jsonOf(text: string | null): unknown {
-  return text === null ? null : JSON.parse(text);
+  return text === null ? null : parseJson(text);
 }

@@ -1,7 +1,9 @@
 /** Reads the rows of a new table and the messages of a batch from files, as people save them. */
+
 import { RecordFilter, titleCount } from '../../../protocol/input/records.ts';
 import { escapedLineEnds, TableReader } from '../../../protocol/input/table.ts';
 import { type TableLayout, tableLayout } from '../../../protocol/input/table-layout.ts';
+import { parseJson } from '../../../protocol/json.ts';
 import type { TableMessage, TableRow } from '../../client/tables/batch.ts';
 import { quoted, TableError } from '../../client/tables/error.ts';
 import type { InputFile } from '../../program/input.ts';
@@ -39,7 +41,7 @@ async function* objectsOf(file: InputFile, options: RowFileOptions) {
   for await (const some of jsonObjects(textOf(file, options), (...why) => refuse(file, ...why)))
     yield some.map(([text, line]): readonly [Fields, number] => {
       try {
-        return [JSON.parse(text), line];
+        return [parseJson(text) as Record<string, unknown>, line];
       } catch {
         return refuse(file, line, 'begins an object that is not JSON');
       }

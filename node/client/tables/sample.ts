@@ -1,12 +1,14 @@
 /** Runs a few messages of a batch on the rows that they are for, to foresee its fuel and its rounds. */
+
 import { joinBytes } from '../../../protocol/brand.ts';
+import { textEnd } from '../../../protocol/json.ts';
 import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
 import type { Cid } from '../../../protocol/merkle/cid.ts';
 import { runRows, type StepTally } from '../../../protocol/table/call.ts';
 import { TableFault } from '../../../protocol/table/failure.ts';
 import { rowInPage } from '../../../protocol/table/page.ts';
 import { callBaseFuel, messageFuelMax, type RoundInput } from '../../../protocol/table/round.ts';
-import { linesOfBytes, pathOf, textAt, textEnd } from '../../../protocol/table/row.ts';
+import { linesOfBytes, pathOf, textAt } from '../../../protocol/table/row.ts';
 import type { TableBatch } from './batch.ts';
 import { TableError } from './error.ts';
 import { openVersion } from './read.ts';

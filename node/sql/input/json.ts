@@ -1,5 +1,7 @@
 /** Reads JSON Lines, or one JSON array of any length, into rows: one for each object. */
+
 import { concatBytes, utf8 } from '../../../protocol/brand.ts';
+import { parseJson } from '../../../protocol/json.ts';
 import { itemBytesMax } from '../../../protocol/params.ts';
 import { SqlError } from '../error.ts';
 import { numberCell, type RowSource, type SourceOptions, valueCell } from './source.ts';
@@ -80,7 +82,7 @@ const mark = '\ud800';
 function withDigits(text: string): Readonly<Record<string, unknown>> {
   const marked = (token: string): string =>
     token[0] !== '"' && needsSource.test(`${token} `) ? `"${mark}${token}"` : token;
-  return JSON.parse(text.replace(textOrNumber, marked));
+  return parseJson(text.replace(textOrNumber, marked)) as Record<string, unknown>;
 }
 
 function rowWriter({ path, columns }: SourceOptions): (text: string, line: number) => string {
@@ -89,7 +91,7 @@ function rowWriter({ path, columns }: SourceOptions): (text: string, line: numbe
     const place = (): string => `line ${line} of ${path}`;
     let object: Readonly<Record<string, unknown>>;
     try {
-      object = JSON.parse(text);
+      object = parseJson(text) as typeof object;
       if (needsSource.test(text)) object = withDigits(text);
     } catch (cause) {
       throw new SqlError('SQL_TABLE', `the object in ${place()} is not JSON`, { cause });

@@ -1,15 +1,26 @@
-// Goal: what a host reads of a value does not depend on what its process has read before.
+// Goal: what a node reads of JSON does not depend on what its process has read before.
 // Method: names with escapes, each after one that begins with the same characters; seeded values
 // through their text and back.
+
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parseJsonText, valueText } from '../../protocol/table/row.ts';
+import { builtIn, logging, MachineWorld } from '../support/machine-world.ts';
 
 test('a name with an escape is not taken for one that was seen before', () => {
   for (const name of ['\\', '\n', '"', '\0']) {
     const text = `{"first":1,${JSON.stringify(name)}:2}`;
     expect(Object.keys(parseJsonText(text) as object)).toEqual(['first', name]);
   }
+});
+
+test('nor does the ledger of rules 3, whose nodes would come to different states', () => {
+  const world = new MachineWorld();
+  const program = world.program(logging);
+  const created = (text: string) =>
+    world.call(builtIn('create'), 'create', null, { value: { text, capabilities: [] } });
+  expect(created(`{"unseen":1,"progra\\\\":"${program}"}`)).toBe('MESSAGE_INVALID');
+  expect(created(`{"unseen":1,"progra\\u006d":"${program}"}`)).toHaveProperty('address');
 });
 
 test('beside an escape, all values are read as they were written', () => {
