@@ -1,13 +1,4 @@
-/**
- * Tables for their users: creates them, applies batches, and reads rows with proofs.
- *
- * - `tables/batch.ts` checks every line before anything is paid.
- * - `tables/sample.ts` runs a few messages here; `tables/budget.ts` makes fuel and budget of that.
- * - `tables/apply.ts` orders a batch, and `tables/follow.ts` finds its record by its *tag*. A *ticket*
- *   has the tag, and lets a writer who was interrupted learn whether his batch counted.
- * - `tables/read.ts` audits all that is returned as a row or a result. Lists and status are the node's word.
- */
-
+/** Tables for their users: creates them, applies batches, and reads rows with proofs. `tables/apply.ts` has the overview. */
 import { hex, unhex } from '../../protocol/brand.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 import { adversaryDenominator, adversaryWords } from '../../protocol/job/job.ts';
@@ -87,7 +78,7 @@ export type LoadedRows = { readonly done: number; readonly total: number };
  * A table is named by NAME if it is the account's own, by OWNER/NAME, or by its address; both in
  * hexadecimal. Functions reject with {@link TableError}, or as the HTTP client does.
  */
-export type Tables = {
+export type TableAccount = {
   readonly account: Uint8Array;
   readonly address: (table: string) => Uint8Array;
   /** If the load fails, the table exists with the rows of the edits before (TABLE_LOAD_FAILED). */
@@ -127,7 +118,7 @@ export type Tables = {
 };
 
 /** @throws TableError TABLES_UNSUPPORTED */
-export async function openTables(options: TablesOptions): Promise<Tables> {
+export async function openTables(options: TablesOptions): Promise<TableAccount> {
   const session = await openSession(options);
   const { ask, account, network } = session;
   const address = (table: string): Uint8Array => {

@@ -1,11 +1,11 @@
 /** Lists the machines, and shows one: its state, inbox, turns and holders. All on the node's word. */
 
 import { capabilityText, short } from '../../node/client/capability-text.ts';
-import type { Client, EntryView, MachineView, Page } from '../../node/client/http.ts';
+import type { Client, EntryView, MachineView } from '../../node/client/http.ts';
 import { cutText } from '../../node/text.ts';
 import { unhex } from '../../protocol/brand.ts';
-import { arrange, byId, count, element, visible } from '../elements.ts';
-import { failureText } from './words.ts';
+import { byId, count, element, visible } from '../elements.ts';
+import { listed, lookingAt, renew } from './panel.ts';
 
 /** Rows of each list, and characters of an entry. */
 const limit = 20;
@@ -28,34 +28,9 @@ export function openMachines(node: Client): () => void {
     byId('machines-more').textContent = found.length === 0 ? 'No machine found.' : more;
     if (chosen !== undefined) renew(byId('machine'), await machineParts(node, unhex(chosen)!));
   };
-  // One look at a time, and at most one more that waits.
-  let [looking, isQueued] = [Promise.resolve(), false];
-  const look = (): void => {
-    if (isQueued || byId('machines-panel').hidden) return;
-    isQueued = true;
-    looking = looking.then(() => {
-      isQueued = false;
-      return show().catch((error: unknown) =>
-        renew(byId('machine'), [element('p', {}, failureText(error))]),
-      );
-    });
-  };
+  const look = lookingAt(byId('machines-panel'), byId('machine'), show);
   search.addEventListener('input', look);
-  addEventListener('hashchange', look);
   return look;
-}
-
-/** Children that are as before stay, with their focus and selection. */
-function renew(parent: HTMLElement, children: readonly HTMLElement[]): void {
-  const old = [...parent.children] as HTMLElement[];
-  const focused = parent.querySelector<HTMLAnchorElement>('a:focus')?.hash;
-  arrange(
-    parent,
-    children.map((child, at) => (old[at]?.isEqualNode(child) ? old[at] : child)),
-  );
-  [...parent.querySelectorAll('a')]
-    .find(({ hash }) => hash === focused)
-    ?.focus({ preventScroll: true });
 }
 
 function stateText({ suspended, waiting }: MachineView): string {
@@ -114,15 +89,4 @@ async function machineParts(node: Client, address: Uint8Array): Promise<readonly
       `of ${short(held.holder)}${capabilitiesText(held)}`,
     ]),
   ];
-}
-
-function listed<T>(
-  title: string,
-  { data, next }: Page<T>,
-  row: (one: T) => readonly [HTMLElement, string],
-): readonly HTMLElement[] {
-  const rows = data.map(row).map(([head, rest]) => element('li', {}, head, ` ${visible(rest)}`));
-  if (next !== null || data.length === 0)
-    rows.push(element('li', { className: 'hint' }, next === null ? 'Empty.' : 'And more.'));
-  return [element('h3', {}, title), element('ul', { ariaLabel: title }, ...rows)];
 }

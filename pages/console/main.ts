@@ -3,7 +3,7 @@
  *
  * - `network.ts` asks the node again and again, and hands on what changed.
  * - `overview.ts` shows the state, the seats and the blocks, `epoch.ts` who comes and goes.
- * - `jobs.ts` lists the jobs, `machines.ts` shows machines.
+ * - `jobs.ts` lists the jobs, `machines.ts` shows machines, `tables.ts` tables.
  * - `job.ts` shows one job: its lanes, its subtasks (`grid.ts`), a guess of its result, its receipt.
  * - `form.ts` runs a query or a program (`programs.ts`) with files of the reader's.
  * - `worker.ts` is what takes long: running a job and auditing a receipt. `tasks.ts` starts it.
@@ -22,6 +22,7 @@ import { openJobList } from './jobs.ts';
 import { openMachines } from './machines.ts';
 import { watchNetwork } from './network.ts';
 import { showBlocks, showStatus } from './overview.ts';
+import { openTablePanel } from './tables.ts';
 import { openToken } from './token.ts';
 import { serveTasks } from './worker.ts';
 
@@ -31,6 +32,7 @@ function openConsole(): void {
   const panel = openJobPanel(network);
   const jobs = openJobList();
   const showMachines = openMachines(network.node);
+  const showTables = openTablePanel(network.node);
   const form = openForm(network, panel);
   byId('unlock').addEventListener('click', () => token.ask(false));
   network.watch((change) => {
@@ -48,10 +50,12 @@ function openConsole(): void {
         return showBlocks(change.blocks);
       case 'jobs':
         showMachines();
+        showTables();
         jobs.show(change.jobs);
         return panel.offer(change.jobs);
       case 'network':
         byId('machines-panel').hidden = !featuresOf(change.rules).machines;
+        byId('tables-panel').hidden = !featuresOf(change.rules).tables;
         return form.isFor(change.isDev);
       case 'refused':
         byId('columns').hidden = true;

@@ -2,6 +2,7 @@
 import { hex, utf8 } from '../../../protocol/brand.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { adversaryDenominator, adversaryWords } from '../../../protocol/job/job.ts';
+import { parseJson } from '../../../protocol/json.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { loadProgram } from '../../authoring/load-program.ts';
 import type { AppliedBatch, ApplyProgress } from '../../client/tables/apply.ts';
@@ -47,7 +48,7 @@ async function programOf(given: string, context: Context): Promise<Uint8Array | 
   if (isTableProgram(bytes)) return bytes;
   throw usageError(
     `${given} is not the program of a table`,
-    'Make one with `anwansi program new NAME --table`, or give --program none.',
+    'Make one with `anwansi program new NAME --for-table`, or give --program none.',
   );
 }
 
@@ -165,7 +166,7 @@ function hasCode(error: unknown, code: string): error is ProtocolError {
 
 function parseEach(text: string | undefined): unknown {
   try {
-    return text === undefined ? undefined : JSON.parse(text);
+    return text === undefined ? undefined : parseJson(text);
   } catch {
     throw usageError(
       `--each ${plainText(text!, 80)} is not JSON`,

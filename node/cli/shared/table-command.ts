@@ -1,7 +1,7 @@
 /** What the commands under `table` share: options, the account, and how they print. */
 import { hex } from '../../../protocol/brand.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
-import type { Tables } from '../../client/tables.ts';
+import type { TableAccount } from '../../client/tables.ts';
 import { withoutControls } from '../../text.ts';
 import { accountKey, keyFile } from '../commands/account.ts';
 import { keysOf } from '../commands/machine.ts';
@@ -40,7 +40,7 @@ type TableValues = Values<unknown, typeof tableOptions> & {
   readonly trust?: string | undefined;
 };
 /** `table` is the argument as the client library takes it. */
-type Opened = { readonly tables: Tables; readonly table: string; readonly genesis: Genesis };
+type Opened = { readonly tables: TableAccount; readonly table: string; readonly genesis: Genesis };
 
 /** @param isReading - Then a table of another owner needs no key. */
 export function withTables(

@@ -93,7 +93,7 @@ export async function rowsIn(
 }
 
 type Cells = readonly string[];
-type Records = {
+type DataRecords = {
   readonly titles: Cells;
   readonly rows: readonly (readonly [cells: Cells, line: number])[];
 };
@@ -105,15 +105,15 @@ const cellsOf = (record: string): string[] =>
     : record.split('\t');
 
 /** The records of data, some at a time, each with the line in which it begins. */
-async function* recordsOf(file: InputFile, options: RowFileOptions): AsyncGenerator<Records> {
+async function* recordsOf(file: InputFile, options: RowFileOptions): AsyncGenerator<DataRecords> {
   const { key = 'key', headerLine = null, note } = options;
   const reader = new TableReader(() => ({ columns: [], dataFrom: 0 }));
   let layout: TableLayout | undefined;
   let totals = null as RecordFilter | null;
   let titles: Cells = [];
   let [index, line, bytes, isShort] = [0, 0, 0, false];
-  const take = (records: Uint8Array): Records => {
-    const rows: Records['rows'][number][] = [];
+  const take = (records: Uint8Array): DataRecords => {
+    const rows: DataRecords['rows'][number][] = [];
     if (records.length === 0) return { titles, rows };
     if (layout === undefined) {
       layout = tableLayout(reader.head()!, { headerLine, names: [key], needsTitles: true });
@@ -143,6 +143,8 @@ async function* recordsOf(file: InputFile, options: RowFileOptions): AsyncGenera
         note(`line ${own} repeats the column titles, and is left out`);
         continue;
       }
+      if (cells.length === 1 && titles.length > 1)
+        refuse(file, own, `has no separator, and so is no row: ${quoted(cells[0]!)}`);
       if (cells.length < titles.length && !isShort)
         note(`line ${own} is the first with fewer cells than titles; those it lacks are empty`);
       isShort ||= cells.length < titles.length;
@@ -162,7 +164,7 @@ function unmarked(cell = ''): string {
 }
 
 /** What the cells of a column hold. A *code* has only digits, and would change as a number. */
-type Tally = {
+type CellKinds = {
   wholes: number;
   others: number;
   code: readonly [cell: string, line: number] | null;
@@ -170,7 +172,7 @@ type Tally = {
 };
 
 async function delimitedRows(file: InputFile, options: RowFileOptions) {
-  const tallies: Tally[] = [];
+  const tallies: CellKinds[] = [];
   let titles: Cells = [];
   for await (const some of recordsOf(file, options)) {
     ({ titles } = some);
@@ -178,7 +180,8 @@ async function delimitedRows(file: InputFile, options: RowFileOptions) {
       tallies.push({ wholes: 0, others: 0, code: null, other: null });
     for (const [cells, line] of some.rows)
       for (const [at, tally] of tallies.entries()) {
-        const cell = cells[at]?.trim() ?? '';
+        // Where a column has gaps, pandas writes 5 as 5.0.
+        const cell = cells[at]?.trim().replace(/(?<=\d)\.0$/, '') ?? '';
         if (cell === '') continue;
         if (!/^-?\d+$/.test(cell)) {
           tally.others++;
@@ -224,7 +227,7 @@ async function delimitedRows(file: InputFile, options: RowFileOptions) {
 function isWhole(
   file: InputFile,
   name: string,
-  { wholes, others, code, other }: Tally,
+  { wholes, others, code, other }: CellKinds,
   note: RowFileOptions['note'],
 ): boolean {
   const odd = other ?? code;
@@ -239,7 +242,7 @@ function isWhole(
   if (
     other === null ||
     wholes > 0 ||
-    /^[-+(\p{Sc}\s]*\d[\d.,' \u00a0]*[)%\p{Sc}\s]*$/u.test(odd[0])
+    /^[-+(\p{Sc}\s]*\d[\d.,' \u00a0eE+-]*[)%\p{Sc}\s]*$/u.test(odd[0])
   )
     note(`line ${odd[1]} ${said}, so all of it stays text`);
   return false;

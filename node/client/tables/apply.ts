@@ -1,4 +1,14 @@
-/** Applies one batch: checks, measures and uploads it, orders it, and waits for its record. */
+/**
+ * The way of a batch from its writer to its record. `../tables.ts` offers it, with all else.
+ *
+ * 1. `batch.ts` checks every line, before anything is paid.
+ * 2. `sample.ts` runs a few messages here; `budget.ts` makes fuel and budget of that.
+ * 3. This file uploads the batch, and orders it with a random *tag*. Before it sends the transaction it
+ *    hands out a *ticket* with that tag, by which an interrupted writer learns whether his batch counted.
+ * 4. `follow.ts` finds the record by the tag, or proves that there will be none.
+ *
+ * `read.ts` audits all that is returned as a row or a result. Lists and status are the node's word.
+ */
 import { hex, unhex } from '../../../protocol/brand.ts';
 import { machinePrice } from '../../../protocol/ledger/pricing.ts';
 import { mayWrite } from '../../../protocol/ledger/tables/run.ts';

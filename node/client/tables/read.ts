@@ -111,8 +111,9 @@ export async function provedVersion(
   const version = wished === 'before' ? head.version - 1 : (wished ?? head.version);
   if (version === head.version) return openVersion(session, table, head);
   const filter = { version: `${version}` };
-  const [left] =
-    version < 0 ? [] : (await session.ask.transitions(table, { limit: 1 }, filter)).data;
+  const [left] = filter.version.startsWith('-')
+    ? []
+    : (await session.ask.transitions(table, { limit: 1 }, filter)).data;
   if (left === undefined)
     throw new TableError(
       'TABLE_VERSION_UNKNOWN',

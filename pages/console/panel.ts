@@ -1,0 +1,49 @@
+/** What the panels of machines and of tables share. */
+import type { Page } from '../../node/client/http.ts';
+import { arrange, element, visible } from '../elements.ts';
+import { failureText } from './words.ts';
+
+/** Returns what shows a panel anew: one look at a time, and at most one more that waits. */
+export function lookingAt(
+  panel: HTMLElement,
+  details: HTMLElement,
+  show: () => Promise<void>,
+): () => void {
+  let [looking, isQueued] = [Promise.resolve(), false];
+  const look = (): void => {
+    if (isQueued || panel.hidden) return;
+    isQueued = true;
+    looking = looking.then(() => {
+      isQueued = false;
+      return show().catch((error: unknown) =>
+        renew(details, [element('p', {}, failureText(error))]),
+      );
+    });
+  };
+  addEventListener('hashchange', look);
+  return look;
+}
+
+/** Children that are as before stay, with their focus and selection. */
+export function renew(parent: HTMLElement, children: readonly HTMLElement[]): void {
+  const old = [...parent.children] as HTMLElement[];
+  const focused = parent.querySelector<HTMLAnchorElement>('a:focus')?.hash;
+  arrange(
+    parent,
+    children.map((child, at) => (old[at]?.isEqualNode(child) ? old[at] : child)),
+  );
+  [...parent.querySelectorAll('a')]
+    .find(({ hash }) => hash === focused)
+    ?.focus({ preventScroll: true });
+}
+
+export function listed<T>(
+  title: string,
+  { data, next }: Page<T>,
+  row: (one: T) => readonly [HTMLElement, string],
+): readonly HTMLElement[] {
+  const rows = data.map(row).map(([head, rest]) => element('li', {}, head, ` ${visible(rest)}`));
+  if (next !== null || data.length === 0)
+    rows.push(element('li', { className: 'hint' }, next === null ? 'Empty.' : 'And more.'));
+  return [element('h3', {}, title), element('ul', { ariaLabel: title }, ...rows)];
+}

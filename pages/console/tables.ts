@@ -1,0 +1,138 @@
+/** Lists the tables, and shows one: the rounds of its transitions, and its pages. All on the node's word. */
+
+import type { TableView, TransitionView } from '../../node/api-schema/table-views.ts';
+import { short } from '../../node/client/capability-text.ts';
+import type { Client } from '../../node/client/http.ts';
+import { type TableQuestions, tableQuestions } from '../../node/client/tables/questions.ts';
+import {
+  batchText,
+  endText,
+  howMany,
+  stageText,
+  versionText,
+} from '../../node/client/tables/words.ts';
+import { unhex } from '../../protocol/brand.ts';
+import { byId, element, visible } from '../elements.ts';
+import { listed, lookingAt, renew } from './panel.ts';
+import { failureText } from './words.ts';
+
+/** Rows of each list, and pages that are drawn. */
+const limit = 20;
+const pageCountMax = 2_048;
+
+/** Returns what to call when there may be news. */
+export function openTablePanel(node: Client): () => void {
+  const ask = tableQuestions(node);
+  const search = byId('table-search') as HTMLInputElement;
+  let chosen: string | undefined;
+  /** The pages of a version never change, and fetching them may take a holder. */
+  let drawn: { readonly of: string; readonly parts: readonly HTMLElement[] } | null = null;
+  const show = async (): Promise<void> => {
+    const front = search.value.trim().toLowerCase();
+    const { data, next } = await ask.tables({ limit, cursor: front });
+    const found = data.filter(({ address }) => address.startsWith(front));
+    const [, named, number] = /^#table=([0-9a-f]{64})(?:\/(\d{1,14}))?$/.exec(location.hash) ?? [];
+    chosen = named ?? chosen ?? found[0]?.address;
+    renew(
+      byId('tables'),
+      found.map((table) => tableRow(table, chosen)),
+    );
+    const more = next?.startsWith(front) ? 'There are more: type an address.' : '';
+    byId('tables-more').textContent = found.length === 0 ? 'No table found.' : more;
+    if (chosen === undefined) return;
+    const address = unhex(chosen)!;
+    const [table, log, at] = await Promise.all([
+      ask.table(address),
+      ask.transitions(address, { limit }),
+      ask.transitions(address, { limit: 1, cursor: number }),
+    ]);
+    const [ended] = at.data;
+    const version = (number !== undefined && (ended?.after ?? ended?.before)) || table;
+    const of = `${chosen} ${version.version}`;
+    const pages =
+      drawn?.of === of
+        ? drawn.parts
+        : await pageParts(ask, address, version.version).then(
+            (parts) => (drawn = { of, parts }).parts,
+            (error: unknown) => [element('p', { className: 'hint' }, failureText(error))],
+          );
+    renew(byId('table'), [
+      ...headParts(table),
+      ...(table.run !== null && number === undefined ? runParts(table.run) : endedParts(ended)),
+      element('h3', {}, `Pages of version ${version.version}`),
+      ...pages,
+      ...listed('Queue', { data: table.queue, next: null }, (one) => [
+        element('code', {}, one.tag),
+        `${batchText(one)} by ${short(one.writer)}`,
+      ]),
+      ...listed('Transitions', log, (one) => [
+        element('a', { href: `#table=${chosen}/${one.number}` }, `Transition ${one.number}`),
+        `${batchText(one)}; ${endText(one)}`,
+      ]),
+    ]);
+  };
+  const look = lookingAt(byId('tables-panel'), byId('table'), show);
+  search.addEventListener('input', look);
+  return look;
+}
+
+function tableRow({ address, name, rows, run }: TableView, chosen: string | undefined) {
+  const link = { href: `#table=${address}`, ariaCurrent: address === chosen ? 'true' : null };
+  const hint = `${short(address)}, ${howMany(rows, 'row')}${run === null ? '' : ', changing'}`;
+  return element(
+    'li',
+    {},
+    element('a', link, visible(name), element('span', { className: 'hint' }, hint)),
+  );
+}
+
+function headParts(table: TableView): readonly HTMLElement[] {
+  const state = table.deleted ? 'it was deleted' : versionText(table);
+  return [
+    element('h2', {}, `Table ${visible(table.name)}`),
+    element('p', { className: 'hint' }, table.address),
+    element('p', {}, `Of ${short(table.owner)}, with loss ${table.loss}: ${state}.`),
+  ];
+}
+
+/** @param last - What became of the last stage, or what it does now. */
+function stages(title: string, count: number, rounds: number, ...last: (string | HTMLElement)[]) {
+  const names = Array.from({ length: rounds }, (_, at) => `Round ${at + 1}`);
+  const all = ['Sorting', ...names, 'Storing'].slice(0, count);
+  const rows = all.map((name, at) =>
+    element('li', {}, `${name}: `, ...(at === all.length - 1 ? last : ['done'])),
+  );
+  return [element('h3', {}, title), element('ul', { ariaLabel: 'Rounds' }, ...rows)];
+}
+
+function runParts(run: NonNullable<TableView['run']>): readonly HTMLElement[] {
+  const { round, stage, job } = run;
+  const now = stageText(run).replace(/^round \d+: /, '');
+  const said = job === null ? now : element('a', { href: `#job=${job}` }, now);
+  return stages('Under way', round + (stage === 'storing' ? 2 : 1), round, said);
+}
+
+function endedParts(ended: TransitionView | undefined): readonly HTMLElement[] {
+  if (ended === undefined) return [];
+  const { number, round, failure } = ended;
+  const isAtStoring = failure === null || /^(TABLE_NOT_STORED|TABLES_FULL)$/.test(failure.code);
+  const count = round + (isAtStoring ? 2 : 1);
+  return stages(`Transition ${number}`, count, round, visible(endText(ended)));
+}
+
+async function pageParts(ask: TableQuestions, table: Uint8Array, version: number) {
+  const { data, next } = await ask.pages(table, version, { limit: pageCountMax });
+  const fresh = data.filter(({ changed }) => changed).length;
+  const news = data[0]?.changed === null ? '' : `, of which ${fresh} changed with this version`;
+  const text = `${next === null ? '' : 'The first '}${howMany(data.length, 'page')}${news}.`;
+  const cells = data.map(({ prefix, rows, changed }) =>
+    element('span', {
+      className: `cell ${changed ? 'accepted' : 'waiting'}`,
+      title: `Prefix "${prefix}": ${howMany(rows, 'row')}`,
+    }),
+  );
+  return [
+    element('p', {}, text),
+    element('div', { className: 'table-pages', role: 'img', ariaLabel: text }, ...cells),
+  ];
+}

@@ -1,0 +1,268 @@
+// Goal: the client library loads, changes and reads tables; a batch counts once, whatever is
+// interrupted or hidden; nothing false from a node is returned; the console shows a transition.
+// Method: the library over HTTP, a network of four in this process, the example bank, Chromium.
+import { randomBytes } from 'node:crypto';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { type Listening, startApi } from '../../node/api/server.ts';
+import { loadProgram } from '../../node/authoring/load-program.ts';
+import { type Client, createClient } from '../../node/client/http.ts';
+import type { BatchTicket } from '../../node/client/tables/follow.ts';
+import { openTables, type TableAccount } from '../../node/client/tables.ts';
+import { type Embedded, startEmbedded } from '../../node/runtime/embedded.ts';
+import { hex } from '../../protocol/brand.ts';
+import { blobCid } from '../../protocol/merkle/blob.ts';
+import { devAccount } from '../../protocol/receipt/dev.ts';
+import { parseTrust } from '../../protocol/receipt/trust.ts';
+import { chromiumPath, startChromium } from '../fixtures/browser/chromium.ts';
+import { type Document, deviations, testApi } from '../support/api.ts';
+
+const slow = { timeout: 240_000 };
+const oddKeys = [
+  '..',
+  '.',
+  'a/b',
+  '%2F',
+  'a+b c&key=d#',
+  '"\\\n',
+  '😀',
+  '__proto__',
+  'é'.repeat(100),
+];
+const rows = [...oddKeys, ...Array.from({ length: 3_000 }, (_, at) => `k${at}`)].map((key) => ({
+  key,
+  value: { cents: 1_000 },
+}));
+const pay = (key: string, to: string, cents: number) => ({ key, message: { to, cents } });
+let network: Embedded;
+let api: Listening;
+let node: Client;
+let tables: TableAccount;
+let program: Uint8Array;
+
+beforeAll(async () => {
+  const nonce = randomBytes(32);
+  network = await startEmbedded({
+    seats: 4,
+    rules: 4,
+    faulty: 0,
+    fault: null,
+    nonce,
+    readable: [],
+  });
+  const { executor, scratch, nodes } = network;
+  const { app, parts } = testApi(
+    { node: nodes[0]!, executor, scratch },
+    { stateProof: nodes[0]!.stateProof },
+  );
+  api = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log: parts.log });
+  node = createClient({ url: api.address });
+  tables = await openTables({ node });
+  program = (await loadProgram('bank', () => '/nowhere')).bytes;
+  await tables.create('bank', { program, rows, batchBytes: 40_000 });
+}, slow.timeout);
+afterAll(async () => {
+  await api?.stop();
+  await network?.stop();
+});
+
+const tokens = async () => BigInt((await node.account(tables.account)).tokens);
+const cents = async (key: string) =>
+  ((await tables.get('bank', key)).value as { cents: number }).cents;
+const byKey = (a: { key: string }, b: { key: string }) => (a.key < b.key ? -1 : 1);
+/** With a node whose answers a test can replace. */
+const through = (answer: (url: string) => Promise<Response> | null) =>
+  openTables({
+    node: createClient({ url: api.address, fetch: (url, init) => answer(url) ?? fetch(url, init) }),
+  });
+
+test('a load in several edits has all rows, under any key', slow, async () => {
+  const all = await tables.rows('bank');
+  expect(all).toMatchObject({ version: 2, count: rows.length });
+  expect((await Array.fromAsync(all)).sort(byKey)).toEqual(rows.toSorted(byKey));
+  const before = await Array.fromAsync(await tables.rows('bank', 'before'));
+  expect(before.sort(byKey)).toEqual(rows.slice(0, before.length).sort(byKey));
+  expect(before.length).toBeLessThan(rows.length);
+  for (const key of oddKeys) expect(await cents(key)).toBe(1_000);
+  expect((await tables.get(`${hex(tables.account)}/bank`, 'nobody')).value).toBe(null);
+  await expect(tables.rows('bank', 9)).rejects.toMatchObject({ code: 'TABLE_VERSION_UNKNOWN' });
+  await expect(tables.get('none', 'k1')).rejects.toMatchObject({ code: 'TABLE_UNKNOWN' });
+});
+
+test('fuel and budget are chosen so that a batch of two rounds ends', slow, async () => {
+  const messages = rows
+    .slice(-2_000)
+    .map(({ key }, at) => pay(key, `new${at}`, at === 7 ? 1e6 : 1));
+  const stages = new Set<string>();
+  const before = await tokens();
+  let budget = 0n;
+  const applied = await tables.apply('bank', {
+    messages,
+    onProgress: (progress) => {
+      stages.add(progress.stage);
+      if (progress.stage === 'sending') ({ budget } = progress);
+    },
+  });
+  expect(applied).toMatchObject({
+    ...{ version: 3, rows: rows.length + 1_999, messages: 3_999, rounds: 2, resumed: false },
+    refusals: [{ key: 'k1007', line: 8, reason: 'not enough money' }],
+  });
+  expect([...stages]).toContain('step');
+  expect(before - (await tokens())).toBeLessThan(budget / 10n);
+  await expect(tables.apply('bank', { messages, budget: 1n })).rejects.toMatchObject({
+    code: 'TABLE_BUDGET',
+  });
+});
+
+test('what cannot succeed is refused before anything is paid', slow, async () => {
+  const before = await tokens();
+  const good = pay('k1', 'k2', 1);
+  const wrong = [
+    [{ messages: [good, { key: 'k1', message: 2 ** 60 }] }, 'TABLE_BATCH'],
+    [{ messages: [] }, 'TABLE_MALFORMED'],
+    [{ messages: [good], expected: 1 }, 'TABLE_VERSION'],
+    [{ messages: [good], budget: 2n ** 63n }, 'TRANSACTION_TOKENS'],
+  ] as const;
+  for (const [options, code] of wrong)
+    await expect(tables.apply('bank', options)).rejects.toMatchObject({ code });
+  await expect(tables.create('twice', { rows: [rows[0]!, rows[0]!] })).rejects.toMatchObject({
+    code: 'TABLE_KEY_TWICE',
+  });
+  await expect(tables.create('a/b')).rejects.toMatchObject({ code: 'TABLE_NAME' });
+  expect(await tokens()).toBe(before);
+});
+
+test(
+  'a retry with the ticket applies nothing twice, even if the node hides the record',
+  slow,
+  async () => {
+    const [tickets, lost] = [new Map<string, BatchTicket>(), new Error('the answer is lost')];
+    const submitTransaction: Client['submitTransaction'] = (signed) =>
+      node.submitTransaction(signed).then(() => Promise.reject(lost));
+    const messages = [pay('k1', 'k2', 100)];
+    const broken = await openTables({ node: { ...node, submitTransaction } });
+    await expect(broken.apply('bank', { messages, tickets })).rejects.toBe(lost);
+    const applied = await tables.apply('bank', { messages, tickets });
+    expect([applied.resumed, await cents('k1')]).toEqual([true, 900]);
+    const late = { ...[...tickets.values()][0]!, latestMs: 0 };
+    const hiding = await through((url) =>
+      url.includes('/transitions?')
+        ? Promise.resolve(Response.json({ data: [], next: null }))
+        : null,
+    );
+    expect((await hiding.outcome(late))?.number).toBe(applied.number);
+    expect(await hiding.outcome({ ...late, tag: '1' })).toBe(null);
+    // The ticket of a batch that never arrived holds nothing back.
+    for (const name of tickets.keys()) tickets.set(name, { ...late, tag: '1' });
+    const anew = await tables.apply('bank', { messages, tickets });
+    expect([anew.resumed, await cents('k1')]).toEqual([false, 800]);
+  },
+);
+
+test(
+  'a true proof of something else, a changed page and weak terms are refused',
+  slow,
+  async () => {
+    const wrong = { code: 'TABLE_ANSWER_WRONG' };
+    const swapping = (from: string | RegExp, to: string) =>
+      through((url) => (url.replace(from, to) === url ? null : fetch(url.replace(from, to))));
+    await expect((await swapping('key=k1', 'key=k2')).get('bank', 'k1')).rejects.toMatchObject(
+      wrong,
+    );
+    const older = await swapping(/versions\/\d+\/list/, 'versions/1/list');
+    await expect(older.rows('bank')).rejects.toMatchObject(wrong);
+    const stale = await (await swapping(/versions\/\d+\/pages/, 'versions/2/pages')).rows('bank');
+    await expect(Array.fromAsync(stale)).rejects.toMatchObject(wrong);
+    const other = await swapping('transitions/1/', 'transitions/0/');
+    await expect(other.receipt('bank', 1)).rejects.toMatchObject(wrong);
+    const { address } = await tables.create('weak', { lossExponent: 1 });
+    const foreign = await swapping(hex(tables.address('bank')), address);
+    await expect(foreign.get('bank', 'k1')).rejects.toMatchObject(wrong);
+    const strict = await openTables({ node, trust: parseTrust(await node.trust()) });
+    await expect(strict.get('weak', 'k1')).rejects.toMatchObject({ code: 'AUDIT_POLICY' });
+    expect(await tables.get('weak', 'k1')).toMatchObject({ value: null, loss: '1e-1' });
+  },
+);
+
+test('the owner names writers, cancels their batches, and deletes', slow, async () => {
+  const { address } = await tables.create('shared', { program });
+  const keys = devAccount(1);
+  // Its batch reaches no seat, and so stays under way.
+  const putBlob: Client['putBlob'] = async (bytes) => blobCid(bytes as Uint8Array);
+  const guest = await openTables({ node: { ...node, putBlob }, keys });
+  const messages = [pay('x', 'y', 1)];
+  await expect(guest.apply(address, { messages })).rejects.toMatchObject({
+    code: 'TABLE_NOT_WRITER',
+  });
+  const configured = await tables.configure('shared', { writers: [keys.publicKey] });
+  expect(configured).toMatchObject({ writers: [hex(keys.publicKey)], program: expect.any(String) });
+  const stuck = guest.apply(address, { messages }).catch(({ code }) => code);
+  await expect.poll(async () => (await tables.status('shared')).run?.stage, slow).toBe('gather');
+  await tables.cancel('shared', BigInt((await tables.status('shared')).run!.tag), keys.publicKey);
+  expect(await stuck).toBe('TABLE_CANCELLED');
+  await tables.delete('shared');
+  await expect(tables.get('shared', 'x')).rejects.toMatchObject({ code: 'TABLE_UNKNOWN' });
+  expect((await tables.list(tables.account)).data.map(({ name }) => name)).not.toContain('shared');
+  expect((await tables.list(keys.publicKey)).data).toEqual([]);
+});
+
+test('a load that fails says how far it came', slow, async () => {
+  let reads = 0;
+  const changing = () => (reads++ === 0 ? rows.slice(0, 2) : [rows[0]!, { key: '', value: 1 }]);
+  await expect(tables.create('half', { rows: changing, batchBytes: 1 })).rejects.toMatchObject({
+    code: 'TABLE_LOAD_FAILED',
+    message: expect.stringContaining('after 1 of 2 rows with TABLE_BATCH'),
+  });
+});
+
+test('the routes answer as their document says', slow, async () => {
+  const document = (await (await fetch(`${api.address}/openapi.json`)).json()) as Document;
+  const statuses = {
+    200: ['', '/holdings', '/row?key=..', '/row?key=a&proof=true', '/transitions?limit=1'].concat(
+      ['/transitions/2/receipt', '/transitions/2/refusals', '/versions/0/list'],
+      ['/versions/3/pages?cursor=1&limit=2', '/versions/0/pages', '/versions/3/pages/0'],
+    ),
+    400: ['/row', '/row?key=', `/row?key=${'é'.repeat(101)}`, '/transitions?cursor=x'],
+    404: ['/transitions/8192/receipt', '/versions/99/list', '/versions/1/pages/999'],
+  };
+  for (const [status, ends] of Object.entries(statuses))
+    for (const end of ends) {
+      const path = `/v1/tables/${hex(tables.address('bank'))}${end}`;
+      const response = await fetch(api.address + path);
+      const found = [end, `${response.status}`, await deviations(document, 'GET', path, response)];
+      expect(found).toEqual([end, status, []]);
+    }
+  const first = await tables.log('bank', { limit: 2 });
+  const rest = await tables.log('bank', { cursor: first.next! });
+  const numbers = [...first.data, ...rest.data].map(({ number }) => number);
+  expect(numbers).toEqual([...numbers.keys()].reverse());
+});
+
+test('the console shows the rounds and the pages of a transition', slow, async (context) => {
+  if (chromiumPath === null) return context.skip('Chromium is missing: apt-get install chromium');
+  const browser = await startChromium(chromiumPath);
+  context.onTestFinished(() => browser.close());
+  const page = await browser.context.newPage();
+  const view = await tables.status('bank');
+  // No stage lasts long enough to be seen for sure.
+  const { data } = await tables.log('bank', { limit: 1 });
+  const run = { ...data[0], expected: null, budget: '1', stage: 'step', parts: 5, stored: null };
+  await page.route(`**/tables/${view.address}`, (route) =>
+    route.fulfill({ json: { ...view, name: '<b>bank', run: { ...run, job: view.address } } }),
+  );
+  await page.goto(api.address);
+  await page.getByLabel('Find a table').fill(view.address.slice(0, 8));
+  await expect.poll(() => page.locator('#tables a').count(), slow).toBe(1);
+  await page.locator('#tables a').press('Enter');
+  const rounds = () => page.getByRole('list', { name: 'Rounds' }).innerText();
+  await expect.poll(rounds, slow).toBe('Sorting: done\nRound 1: done\nRound 2: running 5 parts');
+  const changed = () => page.locator('#table .cell.accepted').count();
+  expect(await page.locator('#table .cell').count()).toBe(view.pages);
+  expect([1, 2]).toContain(await changed());
+  await page.getByRole('link', { name: 'Transition 2' }).click();
+  await expect.poll(rounds, slow).toContain('version 3: 3,999 messages in 2 rounds, 1 refused');
+  expect(await changed()).toBe(view.pages);
+  expect(await page.locator('#table b').count()).toBe(0);
+  await page.locator('#tables-panel').screenshot({ path: '/tmp/client-try/console.png' });
+  await page.setViewportSize({ width: 360, height: 640 });
+  expect(await page.evaluate('document.documentElement.scrollWidth - innerWidth')).toBe(0);
+});

@@ -1,0 +1,91 @@
+// Goal: docs/tables.md works as it is written; an apply that is killed counts once when it is repeated.
+// Method: the unsealed command line in real processes, against a development network of rules 4.
+import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { tableCommands } from '../../node/cli/commands/table.ts';
+import { newPlace, packageRoot, startAnwansi } from '../support/anwansi-process.ts';
+import { runWords } from '../support/command-line.ts';
+import { wordsOf } from '../support/page-commands.ts';
+
+const slow = { timeout: 300_000 };
+const page = readFileSync(join(packageRoot, 'docs/tables.md'), 'utf8');
+const place = newPlace();
+const { directory } = place;
+const environment = { ANWANSI_DATA_DIR: join(directory, 'data') };
+const script = join(packageRoot, 'test/support/unsealed.ts');
+const start = (words: readonly string[]) => startAnwansi(words, { place, script, environment });
+let dev: ReturnType<typeof start>;
+let api: string;
+
+beforeAll(async () => {
+  for (const file of ['accounts.csv', 'transfers.jsonl'])
+    cpSync(join(packageRoot, 'programs/bank', file), join(directory, file));
+  const words = /`anwansi (dev [^`]*)`/.exec(page)![1]!.split(' ');
+  dev = startAnwansi([...words, '--api-port', '0', '--json'], { place, script });
+  await expect.poll(dev.out, slow).toContain('\n');
+  ({ api } = JSON.parse(dev.out().split('\n')[0]!));
+}, slow.timeout);
+afterAll(async () => {
+  dev.child.kill();
+  await dev.ended;
+  place.remove();
+});
+
+const table = (line: string) =>
+  runWords(tableCommands, ['table', ...line.split(' '), '--api', api], { directory, environment });
+
+test('each command of the first section prints what its comment says', slow, async () => {
+  const lines = [...page.split('\n## ')[1]!.matchAll(/^(anwansi .*?) +# (.*)$/gm)];
+  expect(lines.length).toBeGreaterThan(12);
+  for (const [, text = '', told = ''] of lines) {
+    const words = wordsOf({ text }, directory);
+    const { exitCode, out, err } = await start(
+      words[0] === 'table' ? [...words, '--api', api] : words,
+    ).ended;
+    const printed = new TextDecoder().decode(out) + err;
+    expect([text, exitCode, printed]).toEqual([text, 0, expect.stringContaining(told)]);
+  }
+});
+
+test('an apply that was killed is not applied again by the same command', slow, async () => {
+  await table('create killed --program bank --from accounts.csv --key id');
+  const line = 'apply killed transfers.jsonl --json';
+  const first = start(['table', ...line.split(' '), '--api', api]);
+  const isTaken = async () => {
+    const { run, transitions } = (await table('status killed --json')).document.data;
+    return run !== null || transitions > 1;
+  };
+  const tickets = join(environment.ANWANSI_DATA_DIR, 'table-batches');
+  const held = () => (existsSync(tickets) ? readdirSync(tickets) : []);
+  await expect.poll(held, { ...slow, interval: 5 }).toEqual([expect.stringMatching(/json$/)]);
+  await expect.poll(isTaken, { ...slow, interval: 5 }).toBe(true);
+  first.child.kill('SIGKILL');
+  await first.ended;
+  const again = await table(`${line} --refusals refused.jsonl`);
+  expect(again.document.data).toMatchObject({ version: 2, resumed: true, refused: 1 });
+  expect(readFileSync(join(directory, 'refused.jsonl'), 'utf8')).toBe(
+    '{"key":"acct-0003","line":3,"reason":"not enough money"}\n',
+  );
+  expect(held()).toEqual([]);
+  expect((await table(line)).document.data).toMatchObject({ version: 3, resumed: false });
+});
+
+test('escapes stay text, an export loads again, and a failure names its line', slow, async () => {
+  const row = { key: 'a\u001b[2J\u009b\u202e', value: 'b\u001b]0;\u0007\u009b' };
+  writeFileSync(join(directory, 'odd.jsonl'), JSON.stringify(row));
+  await table('create odd --program bank --from odd.jsonl');
+  const message = JSON.stringify({ key: row.key, message: { kind: 'interest' } });
+  writeFileSync(join(directory, 'bad.jsonl'), `\r\n\r\n${message}\r\n`);
+  const failed = await table('apply odd bad.jsonl --receipt failed.receipt');
+  expect([failed.exitCode, failed.err]).toEqual([8, expect.stringContaining('in line 3')]);
+  expect(existsSync(join(directory, 'failed.receipt'))).toBe(true);
+  const shown = [failed, await table(`get odd ${row.key}`), await table('log odd')];
+  const exported = await table('export odd');
+  expect(JSON.parse(exported.out)).toEqual(row);
+  for (const { out, err } of [...shown, exported])
+    expect(out + err).not.toMatch(/[^\P{Cc}\n]|\u202e/u);
+  await table('export odd --out again.jsonl');
+  const copy = await table('create copy --program none --from again.jsonl --json');
+  expect(copy.document.data.root).toBe((await table('status odd --json')).document.data.root);
+});
