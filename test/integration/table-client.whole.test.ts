@@ -1,6 +1,7 @@
 // Goal: the client library loads, changes and reads tables; a batch counts once, whatever is
 // interrupted or hidden; nothing false from a node is returned; the console shows a transition.
 // Method: the library over HTTP, a network of four in this process, the example bank, Chromium.
+
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Listening, startApi } from '../../node/api/server.ts';
@@ -15,6 +16,7 @@ import { devAccount } from '../../protocol/receipt/dev.ts';
 import { parseTrust } from '../../protocol/receipt/trust.ts';
 import { chromiumPath, startChromium } from '../fixtures/browser/chromium.ts';
 import { type Document, deviations, testApi } from '../support/api.ts';
+import { all as allOf } from '../support/client-answers.ts';
 
 const slow = { timeout: 240_000 };
 const oddKeys = [
@@ -78,8 +80,8 @@ const through = (answer: (url: string) => Promise<Response> | null) =>
 test('a load in several edits has all rows, under any key', slow, async () => {
   const all = await tables.rows('bank');
   expect(all).toMatchObject({ version: 2, count: rows.length });
-  expect((await Array.fromAsync(all)).sort(byKey)).toEqual(rows.toSorted(byKey));
-  const before = await Array.fromAsync(await tables.rows('bank', 'before'));
+  expect((await allOf(all)).sort(byKey)).toEqual(rows.toSorted(byKey));
+  const before = await allOf(await tables.rows('bank', 'before'));
   expect(before.sort(byKey)).toEqual(rows.slice(0, before.length).sort(byKey));
   expect(before.length).toBeLessThan(rows.length);
   for (const key of oddKeys) expect(await cents(key)).toBe(1_000);
@@ -171,13 +173,15 @@ test(
     const older = await swapping(/versions\/\d+\/list/, 'versions/1/list');
     await expect(older.rows('bank')).rejects.toMatchObject(wrong);
     const stale = await (await swapping(/versions\/\d+\/pages/, 'versions/2/pages')).rows('bank');
-    await expect(Array.fromAsync(stale)).rejects.toMatchObject(wrong);
+    await expect(allOf(stale)).rejects.toMatchObject(wrong);
     const other = await swapping('transitions/1/', 'transitions/0/');
     await expect(other.receipt('bank', 1)).rejects.toMatchObject(wrong);
     const { address } = await tables.create('weak', { lossExponent: 1 });
     const foreign = await swapping(hex(tables.address('bank')), address);
     await expect(foreign.get('bank', 'k1')).rejects.toMatchObject(wrong);
-    const strict = await openTables({ node, trust: parseTrust(await node.trust()) });
+    const own = parseTrust(await node.trust());
+    const trust = { ...own, policy: { ...own.policy, loss: '1e-6' } };
+    const strict = await openTables({ node, trust });
     await expect(strict.get('weak', 'k1')).rejects.toMatchObject({ code: 'AUDIT_POLICY' });
     expect(await tables.get('weak', 'k1')).toMatchObject({ value: null, loss: '1e-1' });
   },
@@ -262,7 +266,6 @@ test('the console shows the rounds and the pages of a transition', slow, async (
   await expect.poll(rounds, slow).toContain('version 3: 3,999 messages in 2 rounds, 1 refused');
   expect(await changed()).toBe(view.pages);
   expect(await page.locator('#table b').count()).toBe(0);
-  await page.locator('#tables-panel').screenshot({ path: '/tmp/client-try/console.png' });
   await page.setViewportSize({ width: 360, height: 640 });
   expect(await page.evaluate('document.documentElement.scrollWidth - innerWidth')).toBe(0);
 });

@@ -7,6 +7,7 @@ import { tableCommands } from '../../node/cli/commands/table.ts';
 import { newPlace, packageRoot, startAnwansi } from '../support/anwansi-process.ts';
 import { runWords } from '../support/command-line.ts';
 import { wordsOf } from '../support/page-commands.ts';
+import { until } from '../support/unsealed-place.ts';
 
 const slow = { timeout: 300_000 };
 const page = readFileSync(join(packageRoot, 'docs/tables.md'), 'utf8');
@@ -23,7 +24,7 @@ beforeAll(async () => {
     cpSync(join(packageRoot, 'programs/bank', file), join(directory, file));
   const words = /`anwansi (dev [^`]*)`/.exec(page)![1]!.split(' ');
   dev = startAnwansi([...words, '--api-port', '0', '--json'], { place, script });
-  await expect.poll(dev.out, slow).toContain('\n');
+  await until('it starts', () => dev.out().includes('\n'));
   ({ api } = JSON.parse(dev.out().split('\n')[0]!));
 }, slow.timeout);
 afterAll(async () => {

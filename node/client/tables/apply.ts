@@ -8,6 +8,9 @@
  * 4. `follow.ts` finds the record by the tag, or proves that there will be none.
  *
  * `read.ts` audits all that is returned as a row or a result. Lists and status are the node's word.
+ * `questions.ts` has the requests, `session.ts` what all share, `words.ts` the texts for people.
+ *
+ * The rules are in spec/protocol/table.md.
  */
 import { hex, unhex } from '../../../protocol/brand.ts';
 import { machinePrice } from '../../../protocol/ledger/pricing.ts';

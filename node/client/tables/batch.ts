@@ -72,7 +72,7 @@ export type TableBatch = {
   readonly lineOf: (line: number) => number;
 };
 
-/** Batches that end with the first chunk of lines that reaches `bytesTarget`. */
+/** Batches that end at about `bytesTarget`, and not before. */
 export async function* batchesOf(
   entries: Streamed<TableMessage | TableRow>,
   bytesTarget: number,
@@ -94,8 +94,8 @@ export async function* batchesOf(
     const value = 'message' in entry ? entry.message : entry.value;
     lines.push(`[${checkedKey(key, line)},${checkedValue(value, key, line)}]`);
     places.push(line);
-    length += lines.at(-1)!.length;
-    if (length >= Math.min(chunkLength, bytesTarget)) encode();
+    length += lines.at(-1)!.length + 1;
+    if (length >= Math.min(chunkLength, bytesTarget - bytes)) encode();
     if (bytes >= bytesTarget) yield batch();
   }
   encode();

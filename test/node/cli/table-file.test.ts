@@ -1,17 +1,19 @@
 // Goal: files become rows and batches without a changed value, and each flaw is named with its line.
 // Method: small files in memory, in the forms that people save; seeded cells through CSV and back.
+
 import { gzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
 import { messagesIn, type RowFileOptions, rowsIn } from '../../../node/cli/shared/table-file.ts';
 import { batchesOf, checkRows, oneBatch } from '../../../node/client/tables/batch.ts';
 import { memoryFile } from '../../../node/program/input.ts';
+import { all as allOf } from '../../support/client-answers.ts';
 
 async function load(data: string | Uint8Array, options: Partial<RowFileOptions> = {}) {
   const notes = new Set<string>();
   const note = (text: string) => void notes.add(text);
-  const open = await rowsIn(memoryFile('f', data), { key: 'id', note, ...options });
+  const open = await rowsIn(memoryFile('f', Buffer.from(data)), { key: 'id', note, ...options });
   await checkRows(open);
-  const all = await Array.fromAsync(open());
+  const all = await allOf(open());
   return { rows: all.map(({ key, value }) => [key, value]), notes: [...notes] };
 }
 
@@ -85,7 +87,7 @@ test('--text keeps a column, and --key takes its title in any case', async () =>
 
 test('a batch is canonical, and knows the lines of its file', async () => {
   const read = (text: string) =>
-    oneBatch(messagesIn(memoryFile('f', text), 'message', { note() {} }));
+    oneBatch(messagesIn(memoryFile('f', Buffer.from(text)), 'message', { note() {} }));
   const batch = (await read(
     '\n{"key":"a","message":{"z":1.0,"a":2}}\n\n{"message":null,"key":7}',
   ))!;
@@ -107,7 +109,7 @@ test('batches of any size have every row once, in order', async () => {
   const rows = Array.from({ length: 500 }, (_, at) => ({ key: `k${at}`, value: at }));
   const whole = Buffer.from((await oneBatch(rows))!.bytes);
   for (const bytes of [1, 100, whole.length - 1, whole.length]) {
-    const batches = await Array.fromAsync(batchesOf(rows, bytes));
+    const batches = await allOf(batchesOf(rows, bytes));
     expect(Buffer.concat(batches.map((one) => one.bytes)).equals(whole)).toBe(true);
     expect(batches.every((one) => one.bytes.length < bytes + 16)).toBe(true);
   }
