@@ -2,15 +2,14 @@
 import { concatBytes, sameBytes } from '../../protocol/brand.ts';
 import { CodecError } from '../../protocol/codec/error.ts';
 import { type Cid, cidDigest, rawCid } from '../../protocol/merkle/blob.ts';
-import { digestBytes } from '../../protocol/params.ts';
-import { pageLimits } from '../../protocol/table/page.ts';
+import { blobBlockBytes, digestBytes } from '../../protocol/params.ts';
 import type { TableShelf } from '../storage/table-shelf.ts';
 import { encodeBatchAnswer, readBatchAnswer } from './blob-batch.ts';
 
 /** The first byte of each, in the `blob` protocol. Older nodes refuse them. */
 const marks = { pages: 3, presence: 4, seat: 5 } as const;
-/** Pages of one request for their bytes (2 MiB at most), and of one for their presence. */
-export const askedPageCountMax = { pages: 32, presence: 1_024 } as const;
+/** Pages of one request for their bytes (6 MiB at most, with the blobs of a round), and of one for their presence. */
+export const askedPageCountMax = { pages: 24, presence: 1_024 } as const;
 
 export const seatRequest: Uint8Array = Uint8Array.of(marks.seat);
 
@@ -33,7 +32,7 @@ export function readPageAnswer(
   cids: readonly Uint8Array[],
   answer: Uint8Array,
 ): readonly (Uint8Array | null)[] | null {
-  const found = readBatchAnswer(digestsOf(cids), answer, pageLimits.bytes);
+  const found = readBatchAnswer(digestsOf(cids), answer, blobBlockBytes);
   return found?.length === cids.length ? found : null;
 }
 

@@ -121,7 +121,7 @@ export function startHolder(parts: HolderParts): TableHolder {
       await shelf.pin(table, root, listing.bytes, { isHeld: true });
     await supply.fetch(
       { table, adversary: head.adversary },
-      own.filter(({ cid }) => !shelf.has(table, cid)),
+      shelf.lacking(table, own),
       limits,
       (pages) => shelf.put(table, pages, { isHeld: true }),
     );

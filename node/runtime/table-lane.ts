@@ -1,11 +1,13 @@
 /** Executes a lane of a table's gather or step: is the host of `runTableLane` on a seat. */
+
 import { unreachable } from '../../protocol/assert.ts';
-import { hex } from '../../protocol/brand.ts';
+import { hex, sameBytes } from '../../protocol/brand.ts';
 import { machineStore, type TableTask } from '../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { tableStore } from '../../protocol/ledger/tables/store.ts';
 import { runTableLane } from '../../protocol/ledger/tables/work.ts';
 import { listBlobStretches } from '../../protocol/merkle/blob.ts';
+import { type Cid, cidCodec, rawCodec } from '../../protocol/merkle/cid.ts';
 import { inlineValueBytesMax } from '../../protocol/params.ts';
 import type { Duty } from '../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../protocol/replica/input.ts';
@@ -92,35 +94,37 @@ async function compute(
   }
 }
 
-function seatHost(
-  duty: Duty,
-  { table, job }: TableTask,
-  parts: TableHostParts,
-  signal: AbortSignal,
-) {
+function seatHost(duty: Duty, task: TableTask, parts: TableHostParts, signal: AbortSignal) {
   const { shelf, supply, blobs, executor } = parts;
+  const { table, job } = task;
   // A cancelled transition has no run, and its job runs on.
   const runMs = tableStore(new StateCursor(duty.task!.map)).run(table).get()?.timeMs ?? 0;
   const limits = { signal, patienceMs: duty.patienceMs };
   const writes = boundedWork(writeCountMax, signal);
   let programPath: string | undefined;
+  const batch = task.kind === 'gather' ? task.input.batch : null;
+  /** A batch is an upload, so it is in a blob store however short it is. */
+  const isShelved = (cid: Uint8Array): boolean =>
+    cidCodec(cid as Cid) === rawCodec && !(batch !== null && sameBytes(cid, batch.cid));
 
-  const read = async (request: Extract<TableRequest, { kind: 'read' }>) => {
-    const { cids, prefixes, bytesMax } = request;
-    const found: (Uint8Array | null)[] = [];
-    if (request.of === 'page') {
-      const wanted = cids.map((cid, at) => ({ cid, prefix: prefixes![at]! }));
-      return whole(await supply.pages({ table, adversary: job.adversary }, wanted, limits));
-    }
+  const read = async ({ cids, prefixes, bytesMax }: Extract<TableRequest, { kind: 'read' }>) => {
+    const short = [...cids.keys()].filter((at) => isShelved(cids[at]!));
+    const wanted = short.map((at) => ({ cid: cids[at]!, prefix: prefixes?.[at] ?? null }));
+    const found: Uint8Array[] = [];
+    const take = (at: number, bytes: Uint8Array | null): void => {
+      if (bytes === null || bytes.length > bytesMax) throw new Abstention('unavailable');
+      found[at] = bytes;
+    };
+    const pages = await supply.pages({ table, adversary: job.adversary }, wanted, limits);
+    for (const [place, bytes] of pages.entries()) take(short[place]!, bytes);
     const reads = boundedWork(laneFetchCountMax, signal);
     for (const [at, cid] of cids.entries())
-      await reads.add(async (signal) => {
-        [found[at]] = whole([await supply.blob(cid, bytesMax, { ...limits, signal })]) as [
-          Uint8Array,
-        ];
-      });
+      if (!isShelved(cid))
+        await reads.add(async (signal) =>
+          take(at, await supply.blob(cid, bytesMax, { ...limits, signal })),
+        );
     await reads.finish();
-    return whole(found);
+    return found;
   };
   const store = (cid: Uint8Array, bytes: Uint8Array, manifest: Uint8Array | null) =>
     writes.add(async () => {
@@ -129,8 +133,10 @@ function seatHost(
     });
   const write = async (request: Extract<TableRequest, { kind: 'write' }>) => {
     const named = request.blobs.map((bytes) => ({ ...nameBlob(bytes), bytes }));
-    if (request.of === 'page') await writes.add(() => shelf.put(table, named, { runMs }));
-    else for (const { cid, bytes, manifest } of named) await store(cid, bytes, manifest);
+    const short = named.filter(({ manifest }) => manifest === null);
+    await writes.add(() => shelf.put(table, short, { runMs }));
+    for (const { cid, bytes, manifest } of named)
+      if (manifest !== null) await store(cid, bytes, manifest);
     return named.map(({ cid }) => cid);
   };
   const answer = async (request: TableRequest): Promise<TableReply> => {
@@ -161,9 +167,4 @@ function seatHost(
   const keep = async (cid: Uint8Array): Promise<void> =>
     shelf.pin(table, cid, (await blobs.size(cid)) ?? 0, { untilMs: Date.now() + retiredMs });
   return { answer, keep, written: writes.finish };
-}
-
-function whole(found: readonly (Uint8Array | null)[]): readonly Uint8Array[] {
-  if (found.includes(null)) throw new Abstention('unavailable');
-  return found as readonly Uint8Array[];
 }

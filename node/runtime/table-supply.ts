@@ -31,7 +31,8 @@ export type TableSupplyParts = {
 /** `patienceMs`: for how long peers may say that they lack it. */
 export type FetchPatience = { readonly signal: AbortSignal; readonly patienceMs: number };
 
-export type WantedPage = Pick<TablePage, 'cid' | 'prefix'>;
+/** Without a prefix it is a short blob of a round, which has no holders. */
+export type WantedPage = { readonly cid: Uint8Array; readonly prefix: string | null };
 /** A table, and what decides the number of its holders. */
 export type HeldTable = Pick<TableHead, 'adversary'> & { readonly table: Uint8Array };
 
@@ -72,12 +73,12 @@ export function tableSupply(parts: TableSupplyParts): TableSupply {
     // Buckets with the same holders share requests: among few seats, many have.
     const sets = holders.map((seats) => seats.toSorted((a, b) => a - b).join());
     const groups = Map.groupBy(wanted, ({ prefix }) =>
-      sets.indexOf(sets[bucketOf(of.table, prefix)]!),
+      prefix === null ? -1 : sets.indexOf(sets[bucketOf(of.table, prefix)]!),
     );
     const work = boundedWork(requestCountMax, signal);
     let isLacking = false;
     for (const [bucket, group] of groups) {
-      const keys = new Set(holders[bucket]!.map((seat) => hex(rules.seats[seat]!.publicKey)));
+      const keys = new Set(holders[bucket]?.map((seat) => hex(rules.seats[seat]!.publicKey)));
       for (let at = 0; at < group.length; at += askedPageCountMax.pages) {
         const cids = group.slice(at, at + askedPageCountMax.pages).map(({ cid }) => cid);
         await work.add(async (signal) => {

@@ -144,15 +144,18 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
     if (!isCid(cid)) return null;
     if (sameBytes(cid, emptyPageCid)) return new Uint8Array(0);
     const limits = { signal, patienceMs: readPatienceMs };
-    if (prefix === null) return supply.blob(cid, bytesMax, limits);
     const head = index.store().head(table).get();
-    if (head === null || cidCodec(cid) !== rawCodec || !/^[01]*$/.test(prefix)) return null;
-    const [page] = await supply.pages(
-      { table, adversary: head.adversary },
-      [{ cid, prefix }],
-      limits,
-    );
-    return page != null && page.length <= bytesMax ? page : null;
+    if (head !== null && cidCodec(cid) === rawCodec && /^[01]*$/.test(prefix ?? '')) {
+      // Short refusals are kept like pages, a batch never is.
+      const first = prefix === null ? { signal, patienceMs: 0 } : limits;
+      const [page] = await supply.pages(
+        { table, adversary: head.adversary },
+        [{ cid, prefix }],
+        first,
+      );
+      if (page != null) return page.length <= bytesMax ? page : null;
+    }
+    return prefix === null ? supply.blob(cid, bytesMax, limits) : null;
   };
   const holdings: NodeTables['holdings'] = async (table, signal) => {
     const { rules } = final;

@@ -2,8 +2,8 @@
  * Keeps the pages of tables, and says for how long: each page or blob of a table has a *lease*.
  *
  * Pages are in a database of their own. A thousand of them take one write and one flush there, no
- * quota evicts them, and the votes of the node do not wait behind them. Lists and the blobs of a round
- * can be long, so they are in the blob store, and their lease pins them.
+ * quota evicts them, and the votes of the node do not wait behind them. The short blobs of a round are
+ * kept like pages. Lists and long blobs are in the blob store, and their lease pins them.
  */
 import { existsSync } from 'node:fs';
 import { ClassicLevel } from 'classic-level';
@@ -70,11 +70,16 @@ export type TableNeeds = {
 
 export type TableShelf = {
   readonly has: (table: Uint8Array, cid: Uint8Array) => boolean;
+  /** Those of some pages that are not here. */
+  readonly lacking: <T extends { readonly name: Hex }>(
+    table: Uint8Array,
+    pages: readonly T[],
+  ) => readonly T[];
   /** Null for a page that is missing or damaged. */
   readonly read: (table: Uint8Array, cids: readonly Uint8Array[]) => Promise<(Uint8Array | null)[]>;
   /** The pages must match their ids. They survive the end of the process; a power failure after `hold`. */
   readonly put: (table: Uint8Array, pages: readonly NamedPage[], why: LeaseReason) => Promise<void>;
-  /** Pins a blob of the blob store, which may come later. */
+  /** Keeps a page that is here for a further reason; else pins a blob of the blob store, which may come later. */
   readonly pin: (
     table: Uint8Array,
     cid: Uint8Array,
@@ -196,6 +201,10 @@ export async function openTableShelf(options: TableShelfOptions): Promise<TableS
   const has: TableShelf['has'] = (table, cid) => find(table, hex(cid))?.isPage === true;
   return {
     has,
+    lacking: (table, pages) => {
+      const leases = tables.get(hex(table))?.all;
+      return pages.filter(({ name }) => leases?.get(name)?.isPage !== true);
+    },
     read: async (table, cids) => {
       const leases = cids.map((cid) => find(table, hex(cid))).filter((lease) => lease?.isPage);
       const values = await database.read(leases.map((one) => keyOf(fronts.page, table, one!.cid)));
@@ -234,8 +243,9 @@ export async function openTableShelf(options: TableShelfOptions): Promise<TableS
       let isWhole = true;
       await inTurn(() => {
         const changed: Lease[] = [];
+        const leases = tables.get(hex(table))?.all;
         for (const name of names) {
-          const lease = find(table, name);
+          const lease = leases?.get(name);
           if (!lease?.isPage) isWhole = false;
           else if (!lease.isHeld || lease.leftEpoch !== null)
             changed.push({ ...lease, isHeld: true, leftEpoch: null });

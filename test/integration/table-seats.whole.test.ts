@@ -1,6 +1,7 @@
 // Goal: real seats compute the transitions of a table rightly and keep its pages, whatever K of them do.
 // Method: nodes with real disks and sandboxes, of which some lie, stop, lose their disks or leave; each root
 // is compared with that of the same transitions in memory, and each twin goes one seat beyond what holds.
+
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
@@ -10,6 +11,7 @@ import { driveTable, TableBlobs } from '../../node/program/table.ts';
 import { type AnwansiNode, type NodeOptions, startNode } from '../../node/runtime/node.ts';
 import { concatBytes, hex, utf8 } from '../../protocol/brand.ts';
 import type { Genesis } from '../../protocol/ledger/genesis.ts';
+import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { TransitionRecord } from '../../protocol/ledger/tables/store.ts';
 import { tableHolders } from '../../protocol/ledger/tables/storing.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
@@ -195,7 +197,7 @@ test(
 
 test.each([
   { title: 'a transition outlasts a restart of all seats in each of its stages', isLost: false },
-  { title: 'twin: it fails if they lose their pages meanwhile', isLost: true },
+  { title: 'twin: seats abstain if all lose their pages meanwhile', isLost: true },
 ])(
   '$title',
   async ({ isLost }) => {
@@ -219,11 +221,20 @@ test.each([
       if (isLost) await losePages(...range(4));
       await start(range(4));
     }
-    const record = await recordAt(nodes[0]!, table, number, 120_000);
-    expect(rootOf(record)).toBe(
-      isLost ? 'TABLE_JOB_FAILED' : await rootInMemory(table, record, transfers),
-    );
-    if (isLost) return;
+    if (isLost) {
+      const hasAbstained = (): boolean => {
+        const cursor = new StateCursor(nodes[0]!.state().final.map);
+        const lanes = cursor.open().map((job) => cursor.hidden(job, 0));
+        return lanes.some((lane) =>
+          lane?.slots.some(({ abstained }) => abstained === 'unavailable'),
+        );
+      };
+      await until('a seat abstains', hasAbstained, 60_000);
+      expect(isOver()).toBe(false);
+      return;
+    }
+    const record = await recordAt(nodes[0]!, table, number);
+    expect(rootOf(record)).toBe(await rootInMemory(table, record, transfers));
     expect(seen.size).toBeGreaterThan(3);
     expect(await lostPages(nodes[1]!, table)).toEqual([]);
   },
@@ -236,7 +247,7 @@ test(
     const leaver = nativeKeys(devSeatSeed(4));
     const { accounts: funded } = devGenesis({ seats: 5, nonce: new Uint8Array(32), timeMs: 0 });
     const { nodes, start, stop, rootInMemory } = await seatsOf(5, {
-      epochMs: 3_000,
+      epochMs: 1_500,
       accounts: [{ key: leaver.publicKey, tokens: 1_000_000n }, ...funded],
     });
     await start(range(5));
