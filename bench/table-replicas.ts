@@ -1,4 +1,5 @@
 /** The peer of tables: replicas that order a batch by PBFT, all run its steps, and keep a Merkle root. */
+
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { semaphore } from '../node/async.ts';
@@ -6,11 +7,12 @@ import { createExecutor } from '../node/executor/pool.ts';
 import { driveTable, TableBlobs } from '../node/program/table.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../node/temporary.ts';
 import { hex, utf8 } from '../protocol/brand.ts';
+import { textEnd } from '../protocol/json.ts';
 import { emptyMap, mapRoot, mapUpdate, type StateMap } from '../protocol/merkle/map.ts';
 import { type AddressedRow, runRows, type StepTally } from '../protocol/table/call.ts';
 import type { TableWork } from '../protocol/table/host.ts';
 import { messageFuelMax } from '../protocol/table/round.ts';
-import { compareKeys, linesOfBytes, textAt, textEnd } from '../protocol/table/row.ts';
+import { compareKeys, linesOfBytes, textAt } from '../protocol/table/row.ts';
 import type { PlainBatch } from '../test/support/table-owner.ts';
 import { startOrdering } from './pbft.ts';
 

@@ -1,4 +1,5 @@
 /** Fetches pages of a table: from the quickest holder, and from the next one too if that is slow. */
+import { mark } from '../../protocol/assert.ts';
 import type { Hex } from '../../protocol/brand.ts';
 import { recent } from '../../protocol/lru.ts';
 import { wait, withTimeout } from '../async.ts';
@@ -29,6 +30,8 @@ export type PageFetch = {
   readonly holders: ReadonlySet<Hex>;
   /** It gives up at the end of the first round after so many milliseconds. */
   readonly patienceMs: number;
+  /** The time counts only from when a peer is connected. */
+  readonly waitsForPeers?: boolean;
   readonly signal: AbortSignal;
 };
 
@@ -37,7 +40,11 @@ export type PageFetcher = (fetch: PageFetch) => Promise<readonly (Uint8Array | n
 
 type PeerPace = { ms: number; atMs: number; busy: number };
 
-export function pageFetcher(network: Pick<Network, 'request'>, keysOf: PeerKeys): PageFetcher {
+/** @see spec/protocol/network.md W75 */
+export function pageFetcher(
+  network: Pick<Network, 'request' | 'peers'>,
+  keysOf: PeerKeys,
+): PageFetcher {
   const paces = recent<PeerPace>(peerCountMax);
   /** Of requests that brought pages, by the binary logarithm of their number. */
   const usualMs: number[] = [];
@@ -107,6 +114,7 @@ export function pageFetcher(network: Pick<Network, 'request'>, keysOf: PeerKeys)
         running.add(asked);
         await withTimeout(Promise.race(running), Math.min(patienceMs, hedgeMs.max), () => {
           // If it is this node that is slow, it must not ask everybody.
+          mark('W75');
           patienceMs *= 2;
         });
       }
@@ -117,8 +125,10 @@ export function pageFetcher(network: Pick<Network, 'request'>, keysOf: PeerKeys)
 
   return async (fetch) => {
     const pages: (Uint8Array | null)[] = fetch.cids.map(() => null);
-    const untilMs = performance.now() + fetch.patienceMs;
+    let untilMs = performance.now() + fetch.patienceMs;
     for (let ms = roundMs.min; ; ms = Math.min(2 * ms, roundMs.max)) {
+      if (fetch.waitsForPeers && network.peers().length === 0)
+        untilMs = performance.now() + fetch.patienceMs;
       await askAll(fetch, pages);
       fetch.signal.throwIfAborted();
       if (!pages.includes(null) || performance.now() >= untilMs) return pages;

@@ -1,4 +1,5 @@
 /** The requests by which peers exchange the pages of tables, and learn which seat a peer is. */
+import { mark } from '../../protocol/assert.ts';
 import { concatBytes, sameBytes } from '../../protocol/brand.ts';
 import { CodecError } from '../../protocol/codec/error.ts';
 import { type Cid, cidDigest, rawCid } from '../../protocol/merkle/blob.ts';
@@ -40,6 +41,7 @@ export function readPageAnswer(
  * Pages are sent like a batch of blobs; their presence as a byte for each, 1 or 0.
  * @param seatProof - Empty for a node without keys.
  * @throws {@link CodecError}
+ * @see spec/protocol/network.md W73
  */
 export async function answerTableRequest(
   shelf: Pick<TableShelf, 'has' | 'read'>,
@@ -56,6 +58,7 @@ export async function answerTableRequest(
       at: '',
       expected: `a table and 1 to ${most} digests`,
     });
+  mark('W73');
   const field = (at: number) => body.subarray(1 + at * digestBytes, 1 + (at + 1) * digestBytes);
   const [table, cids] = [field(0), Array.from({ length: count }, (_, at) => rawCid(field(at + 1)))];
   if (kind === 'presence') return Uint8Array.from(cids, (cid) => Number(shelf.has(table, cid)));

@@ -1,4 +1,5 @@
 /** Learns which peer has which seat's key. The ledger knows seats by their keys, the network by peer ids. */
+import { mark } from '../../protocol/assert.ts';
 import { concatBytes, type Hex, hex, utf8 } from '../../protocol/brand.ts';
 import type { Digest } from '../../protocol/crypto/hash.ts';
 import { signedMessage } from '../../protocol/crypto/signature.ts';
@@ -18,9 +19,10 @@ const peerCountMax = 1_024;
 const messageOf = (network: Digest, peer: string) =>
   signedMessage('seat-peer', network, utf8(peer));
 
-/** A seat's key, and its signature of the own peer id: another peer cannot pass it on as his own. */
+/** A seat's key, and its signature of the own peer id: another peer cannot pass it on as its own. @see spec/protocol/network.md W74 */
 export function seatProof(network: Digest, self: string, keys: SeatKeys | null): Uint8Array {
   if (keys === null) return new Uint8Array(0);
+  mark('W74');
   return concatBytes(keys.publicKey, keys.sign(messageOf(network, self)));
 }
 

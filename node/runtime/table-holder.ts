@@ -1,4 +1,5 @@
 /** Makes a seat hold its share of every table, and says `stored` for a new version when it does. */
+
 import { randomBytes } from 'node:crypto';
 import {
   type SignedTransaction,
@@ -6,6 +7,7 @@ import {
   transactionId,
   transactionMessage,
 } from '../../protocol/account/transaction.ts';
+import { mark } from '../../protocol/assert.ts';
 import { type Hex, hex, sameBytes, unhex } from '../../protocol/brand.ts';
 import type { SeatKeys } from '../../protocol/crypto/suite.ts';
 import type { ChainState, LedgerRules } from '../../protocol/ledger/chain.ts';
@@ -62,6 +64,7 @@ export function shareOf(
   return pages.filter(({ prefix }) => isOwn[bucketOf(table, prefix)]);
 }
 
+/** @see spec/protocol/storage.md B23 */
 export function startHolder(parts: HolderParts): TableHolder {
   const { shelf, supply, keys } = parts;
   const stopped = new AbortController();
@@ -92,6 +95,7 @@ export function startHolder(parts: HolderParts): TableHolder {
     if (stage.stored.some((key) => sameBytes(key, keys!.publicKey))) return;
     const now = performance.now();
     if (word.id !== undefined && (parts.isWaiting(word.id) || now < word.atMs! + repeatMs)) return;
+    mark('B23');
     const transaction: Transaction = {
       ...{ network: final.rules.network, account: keys!.publicKey, price: 0n },
       nonce: randomBytes(8).readBigUInt64BE(),

@@ -1,19 +1,21 @@
 /** Executes a lane of a table's gather or step: is the host of `runTableLane` on a seat. */
 
-import { unreachable } from '../../protocol/assert.ts';
+import { mark, unreachable } from '../../protocol/assert.ts';
 import { hex, sameBytes } from '../../protocol/brand.ts';
-import { machineStore, type TableTask } from '../../protocol/ledger/machines/store.ts';
+import { machineKeys, machineStore, type TableTask } from '../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { tableStore } from '../../protocol/ledger/tables/store.ts';
 import { runTableLane } from '../../protocol/ledger/tables/work.ts';
 import { listBlobStretches } from '../../protocol/merkle/blob.ts';
 import { type Cid, cidCodec, rawCodec } from '../../protocol/merkle/cid.ts';
+import { mapGet } from '../../protocol/merkle/map.ts';
 import { inlineValueBytesMax } from '../../protocol/params.ts';
 import type { Duty } from '../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../protocol/replica/input.ts';
 import type { TableReply, TableRequest } from '../../protocol/table/host.ts';
 import { gatheredCodec } from '../../protocol/table/round.ts';
-import { boundedWork, immediate, unhurried } from '../async.ts';
+import { abortable, boundedWork, immediate, unhurried } from '../async.ts';
+import { nativeSha256 } from '../crypto.ts';
 import type { Executor } from '../ports.ts';
 import { nameBlob } from '../storage/blob-files.ts';
 import type { Blobs } from '../storage/blobs.ts';
@@ -27,6 +29,8 @@ import type { TableSupply } from './table-supply.ts';
 const spellMs = 8;
 /** Writes of one lane that are under way while it goes on. */
 const writeCountMax = 8;
+/** Milliseconds for which all peers may lack a blob. The queue of a table waits as long as its job does. */
+const patienceMsMax = 5_000;
 
 /** What the lanes of tables need of their node, beside what all lanes need. */
 export type TableLaneParts = {
@@ -34,6 +38,14 @@ export type TableLaneParts = {
   readonly supply: TableSupply;
   /** A lane has ended: its transition may have ended before it. */
   readonly wrote: (table: Uint8Array) => void;
+  readonly running: Map<string, RunningTableLane>;
+};
+
+/** The work on one lane, and how many duties wait for it. */
+type RunningTableLane = {
+  readonly outcome: Promise<LaneOutcome>;
+  readonly stop: AbortController;
+  duties: number;
 };
 
 type TableHostParts = TableLaneParts & {
@@ -44,19 +56,62 @@ type TableHostParts = TableLaneParts & {
   readonly lie: boolean;
 };
 
+type SeatHostParts = TableHostParts & { readonly programPath: string | null };
+
 /** The task of a duty, if it is a table's. */
 export function tableTaskOf({ job, task: state }: Duty): TableTask | null {
   const task = state && machineStore(new StateCursor(state.map)).task(job).get();
   return task && 'table' in task ? task : null;
 }
 
-/** Nothing is claimed before all that the next job needs is written. @throws Abstention */
+/**
+ * A seat that is late is drawn anew. Its result does not depend on the draw, so it goes on where it is:
+ * else a long lane on a slow machine would begin again with each wave, and never end.
+ * @throws Abstention
+ */
 export async function runTableTask(
   duty: Duty,
   task: TableTask,
   parts: TableHostParts,
   signal: AbortSignal,
 ): Promise<LaneOutcome> {
+  const hasProgram = task.kind === 'step' && !task.input.isEdit;
+  const programPath = hasProgram
+    ? await bringProgram(task.job, parts, signal, hex(duty.job))
+    : null;
+  // On two forks, one job can have two tasks.
+  const encoded = mapGet(duty.task!.map, machineKeys.task(duty.job))!;
+  const name = `${hex(nativeSha256(encoded))}/${duty.lane}/${duty.lanes}`;
+  let lane = parts.running.get(name);
+  if (lane === undefined) {
+    const stop = new AbortController();
+    lane = {
+      stop,
+      duties: 0,
+      outcome: runOnce(duty, task, { ...parts, programPath }, stop.signal),
+    };
+    parts.running.set(name, lane);
+  }
+  lane.duties += 1;
+  try {
+    return await abortable(lane.outcome, signal, () => new Abstention('killed'));
+  } finally {
+    if (--lane.duties === 0) {
+      parts.running.delete(name);
+      lane.stop.abort();
+      await lane.outcome.catch(() => {});
+    }
+  }
+}
+
+/** Nothing is claimed before all that the next job needs is written. @throws Abstention @see spec/protocol/storage.md B24 */
+async function runOnce(
+  duty: Duty,
+  task: TableTask,
+  parts: SeatHostParts,
+  signal: AbortSignal,
+): Promise<LaneOutcome> {
+  mark('B24');
   const host = seatHost(duty, task, parts, signal);
   try {
     const { value, fuel } = parts.lie
@@ -94,14 +149,17 @@ async function compute(
   }
 }
 
-function seatHost(duty: Duty, task: TableTask, parts: TableHostParts, signal: AbortSignal) {
+function seatHost(duty: Duty, task: TableTask, parts: SeatHostParts, signal: AbortSignal) {
   const { shelf, supply, blobs, executor } = parts;
   const { table, job } = task;
   // A cancelled transition has no run, and its job runs on.
   const runMs = tableStore(new StateCursor(duty.task!.map)).run(table).get()?.timeMs ?? 0;
-  const limits = { signal, patienceMs: duty.patienceMs };
+  const limits = {
+    signal,
+    patienceMs: Math.min(duty.patienceMs, patienceMsMax),
+    waitsForPeers: true,
+  };
   const writes = boundedWork(writeCountMax, signal);
-  let programPath: string | undefined;
   const batch = task.kind === 'gather' ? task.input.batch : null;
   /** A batch is an upload, so it is in a blob store however short it is. */
   const isShelved = (cid: Uint8Array): boolean =>
@@ -153,9 +211,14 @@ function seatHost(duty: Duty, task: TableTask, parts: TableHostParts, signal: Ab
         return [cid];
       }
       case 'call': {
-        programPath ??= await bringProgram(job, parts, signal, hex(duty.job));
         const { input, fuel } = request;
-        const outcome = await executor.render(programPath, job.parameters, input, fuel, signal);
+        const outcome = await executor.render(
+          parts.programPath!,
+          job.parameters,
+          input,
+          fuel,
+          signal,
+        );
         if (outcome.kind === 'local') throw new Abstention(outcome.class);
         return outcome;
       }

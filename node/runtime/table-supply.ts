@@ -9,7 +9,7 @@ import { type Resumable, stretchHashCount } from '../../protocol/steps.ts';
 import { bucketOf } from '../../protocol/table/holders.ts';
 import { emptyTableList, pageCodec, type TablePage } from '../../protocol/table/page.ts';
 import { boundedWork, unhurried } from '../async.ts';
-import type { PageFetcher } from '../network/page-fetch.ts';
+import type { PageFetch, PageFetcher } from '../network/page-fetch.ts';
 import { askedPageCountMax } from '../network/page-requests.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import type { NamedPage, TableShelf } from '../storage/table-shelf.ts';
@@ -28,8 +28,8 @@ export type TableSupplyParts = {
   readonly rules: () => LedgerRules;
 };
 
-/** `patienceMs`: for how long peers may say that they lack it. */
-export type FetchPatience = { readonly signal: AbortSignal; readonly patienceMs: number };
+/** For how long peers may say that they lack something. */
+export type FetchPatience = Pick<PageFetch, 'signal' | 'patienceMs' | 'waitsForPeers'>;
 
 /** Without a prefix it is a short blob of a round, which has no holders. */
 export type WantedPage = { readonly cid: Uint8Array; readonly prefix: string | null };
@@ -67,7 +67,7 @@ export function tableSupply(parts: TableSupplyParts): TableSupply {
   const { shelf, blobs } = parts;
   const lists = recent<PageListing>(listCountMax);
 
-  const fetch: TableSupply['fetch'] = async (of, wanted, { signal, patienceMs }, take) => {
+  const fetch: TableSupply['fetch'] = async (of, wanted, limits, take) => {
     const rules = parts.rules();
     const holders = tableHolders(of, rules);
     // Buckets with the same holders share requests: among few seats, many have.
@@ -75,7 +75,7 @@ export function tableSupply(parts: TableSupplyParts): TableSupply {
     const groups = Map.groupBy(wanted, ({ prefix }) =>
       prefix === null ? -1 : sets.indexOf(sets[bucketOf(of.table, prefix)]!),
     );
-    const work = boundedWork(requestCountMax, signal);
+    const work = boundedWork(requestCountMax, limits.signal);
     let isLacking = false;
     for (const [bucket, group] of groups) {
       const keys = new Set(holders[bucket]?.map((seat) => hex(rules.seats[seat]!.publicKey)));
@@ -83,9 +83,9 @@ export function tableSupply(parts: TableSupplyParts): TableSupply {
         const cids = group.slice(at, at + askedPageCountMax.pages).map(({ cid }) => cid);
         await work.add(async (signal) => {
           const found = await parts.fetchPages({
-            ...{ table: of.table, cids, holders: keys, signal },
+            ...{ ...limits, table: of.table, cids, holders: keys, signal },
             // The patience is that of all pages together.
-            patienceMs: isLacking ? 0 : patienceMs,
+            patienceMs: isLacking ? 0 : limits.patienceMs,
           });
           isLacking ||= found.includes(null);
           await take(found.flatMap((bytes, at) => (bytes ? [{ cid: cids[at]!, bytes }] : [])));

@@ -193,7 +193,7 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
 
   return {
     face: { list: index.list, read, holdings, bytes: shelf.bytes },
-    lane: { shelf, supply, wrote: holder.look },
+    lane: { shelf, supply, wrote: holder.look, running: new Map() },
     noteKey: index.noteKey,
     restore: (chain) => {
       final = { chain, rules: parts.rules };

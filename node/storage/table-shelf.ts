@@ -5,8 +5,10 @@
  * quota evicts them, and the votes of the node do not wait behind them. The short blobs of a round are
  * kept like pages. Lists and long blobs are in the blob store, and their lease pins them.
  */
+
 import { existsSync } from 'node:fs';
 import { ClassicLevel } from 'classic-level';
+import { mark } from '../../protocol/assert.ts';
 import { concatBytes, type Hex, hex, sameBytes, unhex } from '../../protocol/brand.ts';
 import { codec, tryDecode } from '../../protocol/codec/codec.ts';
 import { bool, nullable, struct, uint } from '../../protocol/codec/schema.ts';
@@ -294,10 +296,11 @@ export async function openTableShelf(options: TableShelfOptions): Promise<TableS
   };
 }
 
-/** The same object if nothing changes. */
+/** The same object if nothing changes. @see spec/protocol/storage.md B25 */
 function settledLease(before: Lease, { versions, runMs, epoch, timeMs }: TableNeeds): Lease {
   const lease = before.runMs !== null && before.runMs < runMs ? { ...before, runMs: null } : before;
   if (!lease.isHeld || versions === null || versions.own.has(lease.name)) return lease;
+  mark('B25');
   const released = { ...lease, isHeld: false, leftEpoch: null };
   if (!versions.all.has(lease.name)) return { ...released, untilMs: timeMs + retiredMs };
   if (lease.leftEpoch === null) return { ...lease, leftEpoch: epoch };

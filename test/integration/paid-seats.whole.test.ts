@@ -100,7 +100,7 @@ test('a combine that lacks fuel fails a subtask, and not a fold', async () => {
   expect(fuel.paidFuel).toBe(fuel.mapFuel);
 }, 60_000);
 
-test('genesis new --admit needs rules 4 and epochs', async () => {
+test('genesis new --admit needs rules 4 and epochs, --table-bytes rules 4', async () => {
   for (const name of 'abcd') await done(`node init --data-dir ${name}`, here);
   const words = `genesis new --admit --validator ${[...'abcd'].map((name) => `${name}/validator.json`).join(' ')}`;
   expect((await here(`${words} --rules 3`)).err).toContain('not possible with rules 3');
@@ -111,6 +111,10 @@ test('genesis new --admit needs rules 4 and epochs', async () => {
     /once 3 seats have admitted it.*some have none/s,
   );
   expect(genesisCodec.decode(readFileSync(join(folder, 'genesis.cbor'))).admits).toBe(true);
+  const limited = `${words.replace('--admit', '--table-bytes 4096')} --force`;
+  expect((await here(`${limited} --rules 3`)).err).toContain('Tables need rules 4');
+  await done(`${limited} --rules 4`, here);
+  expect(genesisCodec.decode(readFileSync(join(folder, 'genesis.cbor'))).tableBytes).toBe(4_096);
 });
 
 test('a newcomer joins once three of four seats have admitted it', async () => {

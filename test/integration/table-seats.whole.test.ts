@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import { loadProgram } from '../../node/authoring/load-program.ts';
 import { nativeKeys } from '../../node/crypto.ts';
+import type { Executor } from '../../node/ports.ts';
 import { driveTable, TableBlobs } from '../../node/program/table.ts';
 import { type AnwansiNode, type NodeOptions, startNode } from '../../node/runtime/node.ts';
 import { concatBytes, hex, utf8 } from '../../protocol/brand.ts';
@@ -169,6 +170,31 @@ test(
 );
 
 test(
+  'seats that are late for several waves go on with their work, and do none twice',
+  async () => {
+    const { nodes, start } = await seatsOf(4);
+    const calls = [0, 0, 0, 0];
+    const isLate = (): boolean => {
+      const cursor = new StateCursor(nodes[0]!.state().final.map);
+      return cursor.open().some((job) => (cursor.hidden(job, 0)?.waves.length ?? 0) >= 3);
+    };
+    const late = (options: NodeOptions): NodeOptions => {
+      const render: Executor['render'] = async (...call) => {
+        calls[options.seat!]! += 1;
+        await until('all seats are drawn anew', isLate);
+        return options.executor.render(...call);
+      };
+      return { ...options, executor: { ...options.executor, render } };
+    };
+    await start(range(4), late);
+    const table = await createTableAt(nodes[0]!, 'bank', bank);
+    await applyAt(nodes[0]!, table, { batch: utf8('["a",{"kind":"work","turns":1}]\n') });
+    expect(calls).toEqual([1, 1, 1, 1]);
+  },
+  patienceMs,
+);
+
+test(
   'no page is lost with the disks of any K seats; twin: some are with those of all their holders',
   async () => {
     const { nodes, start, stop, losePages } = await seatsOf(4);
@@ -197,7 +223,7 @@ test(
 
 test.each([
   { title: 'a transition outlasts a restart of all seats in each of its stages', isLost: false },
-  { title: 'twin: seats abstain if all lose their pages meanwhile', isLost: true },
+  { title: 'twin: it fails if all lose their pages meanwhile', isLost: true },
 ])(
   '$title',
   async ({ isLost }) => {
@@ -222,15 +248,7 @@ test.each([
       await start(range(4));
     }
     if (isLost) {
-      const hasAbstained = (): boolean => {
-        const cursor = new StateCursor(nodes[0]!.state().final.map);
-        const lanes = cursor.open().map((job) => cursor.hidden(job, 0));
-        return lanes.some((lane) =>
-          lane?.slots.some(({ abstained }) => abstained === 'unavailable'),
-        );
-      };
-      await until('a seat abstains', hasAbstained, 60_000);
-      expect(isOver()).toBe(false);
+      expect(rootOf(await recordAt(nodes[0]!, table, number))).toBe('TABLE_JOB_FAILED');
       return;
     }
     const record = await recordAt(nodes[0]!, table, number);
