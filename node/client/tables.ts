@@ -120,12 +120,8 @@ export type TableAccount = {
 /** @throws TableError TABLES_UNSUPPORTED */
 export async function openTables(options: TablesOptions): Promise<TableAccount> {
   const session = await openSession(options);
-  const { ask, account, network } = session;
-  const address = (table: string): Uint8Array => {
-    if (/^[0-9a-f]{64}$/i.test(table)) return unhex(table.toLowerCase())!;
-    const [, owner, name = table] = /^([0-9a-f]{64})\/(.+)$/is.exec(table) ?? [];
-    return tableAddress(network, owner === undefined ? account : unhex(owner.toLowerCase())!, name);
-  };
+  const { ask, account } = session;
+  const address = (table: string): Uint8Array => namedTable(session, table);
   const change = async (table: Uint8Array, asked: Parameters<typeof orderChange>[1]) => {
     await liveTable(session, table);
     await orderChange(session, asked);
@@ -180,7 +176,14 @@ export async function openTables(options: TablesOptions): Promise<TableAccount> 
   };
 }
 
-async function openSession(options: TablesOptions): Promise<TableSession> {
+/** The address of a table, by any of its names. */
+export function namedTable({ network, account }: TableSession, table: string): Uint8Array {
+  if (/^[0-9a-f]{64}$/i.test(table)) return unhex(table.toLowerCase())!;
+  const [, owner, name = table] = /^([0-9a-f]{64})\/(.+)$/is.exec(table) ?? [];
+  return tableAddress(network, owner === undefined ? account : unhex(owner.toLowerCase())!, name);
+}
+
+export async function openSession(options: TablesOptions): Promise<TableSession> {
   const { node, keys, signal = new AbortController().signal, patience = {} } = options;
   const [genesis, status] = await Promise.all([node.genesis({ signal }), node.status({ signal })]);
   const rules = rulesOf(status, genesis);

@@ -122,9 +122,9 @@
     if (!text.startsWith('{"table":'))
       return '{"refuse":"this is the program of a table, not of a machine: use anwansi table create"}';
     const start = text.indexOf('\n');
-    const { writer, timeMs, round } = parse(text.slice(0, start));
+    const { table, writer, timeMs, round } = parse(text.slice(0, start));
     const from = { writer, key: null };
-    const context = { key: '', from, timeMs, round, send, refuse };
+    const context = { table, key: '', from, timeMs, round, send, refuse };
     // One list for all lines: `key, row` and `from, message`, with 1 before a message and 0 before a row.
     const given = parse(
       text

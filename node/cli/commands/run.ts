@@ -1,4 +1,5 @@
 /** The command `run`: runs a program as a job on a network and keeps its receipt. */
+import { offersTables } from '../../../protocol/versions.ts';
 import { loadProgram } from '../../authoring/load-program.ts';
 import { ClientError } from '../../program/error.ts';
 import { refuseTableProgram } from '../../program/kind.ts';
@@ -13,6 +14,14 @@ import {
   runJobCommand,
   usualNetworks,
 } from '../shared/job-command.ts';
+
+const tableOptions = {
+  table: {
+    kind: 'text',
+    placeholder: 'TABLE[@VERSION]',
+    describe: 'A table of the network as the input: each page, lines of [key,value], is an item.',
+  },
+} as const;
 
 /** The command, on a network from `start` or through a node from `find`. */
 export function runOn(
@@ -66,6 +75,7 @@ export function runOn(
         placeholder: 'JSON',
         describe: 'Parameters, passed to the program unchanged.',
       },
+      ...(offersTables() ? tableOptions : ({} as typeof tableOptions)),
       ...jobOptions,
       out: {
         ...jobOptions.out,
@@ -82,6 +92,8 @@ export function runOn(
       if (each.length > 0 && values.input.length > 0)
         throw usageError('--input and --each exclude each other', 'Give one of them.');
       const paths = [...values.input, ...each];
+      if (values.table !== undefined && paths.length + values.data.length > 0)
+        throw usageError('--table is the whole input', 'Give no files or data set beside it.');
       const program = await loadProgram(values.program, context.resolvePath);
       refuseTableProgram(program, 'a job');
       const { outputOptions } = await import('../shared/result-files.ts');
@@ -95,19 +107,36 @@ export function runOn(
             `--each: ${program.name} does not take whole files`,
             'Use --input. For --each, a program has a `map` alone, or "input": {"kind":"files"}.',
           );
-        const hasInput = paths.length + values.data.length > 0;
+        const hasInput = paths.length + values.data.length > 0 || values.table !== undefined;
         if (hasInput && program.exports.generates)
           throw new ClientError({ code: 'INPUT_NEEDLESS', program: program.name });
         const data =
           values.data.length === 0
             ? undefined
             : await (await import('../shared/data-job.ts')).onlyData(values.data, paths, context);
+        const table =
+          values.table === undefined
+            ? undefined
+            : await (await import('../shared/table-input.ts')).pagesInput(
+                values.table,
+                program,
+                values,
+                context,
+              );
         const input = hasInput
-          ? filesInput(data?.files ?? (await findFiles(paths, { mayBeEmpty })))
+          ? filesInput((table ?? data)?.files ?? (await findFiles(paths, { mayBeEmpty })))
           : null;
         const named = { program: values.program, input: paths, params };
         const isLawful = programOutput(program.bytes) !== null;
-        return { parameters: params ?? '', input, data, named, isLawful, ...made };
+        return {
+          parameters: params ?? '',
+          input,
+          data,
+          tables: table?.saved,
+          named,
+          isLawful,
+          ...made,
+        };
       };
       return runJobCommand(context, { ...values, ...outputs }, work, { start, find });
     },

@@ -1,4 +1,5 @@
 /** The command `sql`: runs a query over files as a job, and keeps its receipt. */
+import { offersTables } from '../../../protocol/versions.ts';
 import { defineCommand } from '../frame/command.ts';
 import { type JobNetworks, jobOptions, usualNetworks } from '../shared/job-command.ts';
 
@@ -45,7 +46,7 @@ export function sqlOn(networks: JobNetworks) {
       table: {
         kind: 'repeated',
         placeholder: 'NAME=PATH',
-        describe: 'The file, folder or pattern of a table; `-` is standard input.',
+        describe: `The file, folder or pattern of a table; \`-\` is standard input.${offersTables() ? ' TABLE or TABLE@VERSION alone is a table of the network.' : ''}`,
       },
       type: {
         kind: 'repeated',

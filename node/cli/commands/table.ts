@@ -10,7 +10,7 @@ import { TableError } from '../../client/tables/error.ts';
 import { howMany, stageText, tallyText, versionText } from '../../client/tables/words.ts';
 import type { TableSettings } from '../../client/tables.ts';
 import { codeEntry } from '../../codes.ts';
-import { isTableProgram } from '../../program/kind.ts';
+import { tableProgram } from '../../program/kind.ts';
 import { plainText, shellWord, withoutControls } from '../../text.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
@@ -42,14 +42,7 @@ const writers = {
 
 async function programOf(given: string, context: Context): Promise<Uint8Array | null> {
   if (given === 'none') return null;
-  const { bytes, firstRefusal } = await loadProgram(given, context.resolvePath);
-  if (firstRefusal !== undefined)
-    throw firstRefusal('a job can run such a program, a table cannot');
-  if (isTableProgram(bytes)) return bytes;
-  throw usageError(
-    `${given} is not the program of a table`,
-    'Make one with `anwansi program new NAME --for-table`, or give --program none.',
-  );
+  return tableProgram(await loadProgram(given, context.resolvePath));
 }
 
 async function writersOf(

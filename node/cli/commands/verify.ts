@@ -11,6 +11,7 @@ import { auditStateProof } from '../../../protocol/receipt/state-audit.ts';
 import { auditTableProof } from '../../../protocol/receipt/table-audit.ts';
 import { isTableProof } from '../../../protocol/receipt/table-proof.ts';
 import { type Checkpoint, formatTrust, type Trust } from '../../../protocol/receipt/trust.ts';
+import { offersTables } from '../../../protocol/versions.ts';
 import { readInputCopy } from '../../client/input-copy.ts';
 import { reexecute } from '../../client/reexecute.ts';
 import { nativeSuite } from '../../crypto.ts';
@@ -34,8 +35,26 @@ import {
   refuseJobOptions,
   writeProved,
 } from '../shared/audit-files.ts';
-import { scratchFolder } from '../shared/connect.ts';
+import { nodeOptions, scratchFolder } from '../shared/connect.ts';
 import { checkFolder, writeFolder } from '../shared/result-folder.ts';
+
+const tableOptions = {
+  table: {
+    kind: 'source',
+    placeholder: 'FILE',
+    describe: 'The file RECEIPT.table of `run` or `sql`; the job must have run on that version.',
+  },
+  rows: {
+    kind: 'sources',
+    placeholder: 'FILE',
+    describe: 'With --table, what `table export` wrote of it. Default: a node is asked if need be.',
+  },
+  ...nodeOptions,
+  api: {
+    ...nodeOptions.api,
+    describe: `${nodeOptions.api.describe} Only for the pages of a table.`,
+  },
+} as const;
 
 export const verify = defineCommand({
   name: 'verify',
@@ -116,6 +135,7 @@ export const verify = defineCommand({
       placeholder: 'RECEIPT',
       describe: 'Receipts of further jobs; each must have run on the outputs of the one before.',
     },
+    ...(offersTables() ? tableOptions : ({} as typeof tableOptions)),
     source: {
       kind: 'target',
       placeholder: 'FILE',
@@ -142,6 +162,12 @@ export const verify = defineCommand({
       (await import('../shared/program-copy.ts')).programCopy(name!, ran, context);
     const isOfJobs =
       !isAnswerProof(bytes) && !isTableProof(bytes) && proofKindOf(bytes) !== 'state-proof';
+    const { table, rows = [] } = values;
+    if (table === undefined ? rows.length > 0 : !isOfJobs)
+      throw usageError(
+        table === undefined ? '--rows needs --table' : `${file} is not the receipt of a job`,
+        'Give --table RECEIPT.table with the receipt of `run --table` or `sql --table`.',
+      );
     const given = name !== undefined && isOfJobs ? { name, path: context.resolvePath(name) } : null;
     const { ran, supplied, copy: program } = await readProgram({ file, bytes }, given, copyOf);
     const isFolder = hasFiles(ran);
@@ -164,21 +190,24 @@ export const verify = defineCommand({
         await writeRenewed(context.resolvePath(trustName!), trust, verified, context);
     };
     if (isTableProof(bytes)) {
-      if (hasOutputs || count > 0 || (input ?? out ?? source) !== null)
+      if (hasOutputs || (input ?? out ?? source) !== null)
         throw usageError(
           `${file} is about a table`,
-          'It takes only --trust, --renew and --program.',
+          'It takes only --trust, --renew, --program and --reexecute.',
         );
-      const { sameProgram, tellTableProof, withFinding } = await import(
+      const { runAgain, sameProgram, tellTableProof, withFinding } = await import(
         '../shared/verify-table.ts'
       );
       const trust = await readTrust(trustName, context);
       let audit = auditTableProof(bytes, trust, { suite: nativeSuite, nowMs: Date.now() });
-      if (audit.proved !== null && name !== undefined)
+      const copies = audit.proved === null || name === undefined ? [] : [(await copyOf()).bytes];
+      for (const copy of copies)
+        audit = withFinding(audit, 'same-program', sameProgram(audit.proved!, copy));
+      if (audit.proved !== null && count > 0)
         audit = withFinding(
           audit,
-          'same-program',
-          sameProgram(audit.proved, (await copyOf()).bytes),
+          'reexecution',
+          await runAgain(audit.proved, copies, values, context),
         );
       if (audit.verdict === 'verified') await remember(trust, audit.state!.proof!);
       return tellTableProof(audit, output);
@@ -208,9 +237,19 @@ export const verify = defineCommand({
         .files)
         files!.push(one);
     const trust = await readTrust(trustName, context);
+    const tables =
+      table === undefined
+        ? null
+        : await (await import('../shared/table-input.ts')).tableCopy(
+            { bytes, program: ran },
+            { ...values, table, rows },
+            trust,
+            context,
+          );
     const audited = await verifyReceipt(bytes, trust, context, {
       count,
-      input: files,
+      input: tables === null ? files : [...tables.files, ...(files ?? [])],
+      items: count === 0 && files === null ? tables?.cids : null,
       program,
       supplied,
     });
@@ -221,7 +260,8 @@ export const verify = defineCommand({
       else await writeTarget(target, content);
     };
     await writeProved(audited, { out, source }, write, output);
-    const named = { out, input, program: program?.name ?? null };
+    const copies = tables === null ? input : [tables.words, input ?? []].flat().join(', ');
+    const named = { out, input: copies, program: program?.name ?? null, tables: tables?.document };
     if (!hasOutputs) return tellReceipt(audited, named, output);
     const { verifyOutputs } = await import('../shared/verify-outputs.ts');
     const further = async (next: Uint8Array, input: Extras['input']) => {
@@ -250,6 +290,8 @@ async function writeRenewed(
 type Extras = {
   readonly count: number;
   readonly input: readonly InputFile[] | null;
+  /** The content ids of its items, where they are known without reading it. */
+  readonly items?: readonly Uint8Array[] | null | undefined;
   readonly program: ProgramCopy | null;
   /** The program of a receipt that only names it. */
   readonly supplied?: Uint8Array | undefined;
@@ -274,7 +316,7 @@ async function verifyReceipt(
   bytes: Uint8Array,
   trust: Trust | null,
   context: Context,
-  { count, input: copy, program, supplied }: Extras,
+  { count, input: copy, items, program, supplied }: Extras,
 ): Promise<ConcludedAudit> {
   const { signal } = context;
   const scratch = scratchFolder(context);
@@ -283,8 +325,11 @@ async function verifyReceipt(
   const keep = async (item: Uint8Array): Promise<void> => {
     if (count > 0) sources.push(await files.write(item));
   };
-  const input =
-    copy === null ? undefined : await readInputCopy(bytes, copy, signal, keep, supplied);
+  const input = items
+    ? { cids: items }
+    : copy === null
+      ? undefined
+      : await readInputCopy(bytes, copy, signal, keep, supplied);
   const cids = input === undefined ? null : 'cids' in input ? input.cids : [];
   const audit = auditJobs(bytes, trust, {
     ...{ suite: nativeSuite, nowMs: Date.now(), input, program: program?.bytes, supplied },

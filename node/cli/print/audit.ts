@@ -34,6 +34,8 @@ export type ConcludedAudit = { readonly audit: Audit; readonly conclusion: Concl
 export type NamedFiles = Pick<CopyWords, 'input' | 'program'> & {
   readonly out: string | null;
   readonly outputs?: readonly ComparedCopy[];
+  /** The versions of tables that the input was compared with. */
+  readonly tables?: unknown;
 };
 
 type ComparedCopy = OutputComparison & { readonly name: string };
@@ -85,6 +87,7 @@ export function receiptReport(
     ...receiptDocument(audit, conclusion, files.out),
     ...(sql && { sql: sqlDocument(sql) }),
     ...(command && { command }),
+    ...(isVerified && files.tables !== undefined && { tables: files.tables }),
     ...(files.outputs && {
       outputs: files.outputs.map(({ proved, ...rest }) => ({ ...rest, proved: proved.size })),
     }),

@@ -199,6 +199,8 @@ export type JobWork = Pick<
   readonly present?: Present;
   /** The data set that `input` reads. */
   readonly data?: JobData | undefined;
+  /** The proof of the versions of tables that `input` reads. It is saved beside the receipt. */
+  readonly tables?: Uint8Array | undefined;
 };
 
 /** Where jobs run. Tests have their own. */
@@ -481,6 +483,8 @@ async function runThrough(
   const job = await submit({ supplied: await input?.inputOf(input.all.items) });
   if (!values.detach || url === null) return tell(await job.finish(), values);
   job.leave();
+  const tables = await saveTables(request, await receiptFileOf(request, job.id, values, context));
+  if (tables !== null) context.output.note(`its input is proved by: verify --table ${tables}`);
   return detached(hex(job.id), url, context);
 }
 
@@ -515,6 +519,23 @@ type Ended = {
   readonly again: string;
 };
 
+async function receiptFileOf(
+  { program }: JobWork,
+  id: Uint8Array,
+  { receipt }: JobValues,
+  { resolvePath }: Context,
+): Promise<string> {
+  const { shortId } = await import('./run-job.ts');
+  return receipt ?? resolvePath(`${program.name}-${shortId(id)}.receipt`);
+}
+
+/** Returns the file; null for a job that reads no table. */
+async function saveTables({ tables }: JobWork, receiptFile: string): Promise<string | null> {
+  if (tables === undefined) return null;
+  await writeTarget(`${receiptFile}.table`, tables);
+  return `${receiptFile}.table`;
+}
+
 /** Saves the receipt and prints the outcome. */
 async function keepAndTell(
   job: FinishedJob,
@@ -522,19 +543,18 @@ async function keepAndTell(
   values: JobValues,
   context: Context,
 ): Promise<number> {
-  const { shortId } = await import('./run-job.ts');
-  const receiptFile =
-    values.receipt ??
-    context.resolvePath(`${work.program.name}-${shortId(job.prepared.id)}.receipt`);
+  const receiptFile = await receiptFileOf(work, job.prepared.id, values, context);
   const { saveProgram, verifyLine } = await import('./saved-program.ts');
-  const saving = writeTarget(receiptFile, job.receipt).then(() =>
-    saveProgram(receiptFile, job.audit),
-  );
+  let tables: string | null = null;
+  const saving = writeTarget(receiptFile, job.receipt).then(async () => {
+    await saveProgram(receiptFile, job.audit);
+    tables = await saveTables(work, receiptFile);
+  });
   const unkept = await failureOf(saving, again);
   const outFile = values.out ?? null;
   const files = {
     networkMs,
-    verifying: verifyLine(receiptFile, trust, job.audit),
+    verifying: `${verifyLine(receiptFile, trust, job.audit)}${tables === null ? '' : ` --table ${tables}`}`,
     receiptFile,
     unkept,
     outFile,

@@ -2,6 +2,7 @@
 
 import { utf8 } from '../../../protocol/brand.ts';
 import type { JobFailure } from '../../../protocol/receipt/audit.ts';
+import { offersTables } from '../../../protocol/versions.ts';
 import { admittedProgram } from '../../client/run.ts';
 import { findFiles } from '../../program/find-files.ts';
 import { sqlEngine } from '../../sql/engine.ts';
@@ -20,8 +21,9 @@ import type { JobData } from './data-job.ts';
 import { type ReadJob, runAgain } from './failed-item.ts';
 import type { JobWork } from './job-command.ts';
 import { type JobNetworks, runJobCommand } from './job-command.ts';
+import type { TableInputValues } from './table-input.ts';
 
-export type SqlValues = {
+export type SqlValues = TableInputValues & {
   readonly query: string;
   readonly format: ResultFormat | undefined;
   readonly table: readonly string[];
@@ -67,7 +69,7 @@ async function failedQuery(error: CliError, work: SqlWork, context: Context): Pr
 }
 
 async function sqlWork(values: SqlValues, context: Context): Promise<SqlWork> {
-  const { program, input, data } = await jobOf(values, context);
+  const { program, input, data, tables } = await jobOf(values, context);
   const { out } = values;
   const named = { program: 'sql', input: [], params: undefined };
   const usual =
@@ -92,6 +94,7 @@ async function sqlWork(values: SqlValues, context: Context): Promise<SqlWork> {
     parameters: '',
     input,
     data,
+    tables,
     isLawful: true,
     freeFuel: sqlFuel,
     named,
@@ -117,7 +120,10 @@ export async function explainQuery(values: SqlValues, context: Context): Promise
   return exitCodes.done;
 }
 
-async function jobOf(values: SqlValues, context: Context): Promise<SqlJob & Pick<JobWork, 'data'>> {
+async function jobOf(
+  values: SqlValues,
+  context: Context,
+): Promise<SqlJob & Pick<JobWork, 'data' | 'tables'>> {
   const query = parseQuery(values.query);
   const types = pairsOf('--type', values.type, 'COLUMN=TYPE', 'last').map(([column, type]) => {
     if (sqlTypes.includes(type.toLowerCase() as SqlType))
@@ -132,12 +138,20 @@ async function jobOf(values: SqlValues, context: Context): Promise<SqlJob & Pick
     }),
   };
   const sets = await dataSources(query.tables, values.data, context);
-  const tables = query.tables.filter((table) => sets.every(({ name }) => name !== table));
-  const sources = [...sets, ...(await sourcesOf(tables, values, context))].sort(
+  const isKept = (text: string): boolean => offersTables() && !text.includes('=');
+  const others = query.tables.filter((table) => sets.every(({ name }) => name !== table));
+  const kept = await keptSources(others, values.table.filter(isKept), values, context);
+  const tables = others.filter((table) => kept.sources.every(({ name }) => name !== table));
+  const ofFiles = { ...values, table: values.table.filter((text) => !isKept(text)) };
+  const sources = [...sets, ...kept.sources, ...(await sourcesOf(tables, ofFiles, context))].sort(
     (a, b) => query.tables.indexOf(a.name) - query.tables.indexOf(b.name),
   );
   const job = await sqlJob(await sqlEngine(), query, sources, options, context.signal);
-  return { ...job, data: sets.find(({ files }) => files === job.input.files)?.data };
+  return {
+    ...job,
+    tables: kept.saved,
+    data: sets.find(({ files }) => files === job.input.files)?.data,
+  };
 }
 
 const isSame = (a: string, b: string): boolean => a.toLowerCase() === b.toLowerCase();
@@ -157,6 +171,33 @@ async function dataSources(tables: readonly string[], names: readonly string[], 
     sources.push({ name, files: files.length > 0 ? files : data.files, data });
   }
   return sources;
+}
+
+/** A table of the network has the same name in the query. */
+async function keptSources(
+  tables: readonly string[],
+  names: readonly string[],
+  values: SqlValues,
+  context: Context,
+): Promise<{ readonly sources: readonly SqlSource[]; readonly saved?: Uint8Array }> {
+  if (names.length === 0) return { sources: [] };
+  const { openInputTables } = await import('./table-input.ts');
+  const { rowsFile } = await import('../../client/tables/input.ts');
+  const { versions, saved } = await openInputTables(names, values, context);
+  const sources = versions.flatMap((version, at) => {
+    const own = tables.filter((table) => isSame(table, version.name));
+    if (versions.slice(0, at).some(({ name }) => isSame(name, version.name)))
+      throw usageError(
+        `--table ${names[at]}: another table has the same name`,
+        'Give one of them.',
+      );
+    if (own.length > 0) return own.map((name) => ({ name, files: [rowsFile(version)] }));
+    throw usageError(
+      `--table ${names[at]}: the query reads no such table`,
+      `Write FROM "${oneLine(version.name)}". It reads ${tables.join(', ')}.`,
+    );
+  });
+  return { sources, saved };
 }
 
 async function sourcesOf(

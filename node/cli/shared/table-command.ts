@@ -57,9 +57,8 @@ export function withTables(
       node.genesis({ signal }),
     ]);
     const { table: given = '' } = values;
-    const [, owner, name] = /^([^/]+)\/(.+)$/s.exec(given) ?? [];
-    const table = owner === undefined ? given : `${hex(await accountKey(owner, genesis))}/${name}`;
-    const needsKey = !isReading || (given !== '' && !/^[0-9a-f]{64}(\/|$)/i.test(table));
+    const { table, isOwn } = await tableOfWord(given, genesis);
+    const needsKey = !isReading || isOwn;
     const trust = 'trust' in values ? await chosenTrust(node, values.trust, context) : undefined;
     const tables = await openTables({
       ...{ node, signal, patience: { away: toldAway(node.url, context) } },
@@ -70,6 +69,13 @@ export function withTables(
     await work({ tables, table, genesis });
     return undefined;
   });
+}
+
+/** As the library names it; `isOwn` if that takes the user's account. */
+export async function tableOfWord(given: string, genesis: Genesis) {
+  const [, owner, name] = /^([^/]+)\/(.+)$/s.exec(given) ?? [];
+  const table = owner === undefined ? given : `${hex(await accountKey(owner, genesis))}/${name}`;
+  return { table, isOwn: given !== '' && !/^[0-9a-f]{64}(\/|$)/i.test(table) };
 }
 
 /** Keys, values, names and reasons are strangers' texts. */

@@ -7,7 +7,11 @@ import type {
   TableAudit,
   TableFinding,
 } from '../../../protocol/receipt/table-audit.ts';
+import { createExecutor } from '../../executor/pool.ts';
+import { folderFiles } from '../../program/files.ts';
 import { oneLine } from '../../text.ts';
+import type { Context } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
 import type { Output } from '../frame/output.ts';
 import {
   developmentLines,
@@ -19,6 +23,7 @@ import {
   withoutVerdict,
 } from '../print/audit.ts';
 import { provedTableDocument, tableFacts } from '../print/table-facts.ts';
+import { type NodeValues, openClient, scratchFolder } from './connect.ts';
 
 /** An audit with one more finding, of what the reader has compared. */
 export function withFinding(
@@ -46,6 +51,28 @@ export function sameProgram(proved: ProvedOfTable, copy: Uint8Array): CheckOutco
     `your program ${proved.kind === 'row' ? 'is that of the table at this height' : 'ran'}`,
     true,
   );
+}
+
+/** A transition is run whole, whatever number --reexecute has. */
+export async function runAgain(
+  proved: ProvedOfTable,
+  copies: readonly Uint8Array[],
+  values: NodeValues,
+  context: Context,
+): Promise<CheckOutcome<true>> {
+  if (proved.kind === 'row')
+    throw usageError(
+      'the proof of a row has nothing to run again',
+      'Leave out --reexecute; it is for the receipt of a transition.',
+    );
+  const { reexecuteTransition } = await import('../../client/tables/reexecute.ts');
+  const scratch = scratchFolder(context);
+  const executor = await createExecutor({ readable: [scratch], children: 1 });
+  context.onExit(() => executor.close());
+  return reexecuteTransition(proved.table, proved.record, {
+    ...{ node: await openClient(values, context), executor, copies },
+    ...{ files: folderFiles(scratch), signal: context.signal },
+  });
 }
 
 /** Prints what is proved, how sure it is, and the verdict. Returns the exit code. */

@@ -85,7 +85,7 @@ export type TableVersion = {
 };
 
 export async function openVersion(
-  { ask }: TableSession,
+  { ask }: Pick<TableSession, 'ask'>,
   table: Uint8Array,
   { version, root }: Pick<TableHead, 'version' | 'root'>,
 ): Promise<TableVersion> {
@@ -106,10 +106,12 @@ export async function provedVersion(
   session: TableSession,
   table: Uint8Array,
   wished?: number | 'before',
-): Promise<TableVersion> {
-  const head = await provedHead(session, table);
+): Promise<TableVersion & { readonly proof: Uint8Array; readonly name: string }> {
+  const { head, proof } = await provedRow(session, table, '-');
+  const { name } = head;
   const version = wished === 'before' ? head.version - 1 : (wished ?? head.version);
-  if (version === head.version) return openVersion(session, table, head);
+  if (version === head.version)
+    return { ...(await openVersion(session, table, head)), proof, name };
   const filter = { version: `${version}` };
   const [left] = filter.version.startsWith('-')
     ? []
@@ -119,13 +121,16 @@ export async function provedVersion(
       'TABLE_VERSION_UNKNOWN',
       `the table is at version ${head.version}, and has no record of a version ${version}`,
     );
-  const { record } = await provedRecord(session, table, left.number);
+  const { record, receipt } = await provedRecord(session, table, left.number);
   if (record.version !== version) throw wrongAnswer('the receipt of another version');
-  return openVersion(session, table, record);
+  return { ...(await openVersion(session, table, record)), proof: receipt, name };
 }
 
 /** The pages in their order; a few are fetched ahead. */
-export async function* pagesOf({ pages, page }: TableVersion): AsyncGenerator<Uint8Array> {
+export async function* pagesOf({
+  pages,
+  page,
+}: Pick<TableVersion, 'pages' | 'page'>): AsyncGenerator<Uint8Array> {
   const ahead: Promise<Uint8Array>[] = [];
   for (let next = 0; next < pages.length || ahead.length > 0; ) {
     while (next < pages.length && ahead.length < aheadCount) {

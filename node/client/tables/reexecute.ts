@@ -1,0 +1,116 @@
+/** Runs a whole transition again on this computer, and compares what comes out with its record. */
+import { hex, joinBytes } from '../../../protocol/brand.ts';
+import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
+import { type Cid, listBlob } from '../../../protocol/merkle/blob.ts';
+import { programBytesMax } from '../../../protocol/params.ts';
+import { type CheckOutcome, fails, holds, untold } from '../../../protocol/receipt/finding.ts';
+import type { TableFailure } from '../../../protocol/table/failure.ts';
+import { pageCodec } from '../../../protocol/table/page.ts';
+import { runTransition, type TransitionResult } from '../../../protocol/table/table.ts';
+import { cidView } from '../../api-schema/table-views.ts';
+import type { Executor, Files } from '../../ports.ts';
+import { ApiError, ClientError } from '../../program/error.ts';
+import { driveTable, TableBlobs, TableHostError, type TableRead } from '../../program/table.ts';
+import type { Client } from '../http.ts';
+import { TableError } from './error.ts';
+import { tableQuestions } from './questions.ts';
+import { openVersion, pagesOf, wrongAnswer } from './read.ts';
+
+export type TransitionRerun = {
+  /** It is believed in nothing: all that it sends is checked against the record. */
+  readonly node: Client;
+  readonly executor: Executor;
+  readonly files: Files;
+  readonly signal: AbortSignal;
+  /** The reader's own copies. What they lack is asked of the node. */
+  readonly copies?: readonly Uint8Array[];
+};
+
+/** The failures that follow from the rows, the batch and the program alone. */
+const computedCodes = [
+  ...['TABLE_BATCH', 'TABLE_STEP_THREW', 'TABLE_SENT_REFUSED', 'TABLE_TOO_MANY_ROUNDS'],
+  ...['STEP_OUTPUT', 'STEP_TRAPPED', 'STEP_OUT_OF_FUEL'],
+];
+
+type TransitionEnd = TransitionResult | { readonly failure: TableFailure };
+
+/** @param record - Of a receipt that was verified. */
+export async function reexecuteTransition(
+  table: Uint8Array,
+  record: TransitionRecord,
+  rerun: TransitionRerun,
+): Promise<CheckOutcome<true>> {
+  const { outcome } = record;
+  if (outcome.kind === 'failed' && !computedCodes.includes(outcome.failure.code))
+    return holds(`nothing was run again: ${outcome.failure.code} is no result of steps`, true);
+  let end: TransitionEnd;
+  try {
+    end = await runAgain(table, record, rerun);
+  } catch (error) {
+    const kinds = [ApiError, ClientError, TableError, TableHostError];
+    if (!kinds.some((kind) => error instanceof kind)) throw error;
+    return untold('TABLE_NOT_RUN', `it could not be run again: ${(error as Error).message}`);
+  }
+  const { refusals, refused, messages, round: rounds } = record;
+  const said = endText(
+    outcome.kind === 'failed' ? outcome : { ...outcome, refusals, refused, messages, rounds },
+  );
+  return endText(end) === said
+    ? holds('the whole transition was run again on this machine, with the same end', true)
+    : fails('AUDIT_REEXECUTION', `run again, it gives ${endText(end)}; the receipt says ${said}`);
+}
+
+function endText(end: TransitionEnd): string {
+  if ('failure' in end) {
+    const { code, detail, key, line } = end.failure;
+    return `the failure ${code} ${JSON.stringify({ detail, key, line })}`;
+  }
+  const { root, rows, pages, bytes, messages, rounds, refused, refusals } = end;
+  const counts = JSON.stringify({ rows, pages, bytes, messages, rounds, refused });
+  return `the root ${cidView(root)} ${counts}${refusals === null ? '' : `, refusals ${cidView(refusals)}`}`;
+}
+
+async function runAgain(
+  table: Uint8Array,
+  record: TransitionRecord,
+  { node, executor, files, signal, copies = [] }: TransitionRerun,
+): Promise<TransitionEnd> {
+  const blobs = new TableBlobs();
+  for (const copy of copies) blobs.put(copy);
+  const blobOf = async (what: string, cid: Uint8Array, bytesMax: number): Promise<Uint8Array> => {
+    const pieces: Uint8Array[] = [];
+    let length = 0;
+    const own = blobs.get(cid);
+    if (own !== undefined) return own;
+    try {
+      for await (const piece of node.getBlob(cid as Cid, { signal })) {
+        length += piece.length;
+        if (length > bytesMax) throw wrongAnswer(`a ${what} that is too long`);
+        pieces.push(piece);
+      }
+    } catch (cause) {
+      if (!(cause instanceof ApiError && cause.code === 'API_BLOB_UNKNOWN')) throw cause;
+      throw new TableHostError(`the node does not have its ${what}`, { cause });
+    }
+    return joinBytes(pieces);
+  };
+  const { batch, program } = record;
+  if (batch !== null) blobs.put(await blobOf('batch', batch.cid, batch.bytes));
+  const programPath =
+    program && (await files.write(await blobOf('program', program, programBytesMax)));
+  const { pages, page } = await openVersion(
+    { ask: tableQuestions(node, { signal }) },
+    table,
+    record,
+  );
+  blobs.put(listBlob(pages.map(pageCodec.encode)).bytes, record.root);
+  const places = new Map(pages.map(({ cid }, index) => [hex(cid), index]));
+  // Only the pages that the transition reads.
+  const fetch = async ({ cids }: TableRead): Promise<void> => {
+    const wanted = cids.flatMap((cid) => places.get(hex(cid)) ?? []);
+    const some = { pages: wanted.map((at) => pages[at]!), page: (at: number) => page(wanted[at]!) };
+    for await (const bytes of pagesOf(some)) blobs.put(bytes);
+  };
+  const sandbox = programPath === null ? null : { executor, programPath, signal };
+  return driveTable(runTransition({ ...record, table }), { blobs, sandbox, fetch });
+}

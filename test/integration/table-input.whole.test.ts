@@ -1,0 +1,189 @@
+// Goal: a job over a table computes on the version that its reader is told, and a transition can be run again.
+// Method: `dev` under rules 4 and the commands; each comparison also with another version, a changed
+// file or a changed record; in the end without the network.
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { loadProgram } from '../../node/authoring/load-program.ts';
+import { run } from '../../node/cli/commands/run.ts';
+import { sql } from '../../node/cli/commands/sql.ts';
+import { tableCommands } from '../../node/cli/commands/table.ts';
+import { verify } from '../../node/cli/commands/verify.ts';
+import { createClient } from '../../node/client/http.ts';
+import { reexecuteTransition } from '../../node/client/tables/reexecute.ts';
+import { openTables, type Tables } from '../../node/client/tables.ts';
+import { createExecutor } from '../../node/executor/pool.ts';
+import { folderFiles } from '../../node/program/files.ts';
+import type { TransitionRecord } from '../../protocol/ledger/tables/store.ts';
+import { auditTableProof } from '../../protocol/receipt/table-audit.ts';
+import { devTrust } from '../../protocol/receipt/trust.ts';
+import { newPlace, packageRoot, type Started, startAnwansi } from '../support/anwansi-process.ts';
+import { runWords } from '../support/command-line.ts';
+import { until } from '../support/unsealed-place.ts';
+
+const place = newPlace();
+const { directory } = place;
+const path = (name: string): string => join(directory, name);
+const rowCount = 3_000;
+let [dev, api, tables] = [] as unknown as [Started, string, Tables];
+
+async function anwansi(line: string, query?: string) {
+  const [verb, ...words] = line.split(' ');
+  return runWords(
+    [run, sql, verify, ...tableCommands],
+    [verb!, ...(query === undefined ? [] : [query]), ...words, '--api', api],
+    { directory, environment: { HOME: directory, XDG_DATA_HOME: directory } },
+  );
+}
+
+async function done(line: string, query?: string) {
+  const ended = await anwansi(line, query);
+  expect(ended.exitCode, `${line}: ${ended.out}${ended.err}`).toBe(0);
+  return ended;
+}
+
+async function stop(): Promise<void> {
+  dev.child.kill();
+  await dev.ended;
+}
+
+beforeAll(async () => {
+  const script = join(packageRoot, 'test/support/unsealed.ts');
+  dev = startAnwansi('dev --rules 4 --nodes 4 --api-port 0 --json'.split(' '), { place, script });
+  const bank = await loadProgram('bank', path);
+  await until('it starts', () => dev.out().includes('"ready"'));
+  api = JSON.parse(dev.out()).api;
+  tables = await openTables({ node: createClient({ url: api }) });
+  const rows = Array.from({ length: rowCount }, (_, at) => ({
+    key: `a${at}`,
+    value: { cents: 10 },
+  }));
+  const odd = [
+    { key: 'a1', value: { key: 'its own', n: 1 } },
+    { key: 'a2', value: [7] },
+    { key: '007', value: {} },
+  ];
+  await Promise.all([
+    tables.create('bank', { program: bank.bytes, rows }),
+    tables.create('odd', { rows: odd }),
+    tables.create('empty'),
+  ]);
+  const messages = [5, 6].map((cents) => ({ key: 'a1', message: { to: 'new', cents } }));
+  await tables.apply('bank', { messages });
+}, 240_000);
+afterAll(async () => {
+  await stop();
+  place.remove();
+});
+
+test('a query reads a version, and its reader learns which', async () => {
+  const query = 'select count(*) n, sum(cents) s, min(cents) m from bank';
+  const now = await done('sql --table bank --receipt now', query);
+  expect(now.out).toBe(`n,s,m\n${rowCount + 1},${10 * rowCount},5\n`);
+  expect(now.err).toMatch(/anwansi verify \S+ --trust dev --table \S+now.table/);
+  const old = await done('sql --table dev0/bank@1 --receipt old', query);
+  expect(old.out).toBe(`n,s,m\n${rowCount},${10 * rowCount},10\n`);
+
+  const { root } = await tables.rows('bank');
+  const { document } = await done('verify now --trust dev --table now.table --json');
+  expect(document.data.tables).toMatchObject([{ name: 'bank', version: 2, root }]);
+  expect((await done('verify old --trust dev --table old.table')).out).toContain(
+    'the same as version 1 of the table "bank"',
+  );
+  const other = await anwansi('verify now --trust dev --table old.table');
+  expect(other).toMatchObject({ exitCode: 5, out: expect.stringContaining('AUDIT_OTHER_INPUT') });
+  await done('table export bank --out now.jsonl');
+});
+
+test('tables and files are joined, and no field hides the key', async () => {
+  writeFileSync(path('names.csv'), 'id,name\na1,Ann\na2,Bo\n');
+  const query = `select o.key, o.value_key, o.value, b.cents, n.name from odd o
+    left join bank b using (key) left join 'names.csv' n on n.id = o.key order by 1`;
+  const { out } = await done('sql --table bank --table odd --receipt joined', query);
+  expect(out).toBe('key,value_key,value,cents,name\n007,,,,\na1,its own,,5,Ann\na2,,[7],10,Bo\n');
+  await done('verify joined --trust dev --table joined.table --input names.csv');
+  const lacking = await anwansi('verify joined --trust dev --table now.table --input names.csv');
+  expect(lacking.exitCode).toBe(5);
+});
+
+test('a program gets the pages as its items', async () => {
+  await done('run wordcount --table bank --receipt words --out counts');
+  expect(readFileSync(path('counts'), 'utf8')).toMatch(new RegExp(`cents\\D+${rowCount + 1}`));
+  await done('verify words --trust dev --table words.table --reexecute 2');
+  expect((await anwansi('verify words --trust dev --table old.table')).exitCode).toBe(5);
+});
+
+test.each([
+  ['run wordcount --table nothing', 'TABLE_UNKNOWN'],
+  ['run wordcount --table empty', 'has no rows'],
+  ['run wordcount --table bank@9', 'TABLE_VERSION_UNKNOWN'],
+  ['run wordcount --table bank --input now.jsonl', 'the whole input'],
+  ['run mean --table bank', 'reads columns'],
+  ['sql select(1)from(t) --table bank', 'reads no such table'],
+  ['verify now --trust dev --table now', 'TABLE_INPUT_FOREIGN'],
+  ['verify now --trust dev --rows now.jsonl', '--rows needs --table'],
+])('%s says: %s', async (line, said) => {
+  const { exitCode, err } = await anwansi(line);
+  expect([exitCode > 1, err]).toEqual([true, expect.stringContaining(said)]);
+});
+
+test('a transition is run again, and a record with another end is refuted', async () => {
+  // Interest on what is no account throws.
+  await tables.apply('bank', { isEdit: true, messages: [{ key: 'a2', message: 'closed' }] });
+  await expect(
+    tables.apply('bank', { each: { kind: 'interest' }, fuel: 2n ** 20n, budget: 10n ** 7n }),
+  ).rejects.toMatchObject({ code: 'TABLE_STEP_THREW', detail: { transition: { number: 3 } } });
+  const records: TransitionRecord[] = [];
+  for (const number of [0, 1, 2, 3]) {
+    const { receipt } = await tables.receipt('bank', number);
+    writeFileSync(path('transition'), receipt);
+    const { out } = await done('verify transition --trust dev --reexecute 1');
+    expect(out).toContain('The whole transition was run again');
+    const { proved } = auditTableProof(receipt, devTrust, { nowMs: Date.now() });
+    if (proved?.kind === 'transition') records.push(proved.record);
+  }
+  const executor = await createExecutor({ readable: [directory], children: 1 });
+  const { signal } = new AbortController();
+  const rerun = {
+    node: createClient({ url: api }),
+    executor,
+    files: folderFiles(directory),
+    signal,
+  };
+  const [edit, paid, , thrown] = records as [TransitionRecord, ...TransitionRecord[]];
+  const changed = async (more: Partial<TransitionRecord>) =>
+    (await reexecuteTransition(tables.address('bank'), { ...paid!, ...more }, rerun)).code;
+  try {
+    const outcome = { ...paid!.outcome, root: paid!.root };
+    expect(await changed({})).toBeNull();
+    for (const lie of [
+      { outcome },
+      { refusals: null },
+      { outcome: thrown!.outcome },
+      { batch: edit.batch },
+    ])
+      expect(await changed(lie)).toBe('AUDIT_REEXECUTION');
+    expect(await changed({ version: 0 })).toBe('TABLE_NOT_RUN');
+  } finally {
+    await executor.close();
+  }
+});
+
+test('without a node, a run is checked by the list, and a query by an export', async () => {
+  await stop();
+  expect((await done('verify words --trust dev --table words.table')).out).toContain('version 2');
+  const needy = await anwansi('verify now --trust dev --table now.table');
+  expect(needy).toMatchObject({ exitCode: 5, err: expect.stringContaining('TABLE_ROWS_NEEDED') });
+  await done('verify now --trust dev --table now.table --rows now.jsonl');
+  writeFileSync(path('less.jsonl'), readFileSync(path('now.jsonl'), 'utf8').replace('10', '11'));
+  const less = await anwansi('verify now --trust dev --table now.table --rows less.jsonl');
+  expect(less).toMatchObject({ exitCode: 5, err: expect.stringContaining('AUDIT_OTHER_INPUT') });
+  const unrun = await anwansi('verify transition --trust dev --reexecute 1');
+  expect(unrun).toMatchObject({ exitCode: 5, out: expect.stringContaining('TABLE_NOT_RUN') });
+
+  const saved = readFileSync(path('words.table'));
+  for (const at of [saved.indexOf('"cents":10'), saved.indexOf('bank'), saved.length - 40]) {
+    writeFileSync(path('changed'), saved.with(at, saved[at]! ^ 1));
+    expect((await anwansi('verify words --trust dev --table changed')).exitCode, `${at}`).toBe(4);
+  }
+});
