@@ -11,7 +11,7 @@ import { tableCommands } from '../../node/cli/commands/table.ts';
 import { verify } from '../../node/cli/commands/verify.ts';
 import { createClient } from '../../node/client/http.ts';
 import { reexecuteTransition } from '../../node/client/tables/reexecute.ts';
-import { openTables, type Tables } from '../../node/client/tables.ts';
+import { openTables, type TableAccount } from '../../node/client/tables.ts';
 import { createExecutor } from '../../node/executor/pool.ts';
 import { folderFiles } from '../../node/program/files.ts';
 import type { TransitionRecord } from '../../protocol/ledger/tables/store.ts';
@@ -25,7 +25,7 @@ const place = newPlace();
 const { directory } = place;
 const path = (name: string): string => join(directory, name);
 const rowCount = 3_000;
-let [dev, api, tables] = [] as unknown as [Started, string, Tables];
+let [dev, api, tables] = [] as unknown as [Started, string, TableAccount];
 
 async function anwansi(line: string, query?: string) {
   const [verb, ...words] = line.split(' ');

@@ -1,9 +1,10 @@
 // Goal: a step in JavaScript means what step.d.ts says, and an author's commands find its faults.
 // Method: seeded batches through the real sandbox, against an interpreter in this file that calls the
 // same step; projects with one fault each through `program test` and `program check`.
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { ed25519 } from '@noble/curves/ed25519.js';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { loadProgram } from '../../../node/authoring/load-program.ts';
 import { readBatches, runBatches, testTable } from '../../../node/authoring/table-test.ts';
@@ -15,7 +16,7 @@ import { run } from '../../../node/cli/commands/run.ts';
 import { machineProgram } from '../../../node/program/admitted.ts';
 import { tableProgram } from '../../../node/program/kind.ts';
 import type { SandboxedProgram } from '../../../node/program/program.ts';
-import { utf8 } from '../../../protocol/brand.ts';
+import { hex, utf8 } from '../../../protocol/brand.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { stream } from '../../../protocol/crypto/stream.ts';
 import { parseJsonText, valueText } from '../../../protocol/table/row.ts';
@@ -263,4 +264,32 @@ test('a program of one kind is not taken for another', async () => {
   expect(() => tableProgram(job!)).toThrow('of a job, not of a table');
   writeFileSync(resolvePath('mine/source/program.ts'), 'export function map() {}');
   expect((await anwansi('program build mine')).err).toContain('a table exports a step');
+});
+
+test('the step of the manual takes a signed order once, and no other', async () => {
+  const page = readFileSync(join(packageRoot, 'docs/tables.md'), 'utf8');
+  symlinkSync(join(packageRoot, 'node_modules'), resolvePath('node_modules'));
+  await project('signed', /```ts\n(import \{ ed25519.*?)```/s.exec(page)![1]!);
+  const [own, other] = [1, 2].map((fill) => new Uint8Array(32).fill(fill));
+  const key = hex(ed25519.getPublicKey(own!));
+  const order = (count: number, secret = own!, table = '0'.repeat(64)) => {
+    const signature = hex(ed25519.sign(utf8(JSON.stringify([table, count, 'bob', 30])), secret));
+    return { to: 'bob', cents: 30, signature };
+  };
+  const wrong = [
+    ...[order(0), order(1, other), order(1, own, '1'.repeat(64))],
+    ...[{ cents: 31 }, { to: 'eve' }, { signature: 7 }].map((more) => ({ ...order(1), ...more })),
+  ];
+  const lines = [order(0), ...wrong, order(1)].map((message) => ({ key, message }));
+  const text = jsonLines([{ key, value: { cents: 100, orders: 0 } }, ...lines]);
+  const [, tested] = await runBatches(await sandboxed('signed'), readBatches('', utf8(text)));
+  expect(tested!.refusals).toEqual(wrong.map(() => expect.stringContaining('wrong signature')));
+  expect((await tested!.rows()).map((line) => JSON.parse(line).value)).toEqual([
+    { cents: 40, orders: 2 },
+    { cents: 60, orders: 0 },
+  ]);
+  writeFileSync(resolvePath('orders'), text);
+  const { document } = await anwansi('program check signed --input orders --json');
+  const [, millions] = /about (\d+) million units for a signed order/.exec(page)!;
+  expect(document.data.files[0].fuel / 1e6).toBeCloseTo(Number(millions), -1);
 });
