@@ -46,7 +46,10 @@ export function verifierText(): string {
 /** The audit page: one HTML file that needs no other, and may reach no other. */
 export function auditPageText(): string {
   return pageText('audit', {
-    define: { codes: codesOf(/^(AUDIT|RECEIPT|STATE_PROOF|TABLE_PROOF)_/), workerSource: quoted(workerText()) },
+    define: {
+      codes: codesOf(/^(AUDIT|RECEIPT|STATE_PROOF|TABLE_PROOF)_/),
+      workerSource: quoted(workerText()),
+    },
     policy: ["connect-src 'none'"],
   });
 }
