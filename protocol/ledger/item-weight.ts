@@ -9,12 +9,10 @@ import {
   itemsWeightMax,
   jobWeight,
   laneWeight,
+  signatureWeight,
   transactionsWeightMax,
   transactionWeight,
 } from './weight.ts';
-
-/** Of checking a signature. */
-const signatureWeight = 70;
 
 /** Of looking at a lane. Any look can end its job, which a block is weighed for once. */
 export function lookWeight(

@@ -48,8 +48,22 @@ export function jobWeight({ lanes, seats }: Pick<JobPlan, 'lanes' | 'seats'>): n
 }
 
 /** Of following a lane, or of drawing its next wave. */
-export function laneWeight({ slots }: { readonly slots: readonly unknown[] }): number {
+export function laneWeight({ slots }: { readonly slots: ArrayLike<unknown> }): number {
   return 50 + 3 * slots.length;
+}
+
+/** Of checking a signature. */
+export const signatureWeight = 70;
+
+/**
+ * Of beginning a task. Its seats will each commit and name: blocks that began more tasks than they
+ * can order statements of would make all of them late.
+ * @see spec/protocol/four.md F47
+ */
+export function taskWeight(plan: Pick<JobPlan, 'lanes' | 'seats' | 'perLane'>): number {
+  mark('F47');
+  const statement = signatureWeight + laneWeight({ slots: { length: plan.perLane } });
+  return Math.max(2 * jobWeight(plan), plan.lanes * plan.perLane * statement);
 }
 
 /** The weight of the block up to which the next backlog is served. */

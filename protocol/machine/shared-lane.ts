@@ -21,6 +21,7 @@ import {
   messagesWeight,
   resultWeightMax,
   turnWeight,
+  updateFee,
   updateWeight,
 } from './weight.ts';
 
@@ -80,6 +81,7 @@ export function* runSharedLane(
       isFirst = false;
       return isTaken;
     },
+    fee: updateFee,
   };
   for (const [turn, input] of turns.entries()) {
     const asked = [...input.hints];

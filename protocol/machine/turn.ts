@@ -83,6 +83,8 @@ export type ResultRoom = {
   readonly fits: (outcome: BatchOutcome, bytes: number, batch: Batch) => boolean;
   /** Takes the room of an outcome; false if there is not enough. */
   readonly take: ResultRoom['fits'];
+  /** What a batch pays for an update, beside its steps. */
+  readonly fee: (update: Update, price: bigint) => bigint;
 };
 
 function ownRoom(): ResultRoom {
@@ -90,6 +92,7 @@ function ownRoom(): ResultRoom {
   return {
     fits: (_, bytes) => bytes <= ledgerValueBytesMax,
     take: (_, bytes) => (left -= bytes) >= 0,
+    fee: () => 0n,
   };
 }
 
@@ -115,8 +118,12 @@ export function* runTurn(
     const bytes = sizeOf(outcome);
     if (!room.fits(outcome, bytes, batch)) outcome = failure(fuel, at, 'UPDATE_TOO_LARGE');
     if (outcome.kind === 'applied') {
-      const budget = batch.budget - costOf(batch, fuel, turn.rate, owner.price);
-      const accounted = accountFor(owner, { ...batch, budget }, outcome.update);
+      const cost =
+        costOf(batch, fuel, turn.rate, owner.price) + room.fee(outcome.update, owner.price);
+      const accounted =
+        cost > spendable(batch, owner.price)
+          ? 'MESSAGE_BUDGET'
+          : accountFor(owner, { ...batch, budget: batch.budget - cost }, outcome.update);
       if (typeof accounted === 'string') outcome = failure(fuel, at, accounted as FailureCode);
       else {
         for (const [key, next] of accounted.entries) written.set(key, next);

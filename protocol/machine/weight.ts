@@ -8,6 +8,8 @@ export const resultWeightMax = 30_000;
 /** Of a turn that is applied or begun, and of a batch, beside what they hold. */
 export const turnWeight = 60;
 export const batchWeight = 30;
+/** The weight that one price pays for: a transfer, or a message. */
+export const weightOfPrice = 500;
 
 function sum<T>(all: readonly T[], weigh: (one: T) => number): number {
   return all.reduce((weight, one) => weight + weigh(one), 0);
@@ -39,4 +41,10 @@ export function updateWeight({ writes, uses, sends, revokes }: Update): number {
   mark('F20');
   const written = sum(writes, ({ value }) => 20 + valueWeight(value));
   return 10 + written + 5 * uses.length + messagesWeight(sends) + 30 * revokes.length;
+}
+
+/** What a batch pays for the weight of its update, beside its steps. @see spec/protocol/four.md F46 */
+export function updateFee(update: Update, price: bigint): bigint {
+  mark('F46');
+  return price * BigInt(Math.floor(updateWeight(update) / weightOfPrice));
 }

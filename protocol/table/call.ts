@@ -5,7 +5,7 @@ import type { StepReply } from '../machine/turn.ts';
 import { fuelCallMax } from '../params.ts';
 import { TableFault, tableFailure, tableReasonLengthMax } from './failure.ts';
 import type { TableWork } from './host.ts';
-import { callBaseFuel, type RoundInput } from './round.ts';
+import { byteFuel, callBaseFuel, type RoundInput } from './round.ts';
 import {
   blaming,
   bytesOfLines,
@@ -77,7 +77,7 @@ export function* runRows(
     const fuel = wished < fuelCallMax ? wished : fuelCallMax;
     const reply = (yield { kind: 'call', input: bytesOfLines(lines), fuel }) as StepReply;
     // Engines differ in what a failing call has used.
-    tally.fuel += reply.kind === 'ok' ? reply.fuel : fuel;
+    tally.fuel += reply.kind === 'ok' ? reply.fuel + byteFuel * BigInt(reply.value.length) : fuel;
     if (reply.kind === 'failed') {
       const code = reply.class === 'out-of-fuel' ? 'STEP_OUT_OF_FUEL' : 'STEP_TRAPPED';
       throw new TableFault({

@@ -7,6 +7,7 @@ import { TableFault, tableFailure } from './failure.ts';
 import {
   blobsOf,
   pause,
+  sortedBy,
   stretchLineCount,
   type TableWork,
   unlessFailed,
@@ -43,6 +44,7 @@ import {
   compareKeys,
   InvalidRow,
   keyText,
+  lineCountMax,
   linesOfBytes,
   parseTuple,
   pathOf,
@@ -95,7 +97,8 @@ function* gatherAll(
     listEntryCost * pages.length + (batch?.bytes ?? 0) + sum(done, ({ bytes }) => bytes);
   const find = pageFinder(pages);
   const inboxes = new Map<number, string[]>();
-  for (const lines of batch === null ? yield* readSent(done) : [yield* readBatch(batch)])
+  const sent = done.flatMap((part) => part.sent ?? []);
+  for (const lines of batch === null ? yield* readLines(sent) : [yield* readBatch(batch)])
     for (const [at, line] of lines.entries()) {
       const place = find(pathOf(textAt(line)));
       if (inboxes.get(place)?.push(line) === undefined) inboxes.set(place, [line]);
@@ -184,11 +187,14 @@ function* readBatch({
   return lines;
 }
 
-function* readSent(done: readonly DonePart[]): TableWork<readonly (readonly string[])[]> {
-  const cids = done.flatMap(({ sent }) => sent ?? []);
-  return (yield* blobsOf({ kind: 'read', of: 'other', cids, bytesMax: roundBytesMax })).map(
-    linesOfBytes,
-  );
+/** The lines of each blob. Their limit is that of all together. */
+function* readLines(cids: readonly Uint8Array[]): TableWork<readonly (readonly string[])[]> {
+  const all: string[][] = [];
+  for (const blob of yield* blobsOf({ kind: 'read', of: 'other', cids, bytesMax: roundBytesMax })) {
+    all.push(linesOfBytes(blob, lineCountMax - sum(all, ({ length }) => length)));
+    yield pause;
+  }
+  return all;
 }
 
 type PageWork = {
@@ -227,16 +233,13 @@ function* mergeRefusals(
   done: readonly DonePart[],
 ): TableWork<{ readonly refusals: Uint8Array | null; readonly refused: number }> {
   mark('Z13');
-  const cids = done.flatMap(({ refused }) => refused ?? []);
-  const blobs = yield* blobsOf({ kind: 'read', of: 'other', cids, bytesMax: roundBytesMax });
-  const sorted = blobs
-    .flatMap(linesOfBytes)
-    .map((text) => ({
-      text,
-      key: textAt(text),
-      line: Number.parseInt(text.slice(textEnd(text, 1) + 1), 10) || 0,
-    }))
-    .sort((a, b) => a.line - b.line || compareKeys(a.key, b.key));
+  const all: { text: string; key: string; line: number }[] = [];
+  for (const lines of yield* readLines(done.flatMap(({ refused }) => refused ?? [])))
+    for (const text of lines) {
+      const line = Number.parseInt(text.slice(textEnd(text, 1) + 1), 10) || 0;
+      if (all.push({ text, key: textAt(text), line }) % stretchLineCount === 0) yield pause;
+    }
+  const sorted = yield* sortedBy(all, (a, b) => a.line - b.line || compareKeys(a.key, b.key));
   return {
     refusals: yield* writeUnlessEmpty(bytesOfLines(sorted.map(({ text }) => text))),
     refused: sorted.length,

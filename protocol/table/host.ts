@@ -69,3 +69,16 @@ export function* unlessFailed<T>(
     throw error;
   }
 }
+
+/** A stable sort with pauses: that of millions of lines would keep a seat from voting for seconds. */
+export function* sortedBy<T>(all: readonly T[], compare: (a: T, b: T) => number): TableWork<T[]> {
+  if (all.length <= stretchLineCount) return all.toSorted(compare);
+  const left = yield* sortedBy(all.slice(0, all.length >> 1), compare);
+  const right = yield* sortedBy(all.slice(all.length >> 1), compare);
+  const merged: T[] = [];
+  for (let [a, b] = [0, 0]; merged.length < all.length; ) {
+    const isLeft = b === right.length || (a < left.length && compare(left[a]!, right[b]!) <= 0);
+    if (merged.push(isLeft ? left[a++]! : right[b++]!) % stretchLineCount === 0) yield pause;
+  }
+  return merged;
+}

@@ -5,12 +5,16 @@ import { utf8 } from '../brand.ts';
 import { type Digest, hash } from '../crypto/hash.ts';
 import { parseJson, textEnd } from '../json.ts';
 import type { TableFailure } from './failure.ts';
-import { TableFault } from './failure.ts';
+import { TableFault, tableFailure } from './failure.ts';
 
 export const rowKeyBytesMax = 200;
 /** Of a row's value and of a message: bytes, and lists and objects inside each other. */
 export const rowValueBytesMax = 16_384;
 export const rowDepthMax = 32;
+/** UTF-16 units of JSON that is parsed: a key and a value with nothing but escapes fit. Parsed, it can take 60 times as much memory. */
+const jsonLengthMax = 2 ** 17;
+/** Lines of a batch, of an answer, and of what a round sends or refuses. However short, each takes some 400 bytes of memory. */
+export const lineCountMax = 2 ** 21;
 
 /** A key or a value that no table has. Its message is the same on every host. */
 export class InvalidRow extends Error {}
@@ -58,6 +62,8 @@ function canonical(value: unknown, depth: number): string {
 
 /** @throws InvalidRow */
 export function parseJsonText(text: string): unknown {
+  if (text.length > jsonLengthMax)
+    throw new InvalidRow(`a line has at most ${jsonLengthMax} characters`);
   try {
     return parseJson(text);
   } catch (error) {
@@ -109,15 +115,23 @@ export function bytesOfLines(lines: readonly string[]): Uint8Array {
 
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/** @throws InvalidRow */
-export function linesOfBytes(bytes: Uint8Array): string[] {
+export function tooManyLines(): TableFault {
+  return new TableFault(
+    tableFailure('TABLE_TOO_LARGE', `a batch or a round has at most ${lineCountMax} lines`),
+  );
+}
+
+/** @throws InvalidRow; TableFault if there are more than `countMax` @see spec/protocol/table.md Z18 */
+export function linesOfBytes(bytes: Uint8Array, countMax: number = lineCountMax): string[] {
+  mark('Z18');
   let lines: string[];
   try {
-    lines = decoder.decode(bytes).split('\n');
+    lines = decoder.decode(bytes).split('\n', countMax + 2);
   } catch (error) {
     if (error instanceof TypeError) throw new InvalidRow('it is not UTF-8');
     throw error;
   }
+  if (lines.length > countMax + 1) throw tooManyLines();
   if (lines.pop() !== '') throw new InvalidRow('its last line has no end');
   return lines;
 }

@@ -7,6 +7,7 @@ import { TableFault, tableFailure } from './failure.ts';
 import {
   blobsOf,
   pause,
+  sortedBy,
   stretchLineCount,
   type TableWork,
   unlessFailed,
@@ -23,6 +24,7 @@ import {
 } from './page.ts';
 import {
   byteFuel,
+  callBaseFuel,
   partBytesMax,
   type RoundInput,
   type RoundPart,
@@ -30,12 +32,22 @@ import {
   roundPartCodec,
   type SteppedPart,
 } from './round.ts';
-import { bytesOfLines, compareKeys, linesOfBytes, textAt } from './row.ts';
+import {
+  bytesOfLines,
+  compareKeys,
+  lineCountMax,
+  linesOfBytes,
+  textAt,
+  tooManyLines,
+} from './row.ts';
 
 /** Pages that are held at once. No call has rows of two such groups. */
 const groupPageCount = 64;
 /** UTF-16 units of the values that the steps of one part return: a short message can make a long row. */
 const partLengthMax = 2 * roundBytesMax;
+
+/** `allowed` is the fuel that the pages and messages so far have brought. */
+type PartTally = StepTally & { allowed: bigint };
 
 /** The value of one item of a round, and the fuel that it has used. */
 export function* stepPart(
@@ -44,14 +56,21 @@ export function* stepPart(
   round: RoundInput,
   limits: PageLimits = pageLimits,
 ): TableWork<{ readonly stepped: SteppedPart; readonly fuel: bigint }> {
-  const tally: StepTally = { sent: [], refused: [], length: 0, made: 0, fuel: 0n };
+  const tally: PartTally = {
+    sent: [],
+    refused: [],
+    length: 0,
+    made: 0,
+    fuel: 0n,
+    allowed: 2n * callBaseFuel,
+  };
   const result = yield* unlessFailed(stepAll(cid, round, limits, tally));
   const stepped: SteppedPart =
     'failure' in result ? { kind: 'failed', part, ...result } : { kind: 'done', part, ...result };
   return { stepped, fuel: tally.fuel };
 }
 
-function* stepAll(cid: Uint8Array, round: RoundInput, limits: PageLimits, tally: StepTally) {
+function* stepAll(cid: Uint8Array, round: RoundInput, limits: PageLimits, tally: PartTally) {
   const [blob] = yield* blobsOf({ kind: 'read', of: 'other', cids: [cid], bytesMax: partBytesMax });
   const part = roundPartCodec.decode(blob!);
   const pages: (readonly TablePage[])[] = [];
@@ -69,7 +88,20 @@ function* stepAll(cid: Uint8Array, round: RoundInput, limits: PageLimits, tally:
   };
 }
 
-function checkSize({ length, made }: StepTally): void {
+/** Each call has fuel beside that of its messages, which nobody would pay for. @see spec/protocol/table.md Z19 */
+function checkFuel({ fuel, length, allowed }: PartTally): void {
+  mark('Z19');
+  if (fuel + byteFuel * BigInt(length) > allowed)
+    throw new TableFault(
+      tableFailure(
+        'STEP_OUT_OF_FUEL',
+        'calls and their answers take more than their messages have',
+      ),
+    );
+}
+
+function checkSize({ sent, refused, length, made }: StepTally): void {
+  if (Math.max(sent.length, refused.length) > lineCountMax) throw tooManyLines();
   if (length > roundBytesMax)
     throw new TableFault(
       tableFailure('TABLE_TOO_LARGE', `a round sends and refuses at most ${roundBytesMax} bytes`),
@@ -88,15 +120,24 @@ function* stepGroup(
   group: RoundPart,
   round: RoundInput,
   limits: PageLimits,
-  tally: StepTally,
+  tally: PartTally,
 ): TableWork<readonly TablePage[]> {
   const read = yield* readPages(group.map(({ page }) => page));
   const rows: (readonly PlacedRow[])[] = [];
   for (const [at, { page, messages }] of group.entries()) {
-    tally.fuel += byteFuel * BigInt(page.bytes + messages.length);
-    rows.push(yield* addressedRows(read[at]!, linesOfBytes(messages), round));
+    const handled = byteFuel * BigInt(page.bytes + messages.length);
+    const waiting = linesOfBytes(messages);
+    const count = waiting.length + (round.each === null ? 0 : page.rows);
+    const copied = round.isEdit ? page.rows * (round.each?.length ?? 0) : 0;
+    tally.fuel += handled + byteFuel * BigInt(copied);
+    tally.allowed += 2n * handled + round.fuel * BigInt(count);
+    rows.push(yield* addressedRows(read[at]!, waiting, round));
   }
-  if (!round.isEdit) yield* runRows(rows.flat(), round, tally, () => checkSize(tally));
+  const check = (): void => {
+    checkSize(tally);
+    checkFuel(tally);
+  };
+  if (!round.isEdit) yield* runRows(rows.flat(), round, tally, check);
   else
     for (const row of rows.flat()) {
       const last = row.messages.at(-1)!;
@@ -126,24 +167,20 @@ function* addressedRows(
     if (at % stretchLineCount === stretchLineCount - 1) yield pause;
   }
   let end = 0;
-  return [...inbox.keys()].sort(compareKeys).map((key) => {
-    const messages = inbox.get(key)!;
+  const rows: PlacedRow[] = [];
+  for (const key of yield* sortedBy([...inbox.keys()], compareKeys)) {
+    let messages = inbox.get(key)!;
     // The sort keeps the order of one sender's messages.
     if (round > 1 && messages.length > 1)
-      messages.sort((a, b) => compareKeys(textAt(a), textAt(b)));
+      messages = yield* sortedBy(messages, (a, b) => compareKeys(textAt(a), textAt(b)));
     const first = placeOf(lines, key, end);
     const name = JSON.stringify(key);
     const exists = first < lines.length && textAt(lines[first]!) === key;
     end = exists ? first + 1 : first;
-    return {
-      key,
-      name,
-      value: exists ? lines[first]!.slice(name.length + 2, -1) : 'null',
-      messages,
-      first,
-      end,
-    };
-  });
+    const value = exists ? lines[first]!.slice(name.length + 2, -1) : 'null';
+    if (rows.push({ key, name, value, messages, first, end }) % stretchLineCount === 0) yield pause;
+  }
+  return rows;
 }
 
 /** The first line from a place on whose key is not below a key. */

@@ -33,6 +33,6 @@ test('beside an escape, all values are read as they were written', () => {
   expect(valueText(parseJsonText('{"a":1,"\\u0061" :2,"__proto__":{"\\"":":"}}'))).toBe(
     '{"__proto__":{"\\"":":"},"a":2}',
   );
-  const deep = `${'{"\\n":'.repeat(50_000)}1${'}'.repeat(50_000)}`;
+  const deep = `${'{"\\n":'.repeat(18_000)}1${'}'.repeat(18_000)}`;
   expect(() => valueText(parseJsonText(deep))).toThrow('deep');
 });

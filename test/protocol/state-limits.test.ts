@@ -444,7 +444,7 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
   'table-queue': ofTables((store) => store.queue(id), times(queuedCountMax + 1, wish)),
   'table-run': ofTables((store) => store.run(id), {
     ...{ ...wish, ...tally },
-    stage: { kind: 'storing', ...size, stored: times(seats, id), untilMs: timeMs },
+    stage: { kind: 'storing', ...size, stored: times(seats, id), seatSet: id, untilMs: timeMs },
   }),
   transition: ofTables((store) => store.transition(id, count), {
     ...{ number: count, ...identity, ...asked, ...tally, version: count, root: cid },

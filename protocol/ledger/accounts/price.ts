@@ -1,17 +1,17 @@
 /** What a transaction pays: one price, or from rules 4 on a price for each part of its weight. */
+
 import { isFree, type Transaction } from '../../account/transaction.ts';
 import { code, mark } from '../../assert.ts';
 import { utf8 } from '../../brand.ts';
 import { codec } from '../../codec/codec.ts';
 import { uint } from '../../codec/schema.ts';
+import { weightOfPrice } from '../../machine/weight.ts';
 import type { LedgerRules } from '../chain.ts';
 import type { BlockContext } from '../context.ts';
 import { leastPrice, machinePrice, pricingOf } from '../pricing.ts';
 import type { StateCursor } from '../state.ts';
 import { transactionsWeightMax, transactionWeight } from '../weight.ts';
 
-/** The weight that one price pays for: a transfer, or a message. */
-const weightOfPrice = 500;
 /** A transaction without `priceMax` was signed for one price, and may cost so many. */
 const plainFactor = 16n;
 

@@ -1,10 +1,12 @@
 /** Machines from version 4 on: all that they do at the ends of a block, within its weight. */
+
 import { mark } from '../../assert.ts';
 import { type CarriedValue, jsonValue } from '../../machine/value.ts';
 import { turnWeight } from '../../machine/weight.ts';
 import type { LedgerRules } from '../chain.ts';
 import type { BlockContext } from '../context.ts';
 import { jobFaultCode, survives } from '../item-fault.ts';
+import { planOf } from '../jobs/draw.ts';
 import type { EndedJob } from '../jobs/end.ts';
 import type { StateCursor } from '../state.ts';
 import { abandonTableTask, endTableTask, orderTableTask } from '../tables/jobs.ts';
@@ -15,6 +17,7 @@ import {
   catchUp,
   earlyWeightMax,
   jobWeight,
+  taskWeight,
 } from '../weight.ts';
 import { abandonTurn, dropBatch } from './faults.ts';
 import { inTurnOrder, waitingAt } from './inbox.ts';
@@ -51,13 +54,16 @@ import {
 const answerWeight = 100;
 const computationWeight = 1_000;
 
-/** Applies first what the block before had no room for, so that work ends before more is taken on. */
+/**
+ * Applies first what the block before had no room for, so that work ends before more is taken on.
+ * Only every second block does: else heavy results could keep heavy items out for ever.
+ */
 export function beginSharedMachines(
   cursor: StateCursor,
   block: BlockContext,
   rules: LedgerRules,
 ): void {
-  applyFinished(machineLedger(cursor, block, rules), earlyWeightMax, 1);
+  if (block.height % 2 === 0) applyFinished(machineLedger(cursor, block, rules), earlyWeightMax, 1);
 }
 
 /** Ends a block: applies the tasks that have ended, sends what is due, and orders new tasks. */
@@ -182,8 +188,13 @@ function orderTasks(ledger: MachineLedger, block: BlockContext): void {
           ? orderTableTask(ledger, block, task)
           : orderComputation(ledger, block, task);
       if (!survives(cursor, order)) abandonTask(ledger, name);
+      const record = cursor.job(name);
       load.weight +=
-        computationWeight + 2 * jobWeight({ lanes: Math.min(task.job.subtasks, seats), seats });
+        computationWeight +
+        Math.max(
+          2 * jobWeight({ lanes: Math.min(task.job.subtasks, seats), seats }),
+          record === null ? 0 : taskWeight({ ...planOf(record, seats, 0), seats }),
+        );
       continue;
     }
     let turn = null as PlannedTurn | null;
@@ -199,7 +210,7 @@ function orderTasks(ledger: MachineLedger, block: BlockContext): void {
       if (lane !== undefined && canJoin(lane, next)) lane.push(next);
       else {
         lanes.push([next]);
-        load.weight += 2 * jobWeight({ lanes: 1, seats });
+        load.weight += taskWeight({ lanes: 1, seats, perLane: next.perLane });
       }
     }
   }

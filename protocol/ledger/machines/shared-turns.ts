@@ -19,6 +19,7 @@ import {
   messagesWeight,
   resultWeightMax,
   turnWeight,
+  updateFee,
   updateWeight,
 } from '../../machine/weight.ts';
 import type { BlockContext } from '../context.ts';
@@ -63,6 +64,8 @@ export type PlannedTurn = {
   readonly group: string | null;
   readonly terms: Pick<JobRecord, 'lossExponent' | 'adversary'>;
   readonly rate: bigint;
+  /** The seats of its lane. */
+  readonly perLane: number;
   /** Of its batches. */
   readonly weight: number;
 };
@@ -120,7 +123,7 @@ export function planTurn(
   return {
     turn: { machine: address, program: upgrade ?? program, batches, tokens: 0n, hints },
     group: isSingle ? null : `${plan.adversarial}/${plan.perLane}`,
-    ...{ terms, rate, weight },
+    ...{ terms, rate, weight, perLane: plan.perLane },
   };
 }
 
@@ -250,6 +253,8 @@ export function closeLane(
   mark(result === null ? 'F36' : 'F35');
   const turns = turnsOf(task);
   const isSuspect = reason === 'LANE_CONTRADICTION' || reason === jobFaultCode;
+  // A turn keeps the rules that ordered it, and earlier ones had no price for weight.
+  const unit = task.kind === 'shared' ? ledger.price : 0n;
   let paid = 0n;
   const waiting: Uint8Array[] = [];
   for (const [at, turn] of turns.entries()) {
@@ -265,7 +270,7 @@ export function closeLane(
     const outcomes =
       own?.outcomes ?? batches.map(() => failedOutcome(failureOf('TURN_FAILED', reason)));
     // Nobody pays for a bug of the ledger.
-    paid += applyTurn(ledger, turn, outcomes, reason === jobFaultCode ? 0n : task.rate);
+    paid += applyTurn(ledger, turn, outcomes, reason === jobFaultCode ? 0n : task.rate, unit);
   }
   for (const address of waiting.reverse()) {
     changeMachine(ledger, address, { turn: null });
@@ -279,6 +284,7 @@ function applyTurn(
   { machine: address, batches }: LaneTurn,
   outcomes: readonly AnyOutcome[],
   rate: bigint,
+  unit: bigint,
 ): bigint {
   const taken = new Set<number>();
   let paid = 0n;
@@ -286,7 +292,8 @@ function applyTurn(
     const number = batches[at]!;
     let applied = { cost: 0n, goesOn: false };
     const isSound = survives(ledger.cursor, () => {
-      applied = applyOutcome(ledger, address, takeBatch(ledger, number), outcome, rate);
+      const fee = outcome.kind === 'applied' ? updateFee(outcome.update, unit) : 0n;
+      applied = applyOutcome(ledger, address, takeBatch(ledger, number), outcome, rate, fee);
     });
     taken.add(number);
     if (!isSound) {

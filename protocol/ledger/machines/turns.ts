@@ -1,6 +1,7 @@
 /** Begins the turn of a machine, and applies its outcome. */
 import { mark } from '../../assert.ts';
 import { jobId } from '../../job/job.ts';
+import { builtInAddress } from '../../machine/capability.ts';
 import {
   type BatchOutcome,
   batchFuelMax,
@@ -120,13 +121,17 @@ export function failedOutcome(failure: BatchFailure) {
   return { kind: 'failed', fuel: batchFuelMax, ...failure } as const;
 }
 
-/** Applies an outcome to its batch. Returns what that pays, and whether later outcomes still count. */
+/**
+ * Applies an outcome to its batch. Returns what that pays its seats, and whether later outcomes still count.
+ * @param fee - For the weight of its update.
+ */
 export function applyOutcome(
   ledger: MachineLedger,
   address: Uint8Array,
   whole: Batch,
   outcome: AnyOutcome,
   rate: bigint,
+  fee = 0n,
 ): { readonly cost: bigint; readonly goesOn: boolean } {
   const cost = costOf(whole, outcome.fuel, rate, ledger.price);
   const batch = { ...whole, budget: whole.budget - cost };
@@ -134,10 +139,13 @@ export function applyOutcome(
     fail(ledger, address, batch, failureOf(outcome.code, outcome.detail, outcome.at));
     return { cost, goesOn: true };
   }
-  const barred = accessFailure(ledger, batch);
-  const code = barred?.code ?? applyUpdate(ledger, address, outcome.update, batch);
+  const isPaid = cost + fee <= spendable(whole, ledger.price);
+  const barred = accessFailure(ledger, batch) ?? (isPaid ? null : failureOf('MESSAGE_BUDGET'));
+  const rest = { ...batch, budget: batch.budget - fee };
+  const code = barred?.code ?? applyUpdate(ledger, address, outcome.update, rest);
   if (code !== null) fail(ledger, address, batch, barred ?? failureOf(code));
   else if (batch.upgrade !== null) changeMachine(ledger, address, { program: batch.upgrade });
+  if (code === null && fee > 0n) ledger.credit(builtInAddress('null'), fee);
   // The later outcomes rest on this one: if it was refused, their batches run again.
   return { cost, goesOn: code === null };
 }

@@ -67,6 +67,8 @@ const runShape = struct({
     storing: struct({
       ...tableSizeFields,
       stored: list(addressShape, seatCountMax),
+      /** The digest of the seats among whom they have said so. */
+      seatSet: addressShape,
       untilMs: uint(timeMsMax),
     }),
   }),

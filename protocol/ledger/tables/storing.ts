@@ -44,6 +44,7 @@ export function beginStoring(
     kind: 'storing',
     ...sizeOf(size),
     stored: [],
+    seatSet: ledger.rules.seatSet,
     untilMs: 1_000 * (second + 1),
   } as const;
   store.run(table).set({ ...run, stage });
@@ -71,14 +72,14 @@ export function noteStored(
   const run = store.run(table).get();
   if (run?.stage.kind !== 'storing' || !sameBytes(run.stage.root, root))
     return code('Z43', 'TABLE_NOT_STORING');
-  const { seats } = ledger.rules;
-  const before = new Set(run.stage.stored.map(hex));
+  const { seats, seatSet } = ledger.rules;
+  // Among other seats a seat has other buckets, of which it has said nothing.
+  const before = new Set(sameBytes(run.stage.seatSet, seatSet) ? run.stage.stored.map(hex) : []);
   const isNew = !before.has(hex(key)) && seats.some(({ publicKey }) => sameBytes(publicKey, key));
   if (!isNew) return code('Z43', 'TABLE_NOT_STORING');
-  // The word of a seat that has left counts no more.
   const has = seats.map(({ publicKey }) => before.has(hex(publicKey)) || sameBytes(publicKey, key));
   const stored = seats.filter((_, seat) => has[seat]).map(({ publicKey }) => publicKey);
-  store.run(table).set({ ...run, stage: { ...run.stage, stored } });
+  store.run(table).set({ ...run, stage: { ...run.stage, stored, seatSet } });
   const isSafe = (holders: readonly number[]): boolean =>
     2 * holders.filter((seat) => has[seat]).length > holders.length;
   if (tableHolders(store.head(table).get()!, ledger.rules).every(isSafe))

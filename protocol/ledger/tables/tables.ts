@@ -13,7 +13,7 @@
  * `store.ts` has the state. The rules are in spec/protocol/table.md.
  */
 import { code, mark } from '../../assert.ts';
-import { sameBytes } from '../../brand.ts';
+import { sameBytes, utf8 } from '../../brand.ts';
 import { builtInAddress } from '../../machine/capability.ts';
 import { lesser } from '../../machine/value.ts';
 import { cidCodec, isCid, listCodec } from '../../merkle/cid.ts';
@@ -37,6 +37,8 @@ import { noteStored } from './storing.ts';
 /** In prices: what stays locked for the head of a deleted table, and what a place in an empty queue costs. */
 const tombstonePrices = 16n;
 const queuePrices = 4n;
+/** Bytes of `each` that cost one more: its record stays in the state, and has no deposit. */
+const recordPriceBytes = 256;
 
 /** Applies one change by an account. Returns null, or the code of a refusal. */
 export function changeTable(
@@ -112,7 +114,8 @@ function queueBatch(
   const queue = place.get() ?? [];
   if (queue.length >= queuedCountMax + Number(sameBytes(writer, head.owner)))
     return code('Z34', 'TABLE_BUSY');
-  const fee = queueFee(queue.length, ledger.price);
+  const kept = BigInt(Math.floor(utf8(wish.each ?? '').length / recordPriceBytes));
+  const fee = queueFee(queue.length, ledger.price) + kept * ledger.price;
   if (ledger.cursor.tokens(writer) < fee + wish.budget) return code('Z34', 'TRANSACTION_TOKENS');
   ledger.credit(writer, -(fee + wish.budget));
   ledger.credit(builtInAddress('null'), fee);

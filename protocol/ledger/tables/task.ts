@@ -75,7 +75,7 @@ export function stepTask(
   { parts, messages, partBytes }: Extract<Gathered, { kind: 'done' }>,
 ): TableTask {
   mark('Z39');
-  const allowed = isEdit ? 0n : fuel * BigInt(messages);
+  const allowed = (isEdit ? byteFuel * BigInt(each?.length ?? 0) : fuel) * BigInt(messages);
   const share = (allowed + 2n * byteFuel * BigInt(partBytes)) / BigInt(parts.length);
   const fuelItem = lesser(2n * callBaseFuel + share, fuelMax / BigInt(partCountMax));
   const own = { program: program ?? noProgram, subtasks: parts.length, fuelItem };
