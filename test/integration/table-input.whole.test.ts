@@ -169,6 +169,25 @@ test('a transition is run again, and a record with another end is refuted', asyn
   }
 });
 
+test('the batch of a transition is compared with a file, however that is written', async () => {
+  writeFileSync(path('paid'), (await tables.receipt('bank', 1)).receipt);
+  const withBatch = (...amounts: number[]) => {
+    const lines = amounts.map(
+      (cents) => `{ "message": {"to": "new", "cents": ${cents}.0}, "key": "a1" }\r\n`,
+    );
+    writeFileSync(path('batch.jsonl'), lines.join(''));
+    return anwansi('verify paid --trust dev --input batch.jsonl --reexecute 1');
+  };
+  expect(await withBatch(5, 6)).toMatchObject({
+    exitCode: 0,
+    out: expect.stringContaining('messages of your file'),
+  });
+  expect(await withBatch(6, 5)).toMatchObject({
+    exitCode: 5,
+    out: expect.stringContaining('AUDIT_OTHER_INPUT'),
+  });
+});
+
 test('without a node, a run is checked by the list, and a query by an export', async () => {
   await stop();
   expect((await done('verify words --trust dev --table words.table')).out).toContain('version 2');

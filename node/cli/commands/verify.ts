@@ -190,25 +190,23 @@ export const verify = defineCommand({
         await writeRenewed(context.resolvePath(trustName!), trust, verified, context);
     };
     if (isTableProof(bytes)) {
-      if (hasOutputs || (input ?? out ?? source) !== null)
+      if (hasOutputs || values.data.length > 0 || (out ?? source) !== null)
         throw usageError(
           `${file} is about a table`,
-          'It takes only --trust, --renew, --program and --reexecute.',
+          'It takes only --trust, --renew, --program, --input and --reexecute.',
         );
-      const { runAgain, sameProgram, tellTableProof, withFinding } = await import(
+      const { sameProgram, tellTableProof, withFinding } = await import(
         '../shared/verify-table.ts'
       );
       const trust = await readTrust(trustName, context);
       let audit = auditTableProof(bytes, trust, { suite: nativeSuite, nowMs: Date.now() });
-      const copies = audit.proved === null || name === undefined ? [] : [(await copyOf()).bytes];
-      for (const copy of copies)
+      const copy = audit.proved === null || name === undefined ? null : (await copyOf()).bytes;
+      if (copy !== null)
         audit = withFinding(audit, 'same-program', sameProgram(audit.proved!, copy));
-      if (audit.proved !== null && count > 0)
-        audit = withFinding(
-          audit,
-          'reexecution',
-          await runAgain(audit.proved, copies, values, context),
-        );
+      if (input !== null || count > 0) {
+        const { checkTransition } = await import('../shared/verify-transition.ts');
+        audit = await checkTransition(audit, copy, values, context);
+      }
       if (audit.verdict === 'verified') await remember(trust, audit.state!.proof!);
       return tellTableProof(audit, output);
     }

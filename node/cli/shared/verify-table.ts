@@ -1,17 +1,13 @@
 /** What `verify` does for the proof of a row and for the receipt of a transition. */
 import { sameBytes } from '../../../protocol/brand.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
-import { type CheckOutcome, fails, holds, verdictOf } from '../../../protocol/receipt/finding.ts';
+import { type CheckOutcome, holds, untold, verdictOf } from '../../../protocol/receipt/finding.ts';
 import type {
   ProvedOfTable,
   TableAudit,
   TableFinding,
 } from '../../../protocol/receipt/table-audit.ts';
-import { createExecutor } from '../../executor/pool.ts';
-import { folderFiles } from '../../program/files.ts';
 import { oneLine } from '../../text.ts';
-import type { Context } from '../frame/command.ts';
-import { usageError } from '../frame/error.ts';
 import type { Output } from '../frame/output.ts';
 import {
   developmentLines,
@@ -23,7 +19,6 @@ import {
   withoutVerdict,
 } from '../print/audit.ts';
 import { provedTableDocument, tableFacts } from '../print/table-facts.ts';
-import { type NodeValues, openClient, scratchFolder } from './connect.ts';
 
 /** An audit with one more finding, of what the reader has compared. */
 export function withFinding(
@@ -46,33 +41,11 @@ export function withFinding(
 export function sameProgram(proved: ProvedOfTable, copy: Uint8Array): CheckOutcome<true> {
   const { program } = proved.kind === 'row' ? proved.head : proved.record;
   if (program === null || !sameBytes(program, blobCid(copy)))
-    return fails('AUDIT_OTHER_PROGRAM', 'your program is not the one that the file names');
+    return untold('AUDIT_OTHER_PROGRAM', 'your program is not the one that the file names');
   return holds(
     `your program ${proved.kind === 'row' ? 'is that of the table at this height' : 'ran'}`,
     true,
   );
-}
-
-/** A transition is run whole, whatever number --reexecute has. */
-export async function runAgain(
-  proved: ProvedOfTable,
-  copies: readonly Uint8Array[],
-  values: NodeValues,
-  context: Context,
-): Promise<CheckOutcome<true>> {
-  if (proved.kind === 'row')
-    throw usageError(
-      'the proof of a row has nothing to run again',
-      'Leave out --reexecute; it is for the receipt of a transition.',
-    );
-  const { reexecuteTransition } = await import('../../client/tables/reexecute.ts');
-  const scratch = scratchFolder(context);
-  const executor = await createExecutor({ readable: [scratch], children: 1 });
-  context.onExit(() => executor.close());
-  return reexecuteTransition(proved.table, proved.record, {
-    ...{ node: await openClient(values, context), executor, copies },
-    ...{ files: folderFiles(scratch), signal: context.signal },
-  });
 }
 
 /** Prints what is proved, how sure it is, and the verdict. Returns the exit code. */

@@ -68,7 +68,9 @@ test('a row and a transition: true, forged, and with another program', async () 
   );
   expect(await told(forged[0]![1])).toMatch(/^(?!.*cents).*REFUTED: AUDIT_ROW\n$/s);
   const other = join(packageRoot, 'programs/primes/primes.wasm');
-  expect(await told(honest.done, '--program', other)).toMatch(/REFUTED: AUDIT_OTHER_PROGRAM\n$/);
+  expect(await told(honest.done, '--program', other)).toMatch(
+    /CANNOT TELL: AUDIT_OTHER_PROGRAM\n$/,
+  );
 });
 
 test('what is false, unbelieved or missing has the exit code of its kind', async () => {
