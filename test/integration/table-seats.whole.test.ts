@@ -265,7 +265,7 @@ test(
     const leaver = nativeKeys(devSeatSeed(4));
     const { accounts: funded } = devGenesis({ seats: 5, nonce: new Uint8Array(32), timeMs: 0 });
     const { nodes, start, stop, rootInMemory } = await seatsOf(5, {
-      epochMs: 1_500,
+      epochMs: 3_000,
       accounts: [{ key: leaver.publicKey, tokens: 1_000_000n }, ...funded],
     });
     await start(range(5));
