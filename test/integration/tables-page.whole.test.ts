@@ -86,6 +86,7 @@ test('escapes stay text, an export loads again, and a failure names its line', s
   expect(JSON.parse(exported.out)).toEqual(row);
   for (const { out, err } of [...shown, exported])
     expect(out + err).not.toMatch(/[^\P{Cc}\n]|\u202e/u);
+  expect((await table('get odd x --account dev1')).err).toContain('has no table odd');
   await table('export odd --out again.jsonl');
   const copy = await table('create copy --program none --from again.jsonl --json');
   expect(copy.document.data.root).toBe((await table('status odd --json')).document.data.root);

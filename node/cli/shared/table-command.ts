@@ -1,13 +1,15 @@
 /** What the commands under `table` share: options, the account, and how they print. */
 import { hex } from '../../../protocol/brand.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import { TableError } from '../../client/tables/error.ts';
 import type { TableAccount } from '../../client/tables.ts';
-import { withoutControls } from '../../text.ts';
+import { plainText, withoutControls } from '../../text.ts';
 import { accountKey, keyFile } from '../commands/account.ts';
 import { keysOf } from '../commands/machine.ts';
 import type { Context, Values } from '../frame/command.ts';
 import { toldAway } from '../print/job.ts';
-import { askNode, dataDirOption, nodeOptions } from './connect.ts';
+import { askNode, dataDirOption, nodeOptions, shortened } from './connect.ts';
+import { catalogued } from './transaction.ts';
 
 export const textOption = (placeholder: string, describe: string) =>
   ({ kind: 'text', placeholder, describe }) as const;
@@ -66,7 +68,15 @@ export function withTables(
       trust: values.trust === undefined ? undefined : trust,
       executor: async () => (await import('./machine-answer.ts')).sandboxFor(context),
     });
-    await work({ tables, table, genesis });
+    await work({ tables, table, genesis }).catch((error: unknown) => {
+      const isUnknown = error instanceof TableError && error.code === 'TABLE_UNKNOWN';
+      if (!isUnknown || !isOwn) throw error;
+      throw catalogued(
+        error.code,
+        `account ${shortened(hex(tables.account))} has no table ${plainText(given, 80)}`,
+        'That of another account is OWNER/NAME. See what there is: anwansi table list --all',
+      );
+    });
     return undefined;
   });
 }
