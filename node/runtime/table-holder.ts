@@ -92,7 +92,9 @@ export function startHolder(parts: HolderParts): TableHolder {
       words.delete(name);
       return;
     }
-    if (stage.stored.some((key) => sameBytes(key, keys!.publicKey))) return;
+    const { seatSet } = final.rules;
+    const said = sameBytes(stage.seatSet, seatSet) ? stage.stored : [];
+    if (said.some((key) => sameBytes(key, keys!.publicKey))) return;
     const now = performance.now();
     if (word.id !== undefined && (parts.isWaiting(word.id) || now < word.atMs! + repeatMs)) return;
     mark('B23');
@@ -100,7 +102,7 @@ export function startHolder(parts: HolderParts): TableHolder {
       ...{ network: final.rules.network, account: keys!.publicKey, price: 0n },
       nonce: randomBytes(8).readBigUInt64BE(),
       latestMs: final.chain.header.timeMs + jobLifeMsMax / 2,
-      actions: [{ kind: 'table', change: { kind: 'stored', table, root: word.root } }],
+      actions: [{ kind: 'table', change: { kind: 'stored', table, root: word.root, seatSet } }],
     };
     [word.id, word.atMs] = [hex(transactionId(transaction)), now];
     parts.submit({ transaction, signature: keys!.sign(transactionMessage(transaction)) });

@@ -301,8 +301,8 @@ function settledLease(before: Lease, { versions, runMs, epoch, timeMs }: TableNe
   const lease = before.runMs !== null && before.runMs < runMs ? { ...before, runMs: null } : before;
   if (!lease.isHeld || versions === null || versions.own.has(lease.name)) return lease;
   mark('B25');
-  const released = { ...lease, isHeld: false, leftEpoch: null };
-  if (!versions.all.has(lease.name)) return { ...released, untilMs: timeMs + retiredMs };
+  const released = { ...lease, isHeld: false, leftEpoch: null, untilMs: timeMs + retiredMs };
+  if (!versions.all.has(lease.name)) return released;
   if (lease.leftEpoch === null) return { ...lease, leftEpoch: epoch };
   return epoch < lease.leftEpoch + handoverEpochCount ? lease : released;
 }

@@ -61,6 +61,8 @@ export const tableBatchFields = {
 
 export const tableWishFields = {
   ...tableBatchFields,
+  /** The one that its writer means, which must be the table's when it begins; null for an edit. */
+  program: tableSettingFields.program,
   /** The version that the table must have when it begins; null for any. */
   expected: nullable(countShape),
   /** Pays its jobs and the deposit for growth. The rest comes back. */
@@ -73,8 +75,8 @@ export const tableChangeShape = union({
   configure: struct({ table: addressShape, ...tableSettingFields }),
   cancel: struct({ table: addressShape, writer: addressShape, tag: tableBatchFields.tag }),
   delete: struct({ table: addressShape }),
-  /** By the key of a seat: it has the list with this root, and all pages of its buckets. */
-  stored: struct({ table: addressShape, root: cidShape }),
+  /** By the key of a seat: it has the list with this root, and all pages of its buckets among these seats. */
+  stored: struct({ table: addressShape, root: cidShape, seatSet: addressShape }),
 });
 export type TableChange = ShapeOf<typeof tableChangeShape>;
 export type TableChangeOf<K extends TableChange['kind']> = Extract<TableChange, { kind: K }>;

@@ -205,7 +205,7 @@ const asked = {
   ...{ writer: id, tag: tokens, batch: { cid, bytes: roundBytesMax }, each: word(eachBytesMax) },
   ...{ isEdit: true, fuel: messageFuelMax, rounds: 8 },
 };
-const wish = { ...asked, expected: count, budget: tokens };
+const wish = { ...asked, program: cid, expected: count, budget: tokens };
 const tally = { program: cid, timeMs, round: 8, messages: count, refusals: cid, refused: count };
 const failure = { code: word(64), detail: word(600), key: word(200), line: 2 ** 32 };
 const ofTables = <T>(place: (store: TableStore) => Place<T>, value: NoInfer<T>) =>

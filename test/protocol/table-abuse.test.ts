@@ -99,7 +99,12 @@ test('when the seats change, holders must say again that they have stored', () =
   const others = { ...world.rules, seats: seats.toSpliced(5, 1), seatSet: hash('dev', 'others') };
   const [same, changed] = [world.rules, others].map((rules) => {
     const ledger = machineLedger(new StateCursor(world.tip.map), world.tip.header, rules);
-    noteStored(ledger, seats[6]!.publicKey, { kind: 'stored', table, root });
+    noteStored(ledger, seats[6]!.publicKey, {
+      kind: 'stored',
+      table,
+      root,
+      seatSet: rules.seatSet,
+    });
     const stage = tableStore(ledger.cursor).run(table).get()?.stage;
     return stage?.kind === 'storing' ? stage.stored.length : null;
   });

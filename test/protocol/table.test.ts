@@ -247,6 +247,24 @@ describe('the ledger', () => {
     expect(world.surplus()).toBe(0n);
   });
 
+  test('a batch runs only under the program that its writer means', () => {
+    const world = new TableWorld();
+    const table = world.create();
+    const wish = (changes = {}) => [1, world.wish(table, [pay('a', 'b', 1)], changes)] as const;
+    expect(world.step(wish(), wish(), wish({ program: null }))).toEqual([
+      null,
+      null,
+      'TABLE_MALFORMED',
+    ]);
+    const program = world.host.put(utf8('another'));
+    expect(world.step([0, { kind: 'configure', table, program, writers: null }], wish())).toEqual([
+      null,
+      'TABLE_OTHER_PROGRAM',
+    ]);
+    world.settle(table);
+    expect(world.records(table).map(endOf)).toEqual(['done', 'TABLE_OTHER_PROGRAM']);
+  });
+
   test('the writer deposits for growth, the owner gets it back, and the genesis limits all tables', () => {
     const world = new TableWorld(4, 1, { admits: false, tableBytes: 9_000 });
     const [table, other] = [world.create(), world.create({ name: 'other' })];
@@ -281,15 +299,26 @@ describe('the ledger', () => {
     world.step([0, world.wish(table, [pay('a', 'b', 20)])]);
     world.settle(table, 'storing');
     const { root } = world.store.run(table).get()!.stage;
-    const says = (keys = world.keys.seat(3), of = root) =>
-      world.signed(keys, { kind: 'table', change: { kind: 'stored', table, root: of } }, true);
+    const says = (
+      keys = world.keys.seat(3),
+      of = root,
+      seatSet: Uint8Array = world.rules.seatSet,
+    ) =>
+      world.signed(
+        keys,
+        { kind: 'table', change: { kind: 'stored', table, root: of, seatSet } },
+        true,
+      );
     const words = [
       says(world.keys.account(0)),
       says(undefined, world.head(table).root),
+      says(undefined, root, zero),
       says(),
       says(),
     ];
-    expect(world.block(words).map(({ item }) => words.indexOf(item as never))).toEqual([0, 1, 3]);
+    expect(world.block(words).map(({ item }) => words.indexOf(item as never))).toEqual([
+      0, 1, 2, 4,
+    ]);
     world.settle(table);
     expect(endOf(world.records(table)[1]!)).toBe('TABLE_NOT_STORED');
     expect(world.head(table).version).toBe(1);

@@ -57,11 +57,18 @@ function change(d: Draw): TableChange {
   const table = d.digest();
   return d.pick<TableChange>([
     { kind: 'create', name: name(d), ...settings(d), ...terms(d) },
-    { kind: 'apply', table, ...batch(d), expected: d.maybe(() => count(d)), budget: d.big(tokens) },
+    {
+      kind: 'apply',
+      table,
+      ...batch(d),
+      program: d.maybe(() => cid(d)),
+      expected: d.maybe(() => count(d)),
+      budget: d.big(tokens),
+    },
     { kind: 'configure', table, ...settings(d) },
     { kind: 'cancel', table, writer: d.digest(), tag: d.big(tokens) },
     { kind: 'delete', table },
-    { kind: 'stored', table, root: cid(d) },
+    { kind: 'stored', table, root: cid(d), seatSet: d.digest() },
   ]);
 }
 

@@ -75,10 +75,11 @@ export async function sendBatch(
   table: Uint8Array,
   { batch, each, isEdit = false, fuel = 2n ** 20n }: PlainBatch,
 ): Promise<number> {
-  const number = tablesAt(node).head(table).get()!.transitions;
+  const { transitions: number, program } = tablesAt(node).head(table).get()!;
   changeTableAt(node, {
     ...{ kind: 'apply', table, tag: BigInt(number), each: each ?? null, isEdit, fuel, rounds: 4 },
     batch: batch === undefined ? null : { cid: await node.blobs.put(batch), bytes: batch.length },
+    program: isEdit ? null : program,
     expected: null,
     budget: new StateCursor(node.state().final.map).tokens(tableOwner.publicKey) / 2n,
   });

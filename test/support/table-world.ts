@@ -138,7 +138,10 @@ export class TableWorld extends LedgerWorld {
         this.disks.set(hex(one.publicKey), disk);
         return this.signed(
           this.holder(one),
-          { kind: 'table', change: { kind: 'stored', table, root: stage.root } },
+          {
+            kind: 'table',
+            change: { kind: 'stored', table, root: stage.root, seatSet: rules.seatSet },
+          },
           true,
         );
       });
@@ -170,6 +173,7 @@ export class TableWorld extends LedgerWorld {
   wish(table: Uint8Array, lines: readonly unknown[], wish: Wish = {}): TableChangeOf<'apply'> {
     return {
       ...{ kind: 'apply', table, tag: this.#serial++, batch: this.host.batch(lines), each: null },
+      program: wish.isEdit ? null : bankId,
       ...{ isEdit: false, fuel: 10_000n, rounds: 8, expected: null, budget: 1_000_000n, ...wish },
     };
   }

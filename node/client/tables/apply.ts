@@ -121,7 +121,16 @@ export async function applyBatch(
   };
   await orderChange(
     { ...session, node: { ...session.node, submitTransaction } },
-    { kind: 'apply', table, tag, batch: named, each, isEdit, ...terms },
+    {
+      kind: 'apply',
+      table,
+      tag,
+      batch: named,
+      each,
+      isEdit,
+      program: isEdit ? null : head.program,
+      ...terms,
+    },
   ).catch((error: unknown) => {
     // The table tells what the node's list of transactions cannot.
     if (!(error instanceof TableError) || error.code !== 'TRANSACTION_FATE_UNKNOWN') throw error;
@@ -192,7 +201,7 @@ async function termsOf(
   const fuel = options.fuel ?? (isEdit ? 1n : fuelFor(forecast));
   const terms = { genesis, seats, head, fuel, isEdit };
   const price = machinePrice({ genesis });
-  const fees = queueFee(queue.length, price) + transactionPrices * price;
+  const fees = queueFee(queue.length, work.each, price) + transactionPrices * price;
   const free = BigInt(held.tokens) - fees;
   const least = options.budget ?? budgetFor(terms, forecast);
   if (free < least)

@@ -7,7 +7,12 @@ import type { Cid } from '../../../protocol/merkle/cid.ts';
 import { runRows, type StepTally } from '../../../protocol/table/call.ts';
 import { TableFault } from '../../../protocol/table/failure.ts';
 import { rowInPage } from '../../../protocol/table/page.ts';
-import { callBaseFuel, messageFuelMax, type RoundInput } from '../../../protocol/table/round.ts';
+import {
+  byteFuel,
+  callBaseFuel,
+  messageFuelMax,
+  type RoundInput,
+} from '../../../protocol/table/round.ts';
 import { linesOfBytes, pathOf, textAt } from '../../../protocol/table/row.ts';
 import type { TableBatch } from './batch.ts';
 import { TableError } from './error.ts';
@@ -135,6 +140,8 @@ async function openProgram({ node, signal, executor: open }: TableSession, cid: 
         const outcome = await call(request.input, request.fuel);
         if (outcome.kind === 'ok') fuel = outcome.fuel - base;
         work.next(outcome);
+        // What it returns and sends is paid from its fuel too.
+        fuel = tally.fuel + byteFuel * BigInt(tally.length) - base;
       }
     } catch (error) {
       if (!(error instanceof TableFault)) throw error;

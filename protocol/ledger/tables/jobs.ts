@@ -10,7 +10,7 @@ import { jobEscrow, openJob } from '../jobs/order.ts';
 import type { JobRecord } from '../jobs/record.ts';
 import type { MachineLedger, TableTask } from '../machines/store.ts';
 import { turnLossExponent } from '../machines/task.ts';
-import { endRun, failRun, goOn, mayWrite } from './run.ts';
+import { endRun, failRun, goOn, wishFault } from './run.ts';
 import { type TableHead, type TableRun, tableStore } from './store.ts';
 import { beginStoring } from './storing.ts';
 import { gatherTask, stepTask } from './task.ts';
@@ -25,9 +25,8 @@ function runOf({ cursor }: MachineLedger, { table, job }: TableTask): TableRun |
 function obstacle(head: TableHead, run: TableRun): string | null {
   if (head.isDeleted) return 'TABLE_DELETED';
   if (run.round > 0) return null;
-  if (!mayWrite(head, run)) return 'TABLE_NOT_WRITER';
-  if (run.program === null && !run.isEdit) return 'TABLE_NO_PROGRAM';
-  return run.expected === null || run.expected === head.version ? null : 'TABLE_VERSION';
+  const isExpected = run.expected === null || run.expected === head.version;
+  return wishFault(head, run) ?? (isExpected ? null : 'TABLE_VERSION');
 }
 
 /** @see spec/protocol/table.md Z40 */

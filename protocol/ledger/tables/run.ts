@@ -61,15 +61,18 @@ export function mayWrite({ owner, writers }: TableHead, { writer, isEdit }: Tabl
   );
 }
 
+/** Why a table does not take a batch, or null. Under another program an owner could spend the writer's budget. */
+export function wishFault(head: TableHead, wish: TableWish): string | null {
+  if (!mayWrite(head, wish)) return 'TABLE_NOT_WRITER';
+  if (wish.isEdit) return null;
+  if (head.program === null) return 'TABLE_NO_PROGRAM';
+  return sameBytes(head.program, wish.program!) ? null : 'TABLE_OTHER_PROGRAM';
+}
+
 type UnstagedRun = Omit<TableRun, 'stage'>;
 
-export function unbegun(
-  { cursor, timeMs }: MachineLedger,
-  table: Uint8Array,
-  wish: TableWish,
-): UnstagedRun {
-  const program = wish.isEdit ? null : tableStore(cursor).head(table).get()!.program;
-  return { ...wish, program, timeMs, round: 0, messages: 0, refusals: null, refused: 0 };
+export function unbegun({ timeMs }: MachineLedger, wish: TableWish): UnstagedRun {
+  return { ...wish, timeMs, round: 0, messages: 0, refusals: null, refused: 0 };
 }
 
 /** Begins the first batch of the queue, unless a transition is under way. @see spec/protocol/table.md Z37 */
@@ -83,7 +86,7 @@ export function beginNext(ledger: MachineLedger, table: Uint8Array): void {
   const input = { root: head.root, batch: wish.batch, isEach: wish.each !== null, values: [] };
   goOn(
     ledger,
-    unbegun(ledger, table, wish),
+    unbegun(ledger, wish),
     head,
     gatherTask(ledger, table, head, input, wish.batch?.bytes ?? 0),
   );

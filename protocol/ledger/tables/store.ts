@@ -53,12 +53,11 @@ const tallyFields = {
   refusals: nullable(cidShape),
   refused: countShape,
 };
-/** Fixed when a transition begins. */
-const beginningFields = { program: tableSettingFields.program, timeMs: uint(timeMsMax) };
 
 const runShape = struct({
   ...wishFields,
-  ...beginningFields,
+  /** At which it began. */
+  timeMs: uint(timeMsMax),
   ...tallyFields,
   stage: union({
     /** Its task, and the table as the last gather has left it. */
@@ -81,7 +80,8 @@ const recordShape = struct({
   ...tableIdentityFields,
   writer: addressShape,
   ...tableBatchFields,
-  ...beginningFields,
+  program: tableSettingFields.program,
+  timeMs: uint(timeMsMax),
   ...tallyFields,
   /** The table before it. A complete transition makes the next version. */
   version: countShape,

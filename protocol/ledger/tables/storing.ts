@@ -66,13 +66,14 @@ function complete(ledger: MachineLedger, table: Uint8Array, size: TableSize): vo
 export function noteStored(
   ledger: MachineLedger,
   key: Uint8Array,
-  { table, root }: TableChangeOf<'stored'>,
+  { table, root, seatSet }: TableChangeOf<'stored'>,
 ): string | null {
   const store = tableStore(ledger.cursor);
   const run = store.run(table).get();
   if (run?.stage.kind !== 'storing' || !sameBytes(run.stage.root, root))
     return code('Z43', 'TABLE_NOT_STORING');
-  const { seats, seatSet } = ledger.rules;
+  const { seats } = ledger.rules;
+  if (!sameBytes(seatSet, ledger.rules.seatSet)) return code('Z43', 'TABLE_NOT_STORING');
   // Among other seats a seat has other buckets, of which it has said nothing.
   const before = new Set(sameBytes(run.stage.seatSet, seatSet) ? run.stage.stored.map(hex) : []);
   const isNew = !before.has(hex(key)) && seats.some(({ publicKey }) => sameBytes(publicKey, key));

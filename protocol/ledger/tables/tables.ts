@@ -25,10 +25,10 @@ import {
   beginNext,
   emptySize,
   endRun,
-  mayWrite,
   resize,
   tableDepositOf,
   unbegun,
+  wishFault,
   writeRecord,
 } from './run.ts';
 import { queuedCountMax, type TableHead, type TableWish, tableStore } from './store.ts';
@@ -108,14 +108,14 @@ function queueBatch(
   const wish: TableWish = { writer, ...asked };
   if (wish.each === null ? wish.batch === null : !isCanonical(wish.each))
     return code('Z33', 'TABLE_MALFORMED');
-  if (!mayWrite(head, wish)) return code('Z33', 'TABLE_NOT_WRITER');
-  if (head.program === null && !wish.isEdit) return code('Z33', 'TABLE_NO_PROGRAM');
+  if (wish.isEdit !== (wish.program === null)) return code('Z33', 'TABLE_MALFORMED');
+  const fault = wishFault(head, wish);
+  if (fault !== null) return code('Z33', fault);
   const place = tableStore(ledger.cursor).queue(table);
   const queue = place.get() ?? [];
   if (queue.length >= queuedCountMax + Number(sameBytes(writer, head.owner)))
     return code('Z34', 'TABLE_BUSY');
-  const kept = BigInt(Math.floor(utf8(wish.each ?? '').length / recordPriceBytes));
-  const fee = queueFee(queue.length, ledger.price) + kept * ledger.price;
+  const fee = queueFee(queue.length, wish.each, ledger.price);
   if (ledger.cursor.tokens(writer) < fee + wish.budget) return code('Z34', 'TRANSACTION_TOKENS');
   ledger.credit(writer, -(fee + wish.budget));
   ledger.credit(builtInAddress('null'), fee);
@@ -125,8 +125,9 @@ function queueBatch(
 }
 
 /** It grows with the places that are taken, so that taking all is dear. */
-export function queueFee(taken: number, price: bigint): bigint {
-  return queuePrices * price * BigInt(1 + taken);
+export function queueFee(taken: number, each: string | null, price: bigint): bigint {
+  const kept = Math.floor(utf8(each ?? '').length / recordPriceBytes);
+  return price * (queuePrices * BigInt(1 + taken) + BigInt(kept));
 }
 
 function cancel(
@@ -146,7 +147,7 @@ function cancel(
   const at = queue.findIndex(isMeant);
   if (at < 0) return 'TABLE_NOT_WAITING';
   store.queue(table).set(queue.length > 1 ? queue.toSpliced(at, 1) : null);
-  writeRecord(ledger, table, unbegun(ledger, table, queue[at]!), outcome);
+  writeRecord(ledger, table, unbegun(ledger, queue[at]!), outcome);
   return null;
 }
 

@@ -70,6 +70,9 @@ test('a page stays for its run, its holder, the handover or a day, and no longer
   await shelf.expire(10 + retiredMs);
   expect(await kept()).toBe('b');
   await shelf.settle(table, { ...needs, epoch: 4, versions });
+  // Epochs can be too short for the new holders.
+  expect([await kept(), shelf.bytes(table).held]).toEqual(['b', 0]);
+  await shelf.expire(needs.timeMs + retiredMs);
   expect(await kept()).toBe('');
   await shelf.close();
 });
