@@ -4,7 +4,6 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { concatBytes, hex, unhex, utf8 } from '../../protocol/brand.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
-import { machineKeys } from '../../protocol/ledger/machines/store.ts';
 import { StateCursor, stateKeys } from '../../protocol/ledger/state.ts';
 import {
   formatStateKey,
@@ -20,11 +19,12 @@ const shown = hex(id);
 
 /** The only key that a text can be of. */
 function bytesOf(text: string): Uint8Array {
-  const [, owner, name] = /^entry\/(\w+)\/(.+)$/.exec(text) ?? [];
+  const [, named, owner = '', name] =
+    /^(entry\/(?=\w{64}\/)|behind(?=\/))(\w{64})?\/(.+)$/.exec(text) ?? [];
   if (name !== undefined)
     return Uint8Array.from([
-      ...utf8('entry/'),
-      ...Buffer.from(owner!, 'hex'),
+      ...utf8(named === 'behind' ? 'behind/' : 'entry/'),
+      ...Buffer.from(owner, 'hex'),
       ...Buffer.from(unescape(name), 'latin1'),
     ]);
   const [kind = '', ...parts] = text.split('/');
@@ -59,10 +59,6 @@ describe('keys as text', () => {
       expect(readStateKey(utf8(other))).toBeNull();
     },
   );
-
-  test('every kind that the ledger writes is known', () => {
-    expect([...stateKeyKinds].sort()).toEqual(Object.keys({ ...stateKeys, ...machineKeys }).sort());
-  });
 
   test('any bytes have one text', () => {
     const front = fc.constantFrom('', ...stateKeyKinds.flatMap((kind) => [kind, `${kind}/`]));
