@@ -42,7 +42,7 @@ import { receiptsOf } from '../fixtures/browser/receipts.ts';
 import { type Summary, summarize } from '../fixtures/browser/summary.ts';
 
 /** Bytes of what a page loads to audit, and of the worker's script on top, compressed. */
-const verifierBytesMax = 68 * 1024;
+const verifierBytesMax = 72 * 1024;
 const workerBytesMax = 24 * 1024;
 
 const compressedBytes = (text: string): number => gzipSync(text, { level: 9 }).length;

@@ -2,7 +2,7 @@
 // while, and abstains with one message where it cannot.
 // Method: the supply of one lane, with made-up peers and an executor that plays the store.
 import { expect, test } from 'vitest';
-import { wait } from '../../../node/async.ts';
+import { immediate } from '../../../node/async.ts';
 import type { Executor, Network, StoredPlace, SubtaskRun } from '../../../node/ports.ts';
 import { jobPlaces } from '../../../node/runtime/job-places.ts';
 import { openSupply, supplyItems } from '../../../node/runtime/supply.ts';
@@ -41,7 +41,11 @@ async function runLane(
   }
   const network: Partial<Network> = {
     peers: () => hints.map((_, peer) => `${peer}`),
-    request: (peer) => wait(Number(peer)).then(() => answers[Number(peer)]!),
+    // Timers of different lengths can end in any order on a busy machine.
+    request: async (peer) => {
+      for (let turn = 0; turn <= Number(peer); turn++) await immediate();
+      return answers[Number(peer)]!;
+    },
   };
   const told: string[] = [];
   const jobs = jobPlaces(openMemoryStore(), network as Network, ({ code }) => told.push(code));
