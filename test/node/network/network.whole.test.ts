@@ -37,6 +37,7 @@ const judgeLines = [
   ['W42', 'test/node/network/gossip-certificates.test.ts'],
   ...['W48', 'W49'].map((line) => [line, 'test/node/network/blob-batch.test.ts']),
   ...[56, 57, 58, 59, 60, 61].map((line) => [`W${line}`, 'test/node/stores/']),
+  ...['W73', 'W74', 'W75'].map((line) => [line, 'test/node/runtime/table-pages.test.ts']),
   ...['W63', 'W64'].map((line) => [line, 'test/node/network/gossip-direct.whole.test.ts']),
   ...['W52', 'W53', 'W54', 'W55', 'W62'].map((line) => [
     line,

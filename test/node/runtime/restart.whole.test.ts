@@ -32,6 +32,9 @@ reachEveryLine('storage', {
   B22: 'test/node/runtime/machine-index.test.ts',
   B19: 'test/node/storage/handovers.test.ts',
   B20: 'test/node/runtime/execute.test.ts',
+  B23: 'test/integration/table-seats.whole.test.ts',
+  B24: 'test/integration/table-seats.whole.test.ts',
+  B25: 'test/node/runtime/table-pages.test.ts',
 });
 
 const seats = [0, 1, 2, 3];
