@@ -52,17 +52,26 @@ export function isReserved(key: string): boolean {
   return key.startsWith('inbox/') || key.startsWith('returned/');
 }
 
-function depositFor(bytes: Uint8Array, price: bigint): bigint {
-  return price * BigInt(2 + Math.floor(bytes.length / depositBytes));
+function depositFor(bytes: number, price: bigint): bigint {
+  return price * BigInt(2 + Math.floor(bytes / depositBytes));
+}
+
+/** A message is measured again at each stage of its way. */
+const messageLengths = new WeakMap<Message, number>();
+
+function lengthOf(message: Message): number {
+  const length = messageLengths.get(message) ?? messageCodec.encode(message).length;
+  messageLengths.set(message, length);
+  return length;
 }
 
 export function depositOf(value: CarriedValue, price: bigint): bigint {
-  return depositFor(valueCodec.encode(value), price);
+  return depositFor(valueCodec.encode(value).length, price);
 }
 
 /** The part of a budget that no step can use: the deposit for waiting, and for a return. */
 export function reserveOf(messages: readonly Message[], price: bigint): bigint {
-  return 2n * total(messages.map((message) => depositFor(messageCodec.encode(message), price)));
+  return 2n * total(messages.map((message) => depositFor(lengthOf(message), price)));
 }
 
 /** The part of a budget that steps can use. */

@@ -13,7 +13,7 @@
  *
  * This folder knows no chain: `../ledger/machines/` does. The rules are in spec/protocol/machine.md.
  */
-import { utf8 } from '../brand.ts';
+import { byteText, utf8 } from '../brand.ts';
 import { type Codec, codec } from '../codec/codec.ts';
 import { CodecError } from '../codec/error.ts';
 import {
@@ -45,7 +45,9 @@ const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
 /** The text of UTF-8, with U+FFFD for what is none. */
 export function textOf(bytes: Uint8Array): string {
-  return decoder.decode(bytes);
+  // Most are a few letters, for which the decoder takes ten times as long.
+  const isShort = bytes.length <= 64 && bytes.every((byte) => byte < 0x80);
+  return isShort ? byteText(bytes) : decoder.decode(bytes);
 }
 
 /** Text that is limited by its bytes. Unlike a text of CBOR, it may begin with U+FEFF. */
