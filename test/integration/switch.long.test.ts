@@ -79,8 +79,9 @@ test.each([2, 3])('the released network of rules %i', { timeout: 400_000 }, asyn
   );
   // The chain is far behind the clock, and races unless jobs are open.
   await until('an epoch is half over', async () => (await leftMs()) < 22_000);
+  const submitted: string[] = [];
   const endWork = repeat(async () => {
-    if ((await client.status()).openJobs < 3) await submit();
+    if ((await client.status()).openJobs < 3) submitted.push(await submit());
     await wait(100);
   });
   const sends = rules === 3 ? repeat(() => online('machine send counter add 1')) : null;
@@ -96,17 +97,26 @@ test.each([2, 3])('the released network of rules %i', { timeout: 400_000 }, asyn
   );
   const paused = pidOf(3);
   process.kill(paused, 'SIGSTOP');
-  const across = await submit().finally(endWork);
   const isSwitched = async () => (await client.status()).rules === 4;
-  await until('the epoch ends', async () => (await leftMs()) < 300 || isSwitched()).finally(() =>
-    process.kill(paused, 'SIGKILL'),
-  );
+  await until('the epoch ends', async () => (await leftMs()) < 300 || isSwitched()).finally(() => {
+    process.kill(paused, 'SIGKILL');
+    return endWork();
+  });
   await until('the rules change', isSwitched);
   process.kill(pidOf(2), 'SIGKILL');
-  await until('the job ends', async () => (await client.job(across)).endedHeight !== null);
-  const { state, includedHeight, endedHeight } = await client.job(across);
-  const headers = await Promise.all([includedHeight!, endedHeight!].map((at) => client.header(at)));
-  expect([state, ...headers.map(({ version }) => version)]).toEqual(['settled', undefined, 4]);
+  // Which of them is open at the change depends on their draws.
+  const spanning: string[] = [];
+  for (const id of submitted) {
+    await until('the job ends', async () => (await client.job(id)).endedHeight !== null);
+    const { state, includedHeight, endedHeight } = await client.job(id);
+    const [first, last] = await Promise.all(
+      [includedHeight!, endedHeight!].map((at) => client.header(at)),
+    );
+    expect(state).toBe('settled');
+    if (first!.version === undefined && last!.version === 4) spanning.push(id);
+  }
+  const [across] = spanning;
+  expect(across, 'a job is open at the change').toBeDefined();
 
   await online(`job receipt ${across} --out across.receipt`);
   await online('run primes --params {"from":0,"to":1000} --receipt after.receipt');

@@ -146,11 +146,12 @@ export function playLateDraws(play: LateDraws): {
     return claims.get(name) ?? claims.set(name, claimOf(...given)).get(name)!;
   };
   const say = (who: (seat: number, lane: number) => boolean): void => {
-    const due = world.due().filter(({ statement }) => who(statement.seat, statement.lane));
-    world.block(
-      due.map((signed) => ({ kind: 'statement', signed })),
-      { stepMs },
-    );
+    // Under rules 4 the statements of many seats fill several blocks.
+    for (let [blocks, isFull] = [0, true]; isFull && blocks < 32; blocks++) {
+      const due = world.due().filter(({ statement }) => who(statement.seat, statement.lane));
+      const items = due.map((signed) => ({ kind: 'statement', signed }) as const);
+      isFull = world.block(items, { stepMs }).some(({ code }) => code === 'BLOCK_FULL');
+    }
   };
   // An item that is declared at 10 s adds 80 blocks to the commit window.
   const items = (Math.ceil(patience / 80) + 12) * plan.lanesMax;
