@@ -8,7 +8,7 @@ import { nativeSha256 } from '../node/crypto.ts';
 import { latest } from '../node/replicate/index.ts';
 import { folderStore, openNodePeer, servePeer } from '../node/replicate/node.ts';
 import { installSha256 } from '../protocol/crypto/hash.ts';
-import { type PeerMessage, peerFrameCodec } from '../protocol/replication/message.ts';
+import type { PeerMessage } from '../protocol/replication/message.ts';
 import { react, rules } from '../protocol/replication/rules.ts';
 import { putWish } from '../protocol/replication/verbs.ts';
 import { chromiumPath, startChromium } from '../test/fixtures/browser/chromium.ts';
@@ -57,18 +57,10 @@ function differenceRows(): Row[] {
   const [count, missing] = [100_000, 100];
   const world = new PeerWorld(2);
   const [a, b] = world.peers as [SimulatedPeer, SimulatedPeer];
-  let flights: [SimulatedPeer, SimulatedPeer, PeerMessage][] = [];
+  const flights: [SimulatedPeer, SimulatedPeer, PeerMessage][] = [];
   world.send = (...flight) => void flights.push(flight);
   const exchange = (what: string): Row => {
-    let [bytes, hops] = [0, 0];
-    flights = [];
-    world.greet(a, b);
-    world.greet(b, a);
-    for (; flights.length > 0; hops++)
-      for (const [from, to, message] of flights.splice(0)) {
-        bytes += 4 + peerFrameCodec.encode({ version: 1, collection: world.id, message }).length;
-        world.hear(to, from, message);
-      }
+    const { bytes, hops } = world.exchange(a, b);
     if (a.root !== b.root) throw new Error('the roots differ');
     return { what, unit: 'bytes', figure: exactly(bytes), note: `${hops} hops, both ways` };
   };

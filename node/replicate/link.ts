@@ -1,8 +1,12 @@
 /** A connection to another peer: messages, each after its length, over any pair of byte streams. */
 import { concatBytes } from '../../protocol/brand.ts';
 import { CodecError } from '../../protocol/codec/error.ts';
-import { writeUint32 } from '../../protocol/crypto/hash.ts';
-import { type PeerMessage, peerFrameCodec } from '../../protocol/replication/message.ts';
+import { writeUint32, zeroDigest } from '../../protocol/crypto/hash.ts';
+import {
+  compareOffer,
+  type PeerMessage,
+  peerFrameCodec,
+} from '../../protocol/replication/message.ts';
 
 export type ByteDuplex = {
   readonly readable: ReadableStream<Uint8Array>;
@@ -25,6 +29,8 @@ export function frameOf(collection: Uint8Array, message: PeerMessage): Uint8Arra
 export class PeerLink {
   /** Ticks of the peer since bytes last came. */
   silentTicks = 0;
+  /** Whether the peer has sent `compareOffer`. */
+  canCompare = false;
   readonly #reader: ReadableStreamDefaultReader<Uint8Array>;
   readonly #writer: WritableStreamDefaultWriter<Uint8Array>;
   #queuedBytes = 0;
@@ -32,6 +38,7 @@ export class PeerLink {
   constructor({ readable, writable }: ByteDuplex) {
     this.#reader = readable.getReader();
     this.#writer = writable.getWriter();
+    this.send(zeroDigest, { kind: 'find', name: compareOffer });
   }
 
   /** Never waits: two peers that both wait to write would never read. */
@@ -66,7 +73,10 @@ export class PeerLink {
           if (bytes > bytesMax) throw new CodecError({ code: 'CODEC_TOO_LONG', bytes, bytesMax });
           target = new Uint8Array(bytes);
         } else {
-          yield peerFrameCodec.decode(target);
+          const frame = peerFrameCodec.decode(target);
+          if (frame.message.kind === 'find' && frame.message.name === compareOffer)
+            this.canCompare = true;
+          else yield frame;
           target = head;
         }
       }

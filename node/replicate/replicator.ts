@@ -194,6 +194,7 @@ export class Replicator {
 
   async hear(link: PeerLink, message: PeerMessage): Promise<void> {
     const neighbour = this.#neighbours.get(link)!;
+    neighbour.pull.canCompare = link.canCompare;
     const answer = await this.transact((scope) => answerPeer(scope, neighbour.pull, message));
     for (const back of answer.back) link.send(this.id, back);
     this.#spread(answer.added ?? [], answer.onward ?? [], link);
@@ -201,7 +202,7 @@ export class Replicator {
       this.#host.warn(
         `${this.definition.name}: this store was restored or copied, and writes as a new author from now on`,
       );
-    neighbour.hasReplied ||= ['parts', 'names', 'entries'].includes(message.kind);
+    neighbour.hasReplied ||= ['parts', 'names', 'entries', 'differences'].includes(message.kind);
     const status = { ...neighbour.status, lastExchangeMs: Date.now() };
     if (message.kind === 'hello') {
       [status.author, status.root] = [message.author, hex(message.root)];

@@ -12,7 +12,7 @@ import {
   uint,
   union,
 } from '../codec/schema.ts';
-import { authorShape, definitionShape, nameShape } from './entry.ts';
+import { authorShape, countShape, definitionShape, hexShape, nameShape } from './entry.ts';
 import { refusalCodes } from './error.ts';
 import { partShape, prefixShape, regionNamesMax } from './records.ts';
 import { sealedShape } from './seal.ts';
@@ -20,18 +20,33 @@ import { sealedShape } from './seal.ts';
 /** Entries of one message, and their weight unless they were asked for by name. */
 export const sentCountMax = 256;
 export const sentWeightMax = 1024 * 1024;
+/** Regions of one request. */
+export const comparedCountMax = 64;
+/**
+ * No collection has this name. A peer asks for it first, to say that it knows the messages after
+ * `found`: one that does not would end the connection at them, but just answers this.
+ */
+export const compareOffer = '?compare';
 
 const names = list(nameShape, regionNamesMax);
-const entries = struct({ sealed: list(sealedShape, sentCountMax) });
+const sealed = list(sealedShape, sentCountMax);
+const entries = struct({ sealed });
+const nameList = struct({ prefix: prefixShape, names });
+const comparedShape = struct({
+  prefix: prefixShape,
+  /** Whether `known` stands for all names there, and not for parts. */
+  isList: bool,
+  known: list(hexShape(8), regionNamesMax),
+});
 
 const messageShape = union({
   hello: struct({ root: fixedBytes(32), author: authorShape, wantsHello: bool }),
   // Requests; each has exactly one reply.
   ask: struct({ prefix: prefixShape, hasNone: bool }),
-  want: struct({ prefix: prefixShape, names }),
+  want: nameList,
   // Replies.
   parts: struct({ parts: list(partShape, 16) }),
-  names: struct({ prefix: prefixShape, names }),
+  names: nameList,
   entries,
   /** Entries that nobody asked for. */
   news: entries,
@@ -39,8 +54,15 @@ const messageShape = union({
   // These two are about no collection: their id is zero.
   find: struct({ name: text(64) }),
   found: struct({ name: text(64), definition: nullable(definitionShape) }),
+  // Two requests and their reply, for peers that have sent `compareOffer`.
+  vector: struct({
+    latest: list(struct({ incarnation: hexShape(8), stamp: countShape }), sentCountMax),
+  }),
+  compare: struct({ salt: fixedBytes(8), regions: list(comparedShape, comparedCountMax) }),
+  differences: struct({ sealed, parts: list(partShape, 2_560), lists: list(nameList, 256) }),
 });
 export type PeerMessage = ShapeOf<typeof messageShape>;
+export type PeerMessageOf<K> = Extract<PeerMessage, { readonly kind: K }>;
 
 /** Room for 32 of the longest entries, or `sentWeightMax`. */
 export const peerFrameCodec = codec(

@@ -9,10 +9,17 @@ import {
   type TakenEntries,
   takeEntries,
 } from './collection.ts';
+import {
+  answerComparison,
+  answerVector,
+  comparisonsOf,
+  type DifferingRegion,
+  firstRequest,
+} from './compare.ts';
 import { weightOf } from './entry.ts';
-import { type PeerMessage, sentCountMax, sentWeightMax } from './message.ts';
-import { type RecordDraft, type RecordWork, regionNamesMax } from './records.ts';
-import { type NameAndKey, namesIn, partOf, regionAt } from './regions.ts';
+import { type PeerMessage, type PeerMessageOf, sentCountMax, sentWeightMax } from './message.ts';
+import { type RecordDraft, type RecordWork, type RegionPart, regionNamesMax } from './records.ts';
+import { entriesOf, type NameAndKey, namesIn, partOf, regionAt } from './regions.ts';
 import type { HeldEntry } from './seal.ts';
 
 /** Of the requests without a reply, in entries of the longest kind: the other peer has to buffer their replies. */
@@ -20,13 +27,19 @@ const openCostMax = 256;
 /** Prefixes and names. Regions are walked depth first, so an honest peer causes fewer. */
 const waitingSizeMax = 32_768;
 
-const sizeOf = (request: PeerMessage): number =>
-  request.kind === 'want' ? request.names.length : 1;
+function sizeOf(request: PeerMessage): number {
+  if (request.kind === 'compare') return request.regions.length;
+  return request.kind === 'want' ? request.names.length : 1;
+}
 const costOf = (request: PeerMessage): number =>
-  request.kind === 'ask' && request.hasNone ? regionNamesMax : sizeOf(request);
+  request.kind === 'want' || (request.kind === 'ask' && !request.hasNone)
+    ? sizeOf(request)
+    : regionNamesMax;
 
 /** The requests to one peer. Losing them costs only time. */
 export class PullQueue {
+  /** Whether that peer has sent `compareOffer`. */
+  canCompare = false;
   readonly #waiting: PeerMessage[] = [];
   #waitingSize = 0;
   /** The costs of those that were sent, oldest first. */
@@ -77,7 +90,7 @@ export class PullQueue {
 export function* helloOf(
   scope: CollectionScope,
   wantsHello: boolean,
-): RecordWork<Extract<PeerMessage, { kind: 'hello' }>> {
+): RecordWork<PeerMessageOf<'hello'>> {
   const head = yield* headOf(scope);
   return { kind: 'hello', root: head.root.digest, author: hex(authorOf(scope, head)), wantsHello };
 }
@@ -97,6 +110,8 @@ export function* newsOf(
   ];
 }
 
+type NameList = { readonly prefix: string; readonly names: readonly string[] };
+
 export type PeerAnswer = Partial<TakenEntries> & {
   /** For the sender, and for all other peers, once the transaction is stored. */
   readonly back: readonly PeerMessage[];
@@ -114,9 +129,8 @@ export function* answerPeer(
       mark('P11');
       const { root } = yield* headOf(scope);
       const isEqual = sameBytes(root.digest, message.root);
-      const back = pull.start(
-        isEqual ? null : { kind: 'ask', prefix: '', hasNone: root.count === 0 },
-      );
+      const ask: PeerMessage = { kind: 'ask', prefix: '', hasNone: root.count === 0 };
+      const back = pull.start(isEqual ? null : pull.canCompare ? yield* firstRequest(scope) : ask);
       if (message.wantsHello) back.push(yield* helloOf(scope, false));
       return { back };
     }
@@ -126,27 +140,35 @@ export function* answerPeer(
       const entries = yield* entriesOf(draft, yield* heldOf(draft, message));
       return { back: [{ kind: 'entries', sealed: yield* sealedOf(draft, entries) }] };
     }
+    case 'vector':
+      return { back: [yield* answerVector(scope, message)] };
+    case 'compare':
+      return { back: [yield* answerComparison(draft, message)] };
     case 'parts': {
-      const further: PeerMessage[] = [];
-      for (const { prefix, digest } of message.parts) {
-        const own = partOf(prefix, yield* regionAt(draft, prefix));
-        if (!sameBytes(own.digest, digest))
-          further.push({ kind: 'ask', prefix, hasNone: own.count === 0 });
-      }
+      const further = (yield* differing(draft, message.parts)).map(
+        ({ prefix, own }): PeerMessage => ({
+          kind: 'ask',
+          prefix,
+          hasNone: own.kind === 'names' && own.names.length === 0,
+        }),
+      );
       return { back: pull.replied(further) };
     }
-    case 'names': {
-      const held = (yield* heldOf(draft, message)).map(({ name }) => name);
-      const names = message.names.filter((name) => !held.includes(name));
-      return {
-        back: pull.replied(names.length === 0 ? [] : [{ ...message, kind: 'want', names }]),
-      };
-    }
+    case 'names':
+      return { back: pull.replied(yield* wantsOf(draft, [message])) };
+    case 'differences':
     case 'entries':
     case 'news': {
       mark('P13');
       const taken = yield* takeEntries(scope, message.sealed);
-      const back = message.kind === 'entries' ? pull.replied([]) : [];
+      const further =
+        message.kind === 'differences'
+          ? [
+              ...(yield* wantsOf(draft, message.lists)),
+              ...(yield* comparisonsOf(scope, yield* differing(draft, message.parts))),
+            ]
+          : [];
+      const back = message.kind === 'news' ? [] : pull.replied(further);
       if (taken.refusal !== null) back.push({ kind: 'no', ...taken.refusal });
       return { ...taken, back, onward: yield* newsOf(draft, taken.added) };
     }
@@ -155,6 +177,29 @@ export function* answerPeer(
     case 'found':
       return { back: [] };
   }
+}
+
+function* differing(
+  draft: RecordDraft,
+  parts: readonly RegionPart[],
+): RecordWork<DifferingRegion[]> {
+  const regions: DifferingRegion[] = [];
+  for (const { prefix, count, digest } of parts) {
+    const own = yield* regionAt(draft, prefix);
+    const held = partOf(prefix, own);
+    if (!sameBytes(held.digest, digest)) regions.push({ prefix, own, surplus: count - held.count });
+  }
+  return regions;
+}
+
+function* wantsOf(draft: RecordDraft, lists: readonly NameList[]): RecordWork<PeerMessage[]> {
+  const wants: PeerMessage[] = [];
+  for (const list of lists) {
+    const held = (yield* heldOf(draft, list)).map(({ name }) => name);
+    const names = list.names.filter((name) => !held.includes(name));
+    if (names.length > 0) wants.push({ kind: 'want', prefix: list.prefix, names });
+  }
+  return wants;
 }
 
 function* describe(draft: RecordDraft, prefix: string, hasNone: boolean): RecordWork<PeerMessage> {
@@ -173,10 +218,7 @@ function* describe(draft: RecordDraft, prefix: string, hasNone: boolean): Record
 }
 
 /** Those of some names with a prefix that are here. */
-function* heldOf(
-  draft: RecordDraft,
-  { prefix, names }: { readonly prefix: string; readonly names: readonly string[] },
-): RecordWork<NameAndKey[]> {
+function* heldOf(draft: RecordDraft, { prefix, names }: NameList): RecordWork<NameAndKey[]> {
   const region = yield* regionAt(draft, prefix);
   if (region.kind === 'names') return region.names.filter(({ name }) => names.includes(name));
   const held: NameAndKey[] = [];
@@ -186,10 +228,4 @@ function* heldOf(
       held.push(...(yield* heldOf(draft, { prefix: part.prefix, names: below })));
   }
   return held;
-}
-
-function* entriesOf(draft: RecordDraft, names: readonly NameAndKey[]): RecordWork<HeldEntry[]> {
-  const wanted = new Set(names.map(({ name }) => name));
-  const places = yield* draft.all('place', [...new Set(names.map(({ key }) => key))]);
-  return places.flatMap((place) => place!.filter(({ name }) => wanted.has(name)));
 }

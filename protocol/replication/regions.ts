@@ -9,6 +9,7 @@ import {
   type RegionPart,
   regionNamesMax,
 } from './records.ts';
+import type { HeldEntry } from './seal.ts';
 
 export type Region = RecordOf<'region'>;
 export type NameAndKey = { readonly name: string; readonly key: string };
@@ -48,6 +49,15 @@ export function* namesIn(draft: RecordDraft, region: Region): RecordWork<readonl
   ))
     names.push(...(yield* namesIn(draft, below!)));
   return names;
+}
+
+export function* entriesOf(
+  draft: RecordDraft,
+  names: readonly NameAndKey[],
+): RecordWork<HeldEntry[]> {
+  const wanted = new Set(names.map(({ name }) => name));
+  const places = yield* draft.all('place', [...new Set(names.map(({ key }) => key))]);
+  return places.flatMap((place) => place!.filter(({ name }) => wanted.has(name)));
 }
 
 /** Adds names that are absent and takes out names that are present. */

@@ -58,6 +58,7 @@ test('the root depends on the held names alone, and another peer comes to it', (
     fc.property(batches, (all) => {
       const world = new PeerWorld(2);
       const [a, b] = world.peers;
+      b!.canCompare = all.length % 2 === 0;
       world.groups = [];
       for (const [at, keys] of all.entries()) {
         world.write(
@@ -310,6 +311,8 @@ async function makeVectors() {
   const digest = sealDigest(author, digests);
   const signature = keys.sign(signedMessage('entries', id, digest));
   const sealed = [{ author, signature, items: [entries[0]!, digests[1]!, entries[2]!] }];
+  const salt = new Uint8Array(8).fill(5);
+  const fingerprint = hex(hash('region', 2, salt, names[0]!)).slice(0, 16);
   const messages: PeerMessage[] = [
     { kind: 'hello', root: rootOf(names), author: hex(author), wantsHello: true },
     { kind: 'ask', prefix: '00', hasNone: false },
@@ -321,6 +324,14 @@ async function makeVectors() {
     { kind: 'no', code: 'COLLECTION_FULL', reason: 'full' },
     { kind: 'find', name: 'todos' },
     { kind: 'found', name: 'todos', definition },
+    { kind: 'vector', latest: [{ incarnation: hex(author).slice(64), stamp: 9 }] },
+    { kind: 'compare', salt, regions: [{ prefix: '00', isList: true, known: [fingerprint] }] },
+    {
+      kind: 'differences',
+      sealed,
+      parts: [{ prefix: '0', count: 3, digest: rootOf(names) }],
+      lists: [{ prefix: '00', names }],
+    },
   ];
   const peer = openPeer();
   const collection = peer.collection('blobs', algebras.latest);
@@ -350,6 +361,7 @@ async function makeVectors() {
     P17: { previous: null, sealed, bytes: cutCodec.encode({ previous: null, sealed }) },
     P19: { rule: 'ship', taken: ['0', '1'], name: shipped.given[0]!.name },
     P20: { values, lines: input(false), table: input(true) },
+    P32: { salt, name: names[0], fingerprint },
     frames: messages.map((message) => {
       const collection =
         message.kind === 'find' || message.kind === 'found' ? new Uint8Array(32) : id;

@@ -33,6 +33,7 @@ export function violationsOf(seed: number, core: PeerCore = realCore): string[] 
   const found: string[] = [];
   const check = (holds: boolean, law: string): void => void (holds || found.push(law));
   for (const peer of honest) peer.skewMs = percent(20) ? -below(3_600_000) : below(2_000);
+  honest[1]!.canCompare = seed % 2 === 0;
 
   /** The names of all that was put under `item…`, and of all that a later put had seen. */
   const [items, replaced] = [new Set<string>(), new Set<string>()];
@@ -185,4 +186,6 @@ function lie(world: PeerWorld, liar: SimulatedPeer, honest: readonly SimulatedPe
   const parts = [{ prefix: hex(digest).slice(0, below(4)), count: 1 + below(99), digest }];
   world.hear(victim(), liar, { kind: 'parts', parts });
   world.hear(victim(), liar, { kind: 'want', prefix: 'x', names: [hex(own)] });
+  const lists = [{ prefix: parts[0]!.prefix, names: [hex(own)] }];
+  world.hear(victim(), liar, { kind: 'differences', sealed: [], parts, lists });
 }

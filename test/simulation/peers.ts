@@ -29,6 +29,8 @@ let nonces = 0;
 export class SimulatedPeer {
   records = new Map<string, unknown>();
   location = 'first';
+  /** False: it only knows `ask` and `want`, as the first release of collections does. */
+  canCompare = true;
   skewMs = 0;
   bytesMax = 2 ** 30;
   readonly pulls = new Map<SimulatedPeer, reconcile.PullQueue>();
@@ -73,11 +75,19 @@ export class SimulatedPeer {
 
   pull(from: SimulatedPeer): reconcile.PullQueue {
     if (!this.pulls.has(from)) this.pulls.set(from, new this.#world.core.PullQueue());
-    return this.pulls.get(from)!;
+    const pull = this.pulls.get(from)!;
+    pull.canCompare = this.canCompare && from.canCompare;
+    return pull;
   }
 }
 
 type Flight = { atMs: number; from: SimulatedPeer; to: SimulatedPeer; frame: Uint8Array };
+
+export type ExchangeCost = {
+  readonly hops: number;
+  readonly bytes: number;
+  readonly messages: readonly PeerMessage[];
+};
 
 export type PeerWeather = { readonly loss: number; readonly doubles: number };
 
@@ -167,6 +177,25 @@ export class PeerWorld {
         this.hear(to, from, peerFrameCodec.decode(frame).message);
     }
     this.nowMs = untilMs;
+  }
+
+  /** Both say hello, as they do when they connect. All that is on its way arrives in one hop. */
+  exchange(a: SimulatedPeer, b: SimulatedPeer): ExchangeCost {
+    const { send } = this;
+    const flights: [SimulatedPeer, SimulatedPeer, PeerMessage][] = [];
+    const cost = { hops: 0, bytes: 0, messages: [] as PeerMessage[] };
+    this.send = (...flight) => void flights.push(flight);
+    this.greet(a, b);
+    this.greet(b, a);
+    for (; flights.length > 0 && cost.hops < 1_000; cost.hops++)
+      for (const [from, to, message] of flights.splice(0)) {
+        const frame = peerFrameCodec.encode({ version: 1, collection: this.id, message });
+        cost.bytes += 4 + frame.length;
+        cost.messages.push(message);
+        this.hear(to, from, message);
+      }
+    this.send = send;
+    return cost;
   }
 
   /** Each peer says hello to a random neighbour, and a second passes. */
