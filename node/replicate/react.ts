@@ -1,13 +1,28 @@
 /** Entry of the package `anwansi/react`: rules over the entries of a collection. */
 import { hex } from '../../protocol/brand.ts';
-import { type NamedRule, type Reaction, react } from '../../protocol/replication/rules.ts';
+import { CollectionError } from '../../protocol/replication/error.ts';
+import {
+  contestedKinds,
+  contestText,
+  type Fact,
+  type NamedRule,
+  type Reaction,
+  react,
+} from '../../protocol/replication/rules.ts';
 import type { Collection } from './collection.ts';
 import { entriesSince, readCuts, type Sequencer } from './cuts.ts';
 import { randomBytes } from './store.ts';
 
-export { type Confluence, checkRules } from '../../protocol/replication/confluence.ts';
+export {
+  type Confluence,
+  checkRules,
+  type RuleCheck,
+  type RulesReport,
+  reportRules,
+} from '../../protocol/replication/confluence.ts';
 export type { CollectionCut } from '../../protocol/replication/cut.ts';
 export {
+  type ContestedKind,
   type Fact,
   type NamedRule,
   type Reaction,
@@ -24,6 +39,11 @@ export type Reactor = {
   readonly guess: () => Promise<Reaction & { readonly final: false }>;
   /** Over the cuts alone. Nothing in `given` is ever taken back: act on the outside by this. */
   readonly settled: () => Promise<Reaction & { readonly final: true; readonly cut: number }>;
+  /**
+   * What `settled` gives, and what monotone rules give for the entries that are in no cut yet.
+   * Only the removal of such an entry takes any of it back.
+   */
+  readonly certain: () => Promise<readonly Fact[]>;
 };
 
 /** @param collection - With the algebra `latest`. Its values `[kind, body]` are the facts. */
@@ -32,6 +52,8 @@ export function reactor(
   all: readonly NamedRule[],
   sequencer?: Sequencer,
 ): Reactor {
+  for (const one of contestedKinds(all))
+    collection.replicator.warn(new CollectionError('RULES_CONTESTED', contestText(one)));
   return {
     emit: (kind, body = null) => collection.put(hex(randomBytes(12)), [kind, body]),
     guess: async () => {
@@ -51,6 +73,14 @@ export function reactor(
         final: true,
         cut: cuts.length,
       };
+    },
+    certain: async () => {
+      const cuts = await readCuts(collection, sequencer);
+      const ordered = cuts.flatMap((cut) => cut.entries);
+      const { given } = react(all, ordered);
+      const { monotone } = react(all, ordered.concat(await entriesSince(collection, cuts)));
+      const names = new Set(given.map(({ name }) => name));
+      return given.concat(monotone.filter(({ name }) => !names.has(name)));
     },
   };
 }

@@ -71,6 +71,7 @@ export class Replicator {
   readonly definition: Definition;
   readonly changeListeners = new Set<ChangeListener>();
   readonly statusListeners = new Set<(status: CollectionStatus) => void>();
+  readonly warn: ReplicatorHost['warn'];
   readonly #host: ReplicatorHost;
   readonly #neighbours = new Map<PeerLink, Neighbour>();
   /** The writes whose transaction is the last in line, and has not begun. */
@@ -84,6 +85,7 @@ export class Replicator {
   constructor(definition: Definition, host: ReplicatorHost) {
     this.id = collectionId(definition);
     this.definition = definition;
+    this.warn = host.warn;
     this.#host = host;
   }
 

@@ -1,11 +1,24 @@
-/** Finds out by examples whether the outcome of rules depends on the order of their firings. */
+/** Finds out by examples whether the outcome of rules depends on the order of their firings, or on later facts. */
 import { canonicalJson, valueDepthMax } from './algebras.ts';
+import { CollectionError } from './error.ts';
 import { exactJson } from './json.ts';
-import { fire, groupOf, type NamedRule, picks, type StatedFact } from './rules.ts';
+import {
+  type ContestedKind,
+  contestedKinds,
+  fire,
+  groupOf,
+  isMonotone,
+  kindsOf,
+  type NamedRule,
+  picks,
+  type StatedFact,
+} from './rules.ts';
 
 /** Facts of one example, of a state, and firings in all: some seconds of work. */
 const exampleSizeMax = 5;
 const stateSizeMax = 24;
+/** A rule that reads two facts of one kind gives 20 for five of them. */
+const readingStateSizeMax = 64;
 const firingCountMax = 100_000;
 /** Their subsets are tried. */
 export const exampleCountMax = 20;
@@ -19,49 +32,141 @@ export type Confluence = { readonly firings: number } & (
     }
 );
 
+export type RuleCheck = Confluence & {
+  readonly rule: string;
+  /** No later entry changes what it gives, so that needs no cut. */
+  readonly monotone: boolean;
+  /** Any order has one outcome. Null if the examples do not tell. */
+  readonly commutative: boolean | null;
+};
+
+export type RulesReport = {
+  /** Of each rule alone, and then of all together. */
+  readonly checks: readonly RuleCheck[];
+  readonly contested: readonly ContestedKind[];
+  /** All rules are monotone. This does not depend on the examples. */
+  readonly coordinationFree: boolean;
+};
+
+/** A third element marks a fact that was taken, and stays for the rules that read it. */
+type StateFact = readonly [kind: string, body: unknown, isTaken?: true];
+
+/** @throws CollectionError RULES_INVALID if a rule throws */
+export function reportRules(
+  all: readonly NamedRule[],
+  examples: readonly StatedFact[],
+): RulesReport {
+  const givenKinds = all.map(() => new Set<string>());
+  const watched = all.map(
+    (rule, at): NamedRule => ({
+      ...rule,
+      gives: (...bodies) => {
+        const given = fire({ gives: rule.gives.bind(rule) }, bodies)!;
+        for (const [kind] of given) givenKinds[at]!.add(kind);
+        return given;
+      },
+    }),
+  );
+  const sets = watched.map((rule): [string, NamedRule[]] => [rule.name, [rule]]);
+  if (all.length > 1) sets.push(['all together', watched]);
+  const verdicts = sets.map(([rule, set]) => {
+    try {
+      return { rule, ...checkRules(set, examples) };
+    } catch (cause) {
+      throw new CollectionError('RULES_INVALID', `rule ${rule}: ${cause}`, { cause });
+    }
+  });
+  // What waits for a cut makes the rules wait that match it. The set grows while it is walked.
+  const waiting = new Set([...all.keys()].filter((at) => !isMonotone(all[at]!, all)));
+  for (const giver of waiting)
+    for (const [at, rule] of all.entries())
+      if (kindsOf(rule).some((kind) => givenKinds[giver]!.has(kind))) waiting.add(at);
+  const coordinationFree = waiting.size === 0;
+  const checks = verdicts.map((check, at) => ({
+    ...check,
+    monotone: at < all.length ? !waiting.has(at) : coordinationFree,
+    commutative:
+      check.verdict === 'any order' || (check.verdict === 'point of order' ? false : null),
+  }));
+  return { checks, contested: contestedKinds(all), coordinationFree };
+}
+
 /** Tries every order on every subset of the examples, small ones first. @throws what a rule does */
 export function checkRules(all: readonly NamedRule[], examples: readonly StatedFact[]): Confluence {
-  const relevant = examples.filter(([kind]) => all.some(({ takes }) => takes.includes(kind)));
+  const relevant = examples.filter(([kind]) => all.some((rule) => kindsOf(rule).includes(kind)));
+  const readKinds = new Set(all.flatMap(({ reads = [] }) => reads));
+  const sizeMax = readKinds.size === 0 ? stateSizeMax : readingStateSizeMax;
+  const [readers, takers] = [true, false].map((isReader) =>
+    all.filter(({ takes }) => (takes.length === 0) === isReader),
+  ) as [NamedRule[], NamedRule[]];
   let firings = 0;
+  /** A rule that takes nothing hinders no other, so it may as well fire at once. Null beyond a limit. */
+  const withFacts = (before: readonly StateFact[], facts: readonly StatedFact[]): string | null => {
+    const [state, queue] = [[...before], [...facts]];
+    for (const [kind, body] of queue) {
+      const fact: StateFact = [kind, body];
+      if (state.push(fact) > sizeMax) return null;
+      for (const [, given] of firingsOf(readers, state, fact)) {
+        if (++firings > firingCountMax) return null;
+        queue.push(...given);
+      }
+    }
+    return stateText(state);
+  };
   for (let size = 1; size <= exampleSizeMax; size++)
     for (const example of subsets(relevant.slice(0, exampleCountMax), size)) {
-      const states = new Set([stateText(example)]);
-      const outcomes: StatedFact[][] = [];
+      const states = new Set([withFacts([], example)]);
+      const ends = new Map<string, StatedFact[]>();
       for (const text of states) {
-        const state: StatedFact[] = JSON.parse(text);
+        if (text === null) return { verdict: 'undecided', firings };
+        const state: StateFact[] = JSON.parse(text);
         const before = firings;
-        for (const next of successors(all, state)) {
-          if (++firings > firingCountMax || next.length > stateSizeMax)
-            return { verdict: 'undecided', firings };
-          states.add(stateText(next));
+        for (const [taken, given] of firingsOf(takers, state)) {
+          const rest = state.flatMap((fact): StateFact[] => {
+            if (!taken.includes(fact)) return [fact];
+            return readKinds.has(fact[0]) ? [[fact[0], fact[1], true]] : [];
+          });
+          const next = ++firings > firingCountMax ? null : withFacts(rest, given);
+          if (next === null) return { verdict: 'undecided', firings };
+          states.add(next);
         }
-        if (firings === before) outcomes.push(state);
-        if (outcomes.length > 1) return { verdict: 'point of order', firings, example, outcomes };
+        if (firings > before) continue;
+        const outcome = state.filter((fact): fact is StatedFact => fact.length === 2);
+        if (ends.set(stateText(outcome), outcome).size > 1)
+          return { verdict: 'point of order', firings, example, outcomes: [...ends.values()] };
       }
-      if (outcomes.length === 0) return { verdict: 'endless', firings, example, outcomes };
+      if (ends.size === 0) return { verdict: 'endless', firings, example, outcomes: [] };
     }
   return { verdict: firings === 0 ? 'never fired' : 'any order', firings };
 }
 
-function stateText(facts: readonly StatedFact[]): string {
+function stateText(facts: readonly StateFact[]): string {
   // Otherwise outcomes that differ only in a Map or a Set would count as one.
   for (const [, body = null] of facts) exactJson(body, valueDepthMax);
   return `[${facts.map(canonicalJson).sort().join()}]`;
 }
 
-function* successors(
+/** What each possible firing takes and gives; with a fact, only those that match it. */
+function* firingsOf(
   all: readonly NamedRule[],
-  state: readonly StatedFact[],
-): Generator<StatedFact[]> {
-  for (const rule of all)
-    for (const taken of picks(
-      rule.takes.map((wanted) => state.filter(([kind]) => kind === wanted)),
+  state: readonly StateFact[],
+  fact?: StateFact,
+): Generator<[taken: readonly StateFact[], given: readonly StatedFact[]]> {
+  for (const rule of all) {
+    const [kinds, count] = [kindsOf(rule), rule.takes.length];
+    if (fact !== undefined && !kinds.includes(fact[0])) continue;
+    for (const matched of picks(
+      kinds.map((wanted, at) =>
+        state.filter(([kind, , isTaken]) => kind === wanted && (at >= count || !isTaken)),
+      ),
     )) {
-      const bodies = taken.map(([, body]) => body);
+      if (fact !== undefined && !matched.includes(fact)) continue;
+      const bodies = matched.map(([, body]) => body);
       if (new Set(bodies.map((body) => groupOf(rule, body))).size > 1) continue;
       const given = fire(rule, bodies);
-      if (given !== null) yield [...state.filter((fact) => !taken.includes(fact)), ...given];
+      if (given !== null) yield [matched.slice(0, count), given];
     }
+  }
 }
 
 function* subsets<T>(all: readonly T[], size: number): Generator<T[]> {

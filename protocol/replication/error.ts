@@ -27,6 +27,7 @@ export type CollectionCode =
   | 'FOLDER_NAME_TAKEN'
   | 'FOLDER_NO_VERSION'
   | 'FOLDER_UNUSABLE'
+  | 'RULES_CONTESTED'
   | 'RULES_ENDLESS'
   | 'RULES_INVALID';
 

@@ -1,4 +1,4 @@
-/** Reaction rules: each firing takes facts away and gives others, in an order that names decide. */
+/** Reaction rules: each firing takes or reads facts and gives others, in an order that names decide. */
 import { mark } from '../assert.ts';
 import { hex } from '../brand.ts';
 import { hash } from '../crypto/hash.ts';
@@ -14,31 +14,66 @@ export type Fact = { readonly name: string; readonly kind: string; readonly body
 /** Its functions are pure. Where one throws, the facts do not match. */
 export type ReactionRule = {
   /** Kinds of the facts that a firing consumes. */
-  readonly takes: readonly string[];
+  readonly takes?: readonly string[];
+  /** Kinds of those that it only looks at, whether or not a rule takes them. Their bodies come last. */
+  readonly reads?: readonly string[];
   /** A field that is equal in all of them. Unlike `where`, it is indexed. */
   readonly by?: string;
   readonly where?: (...bodies: FactBody[]) => boolean;
   readonly gives: (...bodies: FactBody[]) => readonly StatedFact[];
 };
-export type NamedRule = ReactionRule & { readonly name: string };
+export type NamedRule = ReactionRule & {
+  readonly name: string;
+  readonly takes: readonly string[];
+  /** The same for the rules of one set. */
+  readonly set?: symbol;
+};
 
 /** Matching takes time to this power. */
-const takenCountMax = 4;
+const matchedCountMax = 4;
 /** Firings that one entry may cause. */
 const firingCountMax = 100_000;
 
 /** Sets of rules are combined as lists are. @throws CollectionError RULES_INVALID */
 export function rules(byName: Readonly<Record<string, ReactionRule>>): readonly NamedRule[] {
+  const set = Symbol();
   return Object.entries(byName).map(([name, rule]) => {
-    const count = Array.isArray(rule?.takes) ? rule.takes.length : 0;
-    if (count < 1 || count > takenCountMax || typeof rule.gives !== 'function')
+    const [takes, reads] = [rule?.takes ?? [], rule?.reads ?? []];
+    const count = Array.isArray(takes) && Array.isArray(reads) ? takes.length + reads.length : 0;
+    if (count < 1 || count > matchedCountMax || typeof rule.gives !== 'function')
       throw new CollectionError(
         'RULES_INVALID',
-        `rule ${name}: expected 1 to ${takenCountMax} kinds in "takes" and a function "gives"`,
+        `rule ${name}: expected 1 to ${matchedCountMax} kinds in the lists "takes" and "reads", and a function "gives"`,
       );
-    return { ...rule, name };
+    return { ...rule, takes, reads, name, set };
   });
 }
+
+export const kindsOf = ({ takes, reads = [] }: NamedRule): readonly string[] => [
+  ...takes,
+  ...reads,
+];
+
+/** Whether no further fact can prevent a firing: it takes nothing, or one fact that it alone can take. */
+export function isMonotone(rule: NamedRule, all: readonly NamedRule[]): boolean {
+  if (rule.takes.length === 0) return true;
+  const rivals = all.filter((one) => one !== rule && one.takes.includes(rule.takes[0]!));
+  return kindsOf(rule).length === 1 && rivals.length === 0;
+}
+
+/** A kind that rules of several sets take, with their names. Each fact goes to only one of them. */
+export type ContestedKind = { readonly kind: string; readonly rules: readonly string[] };
+
+export function contestedKinds(all: readonly NamedRule[]): ContestedKind[] {
+  return [...new Set(all.flatMap(({ takes }) => takes))].flatMap((kind) => {
+    const takers = all.filter(({ takes }) => takes.includes(kind));
+    const sets = new Set(takers.map(({ set }) => set));
+    return sets.size > 1 ? [{ kind, rules: takers.map(({ name }) => name) }] : [];
+  });
+}
+
+export const contestText = ({ kind, rules: names }: ContestedKind): string =>
+  `${names.join(' and ')} take ${kind}, and only one gets each fact; to share it, use "reads"`;
 
 export function isStatedFact(value: unknown): value is StatedFact {
   return Array.isArray(value) && value.length === 2 && typeof value[0] === 'string';
@@ -72,6 +107,8 @@ export type Reaction = {
   readonly facts: readonly Fact[];
   /** All that rules gave, in order. More entries only make this list longer. */
   readonly given: readonly Fact[];
+  /** Those of `given` that monotone rules alone made of entries: any order of any more entries gives them. */
+  readonly monotone: readonly Fact[];
   /** The first exception of each rule that threw. */
   readonly errors: ReadonlyMap<string, unknown>;
 };
@@ -82,14 +119,32 @@ export function react(all: readonly NamedRule[], entries: readonly NamedEntry[])
   const live = new Set<Fact>();
   const given: Fact[] = [];
   const errors = new Map<string, unknown>();
+  /** Entries, and what monotone rules have made of them. */
+  const certain = new Set<Fact>();
   const pools = new Map<string, Set<Fact>>();
-  const pool = (rule: number, kind: string, body: unknown): Set<Fact> => {
-    const key = `${rule} ${groupOf(all[rule]!, body)} ${kind}`;
+  const plans = all.map((rule, index) => {
+    // Two rules that read can match the same facts, so they must not share a name.
+    const earlier = all
+      .slice(0, index)
+      .filter((one) => one.name === rule.name && one.reads?.length);
+    const twin = rule.reads?.length && earlier.length > 0 ? [earlier.length] : [];
+    return { rule, index, twin, kinds: kindsOf(rule), isMonotone: isMonotone(rule, all) };
+  });
+  type RulePlan = (typeof plans)[number];
+  const pool = (
+    { rule, index }: RulePlan,
+    isRead: boolean,
+    kind: string,
+    body: unknown,
+  ): Set<Fact> => {
+    const key = `${index} ${isRead} ${groupOf(rule, body)} ${kind}`;
     return pools.get(key) ?? pools.set(key, new Set()).get(key)!;
   };
   const holders = ({ kind, body }: Fact): Set<Fact>[] => [
     live,
-    ...all.flatMap(({ takes }, rule) => (takes.includes(kind) ? [pool(rule, kind, body)] : [])),
+    ...plans.flatMap((plan) =>
+      plan.rule.takes.includes(kind) ? [pool(plan, false, kind, body)] : [],
+    ),
   ];
   const attempt = (rule: NamedRule, taken: readonly Fact[]): readonly StatedFact[] | null => {
     try {
@@ -102,43 +157,56 @@ export function react(all: readonly NamedRule[], entries: readonly NamedEntry[])
       return null;
     }
   };
-  /** Fires the first rule that matches a new fact and returns what it gives, or keeps the fact. */
-  const offer = (fact: Fact): Fact[] => {
-    for (const [index, rule] of all.entries())
-      for (let place = rule.takes.length - 1; place >= 0; place--) {
-        if (rule.takes[place] !== fact.kind) continue;
-        for (const taken of picks<Fact>(
-          rule.takes.map((kind, at) => (at === place ? [fact] : pool(index, kind, fact.body))),
-        )) {
-          const stated = attempt(rule, taken);
-          if (stated === null) continue;
-          for (const one of taken) for (const set of holders(one)) set.delete(one);
-          const names = taken.map(({ name }) => name);
-          return stated.map(([kind, body], at) => ({
-            name: hex(hash('fact', rule.name, at, ...names)),
-            kind,
-            body,
-          }));
-        }
+  /** What each firing gives that has a new fact in a place where the rule reads, or where it takes. */
+  const firings = function* (plan: RulePlan, fact: Fact, isRead: boolean): Generator<Fact[]> {
+    const { rule, kinds, twin } = plan;
+    const count = rule.takes.length;
+    for (let place = kinds.length - 1; place >= 0; place--) {
+      if (kinds[place] !== fact.kind || place >= count !== isRead) continue;
+      for (const matched of picks<Fact>(
+        kinds.map((kind, at) => (at === place ? [fact] : pool(plan, at >= count, kind, fact.body))),
+      )) {
+        const taken = matched.slice(0, count);
+        const stated =
+          isRead && !taken.every((one) => live.has(one)) ? null : attempt(rule, matched);
+        if (stated === null) continue;
+        for (const one of taken) for (const set of holders(one)) set.delete(one);
+        const names = matched.map(({ name }) => name);
+        const made = stated.map(([kind, body], at) => ({
+          name: hex(hash('fact', rule.name, at, ...names, ...twin)),
+          kind,
+          body,
+        }));
+        if (plan.isMonotone && matched.every((one) => certain.has(one)))
+          for (const one of made) certain.add(one);
+        yield made;
       }
+    }
+  };
+  /** Shows a new fact to all rules that read it. Then the first that can takes it, or it waits. */
+  const offer = function* (fact: Fact): Generator<Fact> {
+    for (const plan of plans.filter(({ rule }) => rule.reads?.includes(fact.kind))) {
+      mark('P33');
+      pool(plan, true, fact.kind, fact.body).add(fact);
+      for (const made of firings(plan, fact, true)) yield* made;
+    }
+    for (const plan of plans) for (const made of firings(plan, fact, false)) return yield* made;
     for (const set of holders(fact)) set.add(fact);
-    return [];
   };
   for (const { name, value } of entries) {
     const stated = unpackValue<unknown>(latest, value);
     if (!isStatedFact(stated)) continue;
     const queue: Fact[] = [{ name, kind: stated[0], body: stated[1] }];
-    for (const fact of queue) {
-      if (queue.length > firingCountMax)
-        throw new CollectionError(
-          'RULES_ENDLESS',
-          `one entry has led to more than ${firingCountMax} facts`,
-        );
+    certain.add(queue[0]!);
+    for (const fact of queue)
       for (const made of offer(fact)) {
-        queue.push(made);
         given.push(made);
+        if (queue.push(made) > firingCountMax)
+          throw new CollectionError(
+            'RULES_ENDLESS',
+            `one entry has led to more than ${firingCountMax} facts`,
+          );
       }
-    }
   }
-  return { facts: [...live], given, errors };
+  return { facts: [...live], given, monotone: given.filter((one) => certain.has(one)), errors };
 }

@@ -41,6 +41,7 @@ import { reachEveryLine } from '../support/lines.ts';
 reachEveryLine('replication', {
   P17: 'test/simulation/peers.whole.test.ts',
   P18: 'test/node/replicate/collections.whole.test.ts',
+  P33: 'test/protocol/replication-rules.test.ts',
   P21: 'test/integration/collections-proved.whole.test.ts',
 });
 

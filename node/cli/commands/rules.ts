@@ -2,9 +2,10 @@
 import { readFile } from 'node:fs/promises';
 import { registerHooks } from 'node:module';
 import { pathToFileURL } from 'node:url';
-import type { Confluence } from '../../../protocol/replication/confluence.ts';
+import type { RuleCheck, RulesReport } from '../../../protocol/replication/confluence.ts';
 import type { NamedRule, StatedFact } from '../../../protocol/replication/rules.ts';
 import { systemReason } from '../../system-error.ts';
+import { withoutControls } from '../../text.ts';
 import { defineCommand } from '../frame/command.ts';
 import { exitCodes } from '../frame/error.ts';
 import { catalogued } from '../shared/transaction.ts';
@@ -12,7 +13,7 @@ import { printLines } from './collection.ts';
 
 export const rulesCheck = defineCommand({
   name: 'rules check',
-  summary: 'Find out which rules give one outcome in any order, and which need cuts.',
+  summary: 'Find out which rules are monotone or commutative, and which need cuts.',
   examples: [
     ['anwansi rules check shop.mjs', 'It exports sets of rules, and `examples` of facts.'],
   ],
@@ -20,7 +21,7 @@ export const rulesCheck = defineCommand({
     file: { kind: 'path', describe: 'A module in JavaScript or TypeScript. It is executed.' },
   },
   run: async (context, { file }) => {
-    const [{ checkRules, exampleCountMax }, { isStatedFact }] = await Promise.all([
+    const [{ reportRules, exampleCountMax }, { contestText, isStatedFact }] = await Promise.all([
       import('../../../protocol/replication/confluence.ts'),
       import('../../../protocol/replication/rules.ts'),
     ]);
@@ -59,16 +60,21 @@ export const rulesCheck = defineCommand({
       return invalid('expected an export "examples", a list of facts [kind, body]');
     if (examples.length > exampleCountMax)
       context.output.warn(`each check uses at most ${exampleCountMax} examples`);
-    const sets = all.map((rule): [string, NamedRule[]] => [rule.name, [rule]]);
-    if (all.length > 1) sets.push(['all together', all]);
-    const checks = sets.map(([rule, set]) => {
-      try {
-        return { rule, ...checkRules(set, examples) };
-      } catch (error) {
-        return invalid(`rule ${rule}: ${error}`);
-      }
-    });
-    printLines(context, { checks }, checks.flatMap(linesOf));
+    let report: RulesReport;
+    try {
+      report = reportRules(all, examples);
+    } catch (error) {
+      return invalid(error);
+    }
+    const { checks, contested, coordinationFree } = report;
+    for (const one of contested) context.output.warn(withoutControls(contestText(one)));
+    const waiting = checks.slice(0, all.length).filter(({ monotone }) => !monotone);
+    printLines(context, report, [
+      ...checks.flatMap(linesOf),
+      coordinationFree
+        ? 'free of coordination: no rule needs a cut'
+        : `not free of coordination: cuts are needed by ${waiting.map(({ rule }) => rule).join(', ')}`,
+    ]);
     const has = (...verdicts: string[]): boolean =>
       checks.some(({ verdict }) => verdicts.includes(verdict));
     if (has('endless')) return exitCodes.refuted;
@@ -76,13 +82,18 @@ export const rulesCheck = defineCommand({
   },
 });
 
-function linesOf(check: Confluence & { readonly rule: string }): string[] {
+function linesOf(check: RuleCheck): string[] {
   const head = `${check.rule}: ${check.verdict}`;
-  if (!('example' in check)) return [`${head}, in ${check.firings} firings`];
+  const labels = (['monotone', 'commutative'] as const)
+    .filter((label) => check[label] !== null)
+    .map((label) => (check[label] ? label : `not ${label}`));
+  const labelled = `  ${labels.join(', ')}`;
+  if (!('example' in check)) return [`${head}, in ${check.firings} firings`, labelled];
   const text = (facts: readonly StatedFact[]): string =>
     facts.map(([kind, body]) => `${kind} ${JSON.stringify(body)}`).join(', ') || 'nothing';
   return [
     head,
+    labelled,
     `  from    ${text(check.example)}`,
     ...check.outcomes.map((facts, at) => `  ${at === 0 ? 'either' : 'or    '}  ${text(facts)}`),
   ];
