@@ -3,12 +3,12 @@
  * files in dist/, with all that they read at run time, and a package.json whose exports name them.
  * The clone goes on from its sources: its own package.json is put back when the package is made.
  *
- *     node packaging/build.mjs pack | packed | copy | verifier | audit-page | console-page
+ *     node packaging/build.mjs pack | packed | copy | verifier | replicate | audit-page | console-page
  *
- * `pack` and `packed` come before and after `npm pack`, `verifier` before that of the small package
- * in anwansi-verify/. `copy` is for `npm install git+URL`, which packs a copy of its own below npm's
- * cache; anywhere else it only sees to the link to the clone's Node. `audit-page` and `console-page`
- * write a page to standard output.
+ * `pack` and `packed` come before and after `npm pack`, `verifier` and `replicate` before that of the
+ * small packages in anwansi-verify/ and anwansi-replicate/. `copy` is for `npm install git+URL`, which
+ * packs a copy of its own below npm's cache; anywhere else it only sees to the link to the clone's
+ * Node. `audit-page` and `console-page` write a page to standard output.
  */
 import { execFileSync } from 'node:child_process';
 import {
@@ -38,33 +38,32 @@ const data = ['docs/reference/codes.md', 'programs', 'spec'];
 const packaged = (path) => path.replace(/^\.\//, './dist/').replace(/\.ts$/, '.js');
 
 /** Loaded when it is needed: it takes a Node that runs TypeScript, and all that a clone installs. */
-const bundles = () =>
-  import('./bundle.ts').catch((error) => {
-    if (error.code !== 'ERR_UNKNOWN_FILE_EXTENSION') throw error;
-    stop(
-      `This needs Node 22.18 or newer, not ${process.version}. npm scripts of the clone have one.`,
-    );
-  });
+const bundles = () => import('./bundle.ts').catch(tooOld);
+const tooOld = (error) => {
+  if (error.code !== 'ERR_UNKNOWN_FILE_EXTENSION') throw error;
+  stop(
+    `This needs Node 22.18 or newer, not ${process.version}. npm scripts of the clone have one.`,
+  );
+};
 
 function stop(sentence) {
   process.stderr.write(`${sentence}\n`);
   process.exit(2);
 }
 
-/** The folder of the compiler; null before `npm ci`. */
+/** The script of the compiler. */
 function typescript() {
   try {
-    return dirname(createRequire(import.meta.url).resolve('typescript/package.json'));
+    return join(createRequire(import.meta.url).resolve('typescript/package.json'), '../bin/tsc');
   } catch {
-    return null;
+    return stop('Nothing is packed: run `npm ci` in this directory first.');
   }
 }
 
 async function build() {
   const compiler = typescript();
-  if (compiler === null) stop('Nothing is packed: run `npm ci` in this directory first.');
   rmSync(at('dist'), { recursive: true, force: true });
-  const tsc = [join(compiler, 'bin/tsc'), '-p', at('packaging/tsconfig.json')];
+  const tsc = [compiler, '-p', at('packaging/tsconfig.json')];
   execFileSync(process.execPath, tsc, { stdio: 'inherit' });
   const isRead = (path) =>
     !['', 'wasi/', 'outputs/'].some((folder) => path === at(`programs/${folder}build.ts`));
@@ -121,6 +120,11 @@ switch (process.argv[2]) {
       mode: 0o755,
     });
     cpSync(at('LICENSE'), at('packaging/anwansi-verify/LICENSE'));
+    break;
+  }
+  case 'replicate': {
+    const compiler = typescript();
+    (await import('./anwansi-replicate/build.ts').catch(tooOld)).buildReplicate(compiler);
     break;
   }
   case 'audit-page':

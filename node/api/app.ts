@@ -210,11 +210,6 @@ const proxyHeaders = [
   'x-real-ip',
 ];
 
-/** Whether an address is only reachable from this machine. */
-export function isLoopback(host: string): boolean {
-  return host === 'localhost' || host === '::1' || /^127(\.\d{1,3}){3}$/.test(host);
-}
-
 /**
  * Checks each request before anything else. @throws ApiError
  *

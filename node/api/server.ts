@@ -3,7 +3,8 @@
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { getRequestListener } from '@hono/node-server';
-import { type App, isLoopback } from './app.ts';
+import { isLoopback } from '../loopback.ts';
+import type { App } from './app.ts';
 import type { ApiLog } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { problemOf, problemResponse, problemType } from './route.ts';

@@ -98,6 +98,11 @@ export const configSchema = z.strictObject({
       .optional()
       .describe('File with the token that peers need; required on any but a loopback address.'),
     peers: z.array(place).max(64).default([]).describe('URLs of peers to stay connected to.'),
+    gossip: z
+      .array(place)
+      .max(1_024)
+      .default([])
+      .describe('URLs of servers, with a random one of which it exchanges entries each second.'),
   }),
   blobs: z.strictObject({
     quota_bytes: z

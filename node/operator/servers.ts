@@ -1,10 +1,11 @@
 /** Starts the servers beside a node: its HTTP API, then its metrics. */
 import { readFileSync } from 'node:fs';
-import { createApi, isLoopback, readTokenFile } from '../api/app.ts';
+import { createApi, readTokenFile } from '../api/app.ts';
 import { type ApiEvent, boundedLog } from '../api/dependencies.ts';
 import { createMetrics, createMetricsApp, type Metrics } from '../api/metrics.ts';
 import { startApi } from '../api/server.ts';
 import type { Peer } from '../api-schema/schemas.ts';
+import { isLoopback } from '../loopback.ts';
 import { tokenFileOf } from './config.ts';
 import { findingsOf, freeBytes } from './health-checks.ts';
 import type { Log } from './log.ts';

@@ -1,27 +1,21 @@
 /** A peer on this machine: its collections by name, one exchange with another peer, and serving them all. */
 import { join } from 'node:path';
-import { installSha256 } from '../../protocol/crypto/hash.ts';
 import { latest, suppliedAlgebras } from '../../protocol/replication/algebras.ts';
 import type { Definition } from '../../protocol/replication/entry.ts';
 import { CollectionError } from '../../protocol/replication/error.ts';
 import { readTokenFile } from '../api/app.ts';
 import { wait } from '../async.ts';
-import { nativeKeys, nativeSha256, nativeSuite } from '../crypto.ts';
 import type { OperatorPaths } from '../operator/files.ts';
 import type { ServerStart } from '../operator/start.ts';
 import type { Collection } from './collection.ts';
 import { files } from './folder/folder.ts';
 import { folderStore } from './folder-store.ts';
-import { type LocalPeer, openPeer, type PeerOptions } from './peer.ts';
+import { gossip } from './gossip.ts';
+import { openNodePeer } from './node-peer.ts';
+import type { LocalPeer, PeerOptions } from './peer.ts';
 import { type PeerServer, type PeerServerOptions, servePeer } from './server.ts';
 import type { PeerStore } from './store.ts';
 import { type Dialer, webSocket } from './transports.ts';
-
-/** As `openPeer`, with the cryptography of the host, which is many times as fast. */
-export function openNodePeer(options: PeerOptions = {}): LocalPeer {
-  installSha256(nativeSha256);
-  return openPeer({ crypto: { signer: nativeKeys, verify: nativeSuite.verify }, ...options });
-}
 
 /** The collections of a data directory. Its author's key lies with the other keys. */
 export function storeOfDataDirectory({
@@ -93,11 +87,14 @@ export function lastingDialer(url: string, warn: (problem: string) => void): Dia
   };
 }
 
-/** Serves all collections of a store, also those that other processes add, and stays connected to some URLs. */
+/** Serves all collections of a store, also those that other processes add. Stays connected to `peers`. */
 export async function serveStore(
   store: PeerStore,
   options: PeerServerOptions &
-    Required<Pick<PeerOptions, 'warn'>> & { readonly peers: readonly string[] },
+    Required<Pick<PeerOptions, 'warn'>> & {
+      readonly peers: readonly string[];
+      readonly gossip?: readonly string[];
+    },
 ): Promise<PeerServer> {
   const peer = openNodePeer({ store, warn: options.warn });
   const openAll = async (): Promise<void> => {
@@ -109,8 +106,14 @@ export async function serveStore(
     });
     await openAll();
     for (const url of options.peers) peer.connect(lastingDialer(url, options.warn));
+    const others = [...new Set(options.gossip)].map((url) => lastingDialer(url, options.warn));
     const server = await servePeer(peer, options);
-    return { url: server.url, close: () => server.close().finally(peer.close) };
+    const rounds = gossip(peer, others);
+    const close = (): Promise<void> => {
+      rounds.close();
+      return server.close().finally(peer.close);
+    };
+    return { url: server.url, close };
   } catch (error) {
     await peer.close();
     throw error;

@@ -7,5 +7,5 @@ export {
   type StoredVersion,
 } from './folder/history.ts';
 export { folderStore } from './folder-store.ts';
-export { openNodePeer } from './host.ts';
+export { openNodePeer } from './node-peer.ts';
 export { nodeStreams, type PeerServer, type PeerServerOptions, servePeer } from './server.ts';

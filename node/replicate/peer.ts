@@ -7,7 +7,7 @@
  *   time, and sends entries on only after they are stored.
  * - `store.ts` has the interface of stores and the one in memory; `browser-store.ts` and
  *   `folder-store.ts` are the others. `link.ts` puts messages on the streams of `transports.ts` and
- *   `server.ts`.
+ *   `server.ts`; `gossip.ts` connects to random servers.
  * - On top of collections: `blobs.ts` (long values), `cuts.ts` (one agreed order), `react.ts`
  *   (rules), `prove.ts` (jobs over cuts), `merge.ts` (documents), `folder/folder.ts` (files), `replicated-reduce.ts`.
  *

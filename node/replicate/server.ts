@@ -8,7 +8,7 @@ import type { Readable, Writable } from 'node:stream';
 import { createWebSocketStream, WebSocketServer } from 'ws';
 import { CollectionError } from '../../protocol/replication/error.ts';
 import { peerFrameCodec } from '../../protocol/replication/message.ts';
-import { isLoopback } from '../api/app.ts';
+import { isLoopback } from '../loopback.ts';
 import { systemReason } from '../system-error.ts';
 import type { ByteDuplex } from './link.ts';
 import type { LocalPeer } from './peer.ts';

@@ -41,7 +41,7 @@ function start(line: string): Shell {
     ANWANSI_DATA_DIR: join(directory, 'data'),
   };
   const words = line
-    .replace('collection serve', `collection serve --port ${peerPort}`)
+    .replace(/collection serve(?! --port)/, `collection serve --port ${peerPort}`)
     .replace(/collection prove \S+/, '$& --api embedded');
   const child = spawn('sh', ['-c', words], { cwd: directory, env, detached: true });
   const shell = { child, out: '', err: '' };
@@ -60,7 +60,7 @@ async function run(line: string): Promise<void> {
   const [, text = '', told = ''] = /^(.*?)(?: +# (.*))?$/.exec(line)!;
   const shell = start(text.replace(/ &$/, ''));
   if (text.endsWith(' &')) {
-    running.set(/serve |esbuild|watch /.exec(text)![0].trim(), shell);
+    running.set(/gossip|serve (?!.*gossip)|esbuild|watch /.exec(text)![0].trim(), shell);
     const said = (): string => shell.out + shell.err;
     for (let turn = 0; !/serving at|Local:|buy milk/.test(said()); turn++) {
       expect(turn, said()).toBeLessThan(600);

@@ -24,7 +24,7 @@ async function demonstrate(context: Context): Promise<void> {
   const [{ duplexPair, latest }, { openNodePeer }, { reactor, rules }, proving, programs] =
     await Promise.all([
       import('../../replicate/index.ts'),
-      import('../../replicate/host.ts'),
+      import('../../replicate/node-peer.ts'),
       import('../../replicate/react.ts'),
       import('../../replicate/prove.ts'),
       import('../../authoring/load-program.ts'),

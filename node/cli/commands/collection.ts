@@ -429,6 +429,11 @@ const collectionServe = defineCommand({
       describe: 'Default: 26924.',
     },
     peer: { kind: 'texts', placeholder: 'URL', describe: 'Other servers to stay connected to.' },
+    gossip: {
+      kind: 'texts',
+      placeholder: 'URL',
+      describe: 'Servers, with a random one of which it exchanges entries each second.',
+    },
     tokenFile: {
       kind: 'source',
       placeholder: 'FILE',
@@ -442,7 +447,10 @@ const collectionServe = defineCommand({
     },
   },
   stopMsMax: 10_000,
-  run: async (context, { dataDir, host, port, peer: peers, tokenFile, origin: origins }) => {
+  run: async (
+    context,
+    { dataDir, host, port, peer: peers, gossip, tokenFile, origin: origins },
+  ) => {
     const [{ serveStore, storeOfDataDirectory }, { operatorPaths }, { readTokenFile }, { warnOf }] =
       await Promise.all([
         import('../../replicate/host.ts'),
@@ -453,7 +461,15 @@ const collectionServe = defineCommand({
     const token = tokenFile === undefined ? undefined : await readTokenFile(tokenFile);
     const store = storeOfDataDirectory(await operatorPaths(dataDirectory(context, dataDir)));
     const warn = warnOf(context);
-    const { url, close } = await serveStore(store, { host, port, peers, token, origins, warn });
+    const { url, close } = await serveStore(store, {
+      host,
+      port,
+      peers,
+      gossip,
+      token,
+      origins,
+      warn,
+    });
     context.onExit(close);
     context.output.event({ event: 'ready', url }, `serving at ${url}`);
     await fired(context.signal);

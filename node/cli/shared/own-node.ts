@@ -1,5 +1,7 @@
 /** What the settings of a node on this machine tell its clients: where its API is, and its token. */
-import { isLoopback, readTokenFile } from '../../api/app.ts';
+
+import { readTokenFile } from '../../api/app.ts';
+import { isLoopback } from '../../loopback.ts';
 import { type Config, settleConfig, tokenFileOf } from '../../operator/config.ts';
 import { operatorPaths } from '../../operator/files.ts';
 

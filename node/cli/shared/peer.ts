@@ -12,9 +12,9 @@ import {
   caughtUp,
   lastingDialer,
   openDefined,
-  openNodePeer,
   storeOfDataDirectory,
 } from '../../replicate/host.ts';
+import { openNodePeer } from '../../replicate/node-peer.ts';
 import type { LocalPeer } from '../../replicate/peer.ts';
 import { duplexPair, webSocket } from '../../replicate/transports.ts';
 import { isMissing, systemReason } from '../../system-error.ts';

@@ -384,7 +384,7 @@ test('a page that replicates needs less than 42 KiB gzipped, and nothing of Node
       ...{ bundle: true, minify: true, format: 'esm', write: false, logLevel: 'silent' },
     }).outputFiles![0]!.text;
   expect(gzipSync(bundle('anwansi/replicate')).length).toBeLessThan(42 * 1024);
-  for (const entry of ['react', 'replicate/merge', 'replicate/prove'])
+  for (const entry of ['react', 'replicate/gossip', 'replicate/merge', 'replicate/prove'])
     expect(bundle(`anwansi/${entry}`)).not.toMatch(/['"]node:/);
   expect(() => bundle('anwansi/replicate/node')).toThrow(/node:/);
 });

@@ -1,0 +1,10 @@
+/** A peer in Node. */
+import { installSha256 } from '../../protocol/crypto/hash.ts';
+import { nativeKeys, nativeSha256, nativeSuite } from '../crypto.ts';
+import { type LocalPeer, openPeer, type PeerOptions } from './peer.ts';
+
+/** As `openPeer`, with the cryptography of the host, which is many times as fast. */
+export function openNodePeer(options: PeerOptions = {}): LocalPeer {
+  installSha256(nativeSha256);
+  return openPeer({ crypto: { signer: nativeKeys, verify: nativeSuite.verify }, ...options });
+}
