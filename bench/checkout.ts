@@ -39,12 +39,7 @@ export async function startCheckout(root: string, rules = 3): Promise<Checkout> 
   const words = `dev --processes --nodes 4 --rules ${rules} --epoch 60min --api-port ${port + 2}`;
   const dev = spawn(
     process.execPath,
-    [
-      join(root, rules === 3 ? 'node/anwansi.mjs' : 'test/support/unsealed.ts'),
-      ...words.split(' '),
-      '--data-dir',
-      join(directory, 'net'),
-    ],
+    [join(root, 'node/anwansi.mjs'), ...words.split(' '), '--data-dir', join(directory, 'net')],
     { stdio: ['ignore', 'pipe', 'ignore'] },
   );
   const ended = once(dev, 'exit');

@@ -3,12 +3,9 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { tuneHeap } from '../node/heap.ts';
-import { reachUnsealed } from '../protocol/versions.ts';
 import { type Benchmark, fullEffort, quickEffort, type Row } from './benchmark.ts';
 import { describeHost, type Host, load, watchOthers } from './host.ts';
 import { formatTable } from './table.ts';
-
-reachUnsealed();
 
 /** Loaded one by one: what one benchmark needs is not in memory while another one runs. */
 const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {

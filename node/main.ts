@@ -2,7 +2,6 @@
 
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { offersTables } from '../protocol/versions.ts';
 import { accountNew, accountPublicKey, accountSend, accountShow } from './cli/commands/account.ts';
 import { collectionCommands } from './cli/commands/collection.ts';
 import { collectionDemo } from './cli/commands/collection-demo.ts';
@@ -70,7 +69,7 @@ const commands = [
   accountShow,
   accountSend,
   ...machineCommands,
-  ...(offersTables() ? tableCommands : []),
+  ...tableCommands,
   ...collectionCommands,
   collectionCut,
   collectionProve,

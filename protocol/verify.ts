@@ -1,4 +1,4 @@
-/** The public API `anwansi/verify`: audits receipts and state proofs, without network or disk. */
+/** The public API `anwansi/verify`: audits receipts and proofs, without network or disk. */
 export { hex, unhex } from './brand.ts';
 export { installSha256 } from './crypto/hash.ts';
 export { portableSuite } from './crypto/signature.ts';
@@ -51,6 +51,13 @@ export {
   stateProofBytesMax,
   stateProofCodec,
 } from './receipt/state-proof.ts';
+export {
+  auditTableProof,
+  type ProvedOfTable,
+  type TableAudit,
+  type TableFinding,
+} from './receipt/table-audit.ts';
+export { isTableProof } from './receipt/table-proof.ts';
 export {
   type Checkpoint,
   devPolicy,

@@ -53,32 +53,19 @@ const versions = new Map([
   [4, four],
 ]);
 
-/** A version is sealed once users can reach it, and never changes from then on. */
-const reachable = [1, 2, 3];
-
-/** For tests: lets this process use the version that is not sealed. */
-export function reachUnsealed(): void {
-  reachable.splice(0, reachable.length, ...versions.keys());
-}
-
-/** Versions that a genesis may name; the one for new networks; the first with machines. */
-export const rulesVersions: readonly number[] = reachable;
-export const usualRules = 2;
-export const machineRules = 3;
+/** Versions that a genesis may name. Users can reach each of them, so none ever changes. */
+export const rulesVersions: readonly number[] = [...versions.keys()];
+/** The version for new networks. */
+export const usualRules = 4;
 
 /** The highest version that this program knows. */
 export function latestRules(): number {
-  return reachable.at(-1)!;
-}
-
-/** Whether users can reach rules with tables. Until then no command and no route speaks of them. */
-export function offersTables(): boolean {
-  return featuresOf(latestRules()).tables;
+  return rulesVersions.at(-1)!;
 }
 
 /** Whether this program knows the rules of a version. */
 export function isKnownVersion(version: number): boolean {
-  return reachable.includes(version);
+  return rulesVersions.includes(version);
 }
 
 /** The version of the rules by which a block was made. */
@@ -96,5 +83,5 @@ export function versionField(version: number): { readonly version?: number } {
 
 /** An unknown version is read like the latest, so that it is refused by its number, not its fields. */
 export function featuresOf(version: number): RulesFeatures {
-  return versions.get(version) ?? versions.get(rulesVersions.at(-1)!)!;
+  return versions.get(version) ?? versions.get(latestRules())!;
 }

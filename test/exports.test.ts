@@ -99,7 +99,7 @@ const verifyValues = [
   ...['parseStateProof', 'parseTrust', 'portableSuite', 'proofKindOf', 'readStateEntry'],
   ...['receiptBytesMax', 'receiptCodec', 'renewTrust'],
   ...['stateChecks', 'stateProofBytesMax', 'stateProofCodec'],
-  ...['unhex'],
+  ...['unhex', 'auditTableProof', 'isTableProof'],
 ].sort();
 
 test('the core exports the names that were decided on, and no other', () => {

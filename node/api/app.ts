@@ -20,7 +20,6 @@ import { hash, timingSafeEqual } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { OpenAPIHono } from '@hono/zod-openapi';
 import type { Context } from 'hono';
-import { offersTables } from '../../protocol/versions.ts';
 import { savedText } from '../saved-text.ts';
 import { systemReason } from '../system-error.ts';
 import { accountRoutes } from './accounts.ts';
@@ -63,7 +62,7 @@ export function createApi(parts: ApiParts, options: ApiOptions = {}): App {
     ...outputRoutes(parts),
     ...accountRoutes(parts, backlog),
     ...machineRoutes(parts),
-    ...(offersTables() ? tableRoutes(parts) : []),
+    ...tableRoutes(parts),
     ...blobRoutes(parts),
     ...chainRoutes(parts),
     ...pageRoutes(),

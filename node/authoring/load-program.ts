@@ -6,7 +6,6 @@ import { basename, join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { largeRewriterVersion } from '../../protocol/params.ts';
-import { offersTables } from '../../protocol/versions.ts';
 import { limitBytes } from '../../protocol/wasm/admit.ts';
 import { ProgramError } from '../../protocol/wasm/error.ts';
 import { admittedParts } from '../program/admitted.ts';
@@ -27,7 +26,7 @@ export async function loadProgram(
   resolvePath: (path: string) => string,
 ): Promise<Program> {
   // A user's own `bank` comes first.
-  if (program === 'bank' && offersTables() && !existsSync(resolvePath(program))) return loadBank();
+  if (program === 'bank' && !existsSync(resolvePath(program))) return loadBank();
   const file = await programFile(program, resolvePath);
   const name = basename(file, '.wasm');
   let bytes: Uint8Array;

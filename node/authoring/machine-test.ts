@@ -25,7 +25,7 @@ import {
 } from '../../protocol/machine/value.ts';
 import { blobCid, formatCid } from '../../protocol/merkle/blob.ts';
 import { devGenesis } from '../../protocol/receipt/dev.ts';
-import { machineRules } from '../../protocol/versions.ts';
+import { usualRules } from '../../protocol/versions.ts';
 import { nativeSuite } from '../crypto.ts';
 import {
   dataOf,
@@ -106,7 +106,7 @@ function linesOf(bytes: Uint8Array): readonly string[] | null {
 /** A world at time 0 with one account, which holds `machine`, `machine.admin` and the endpoint `me`. */
 async function openWorld(sandboxed: SandboxedProgram) {
   const nonce = hash('dev', 'machine test');
-  const genesis = devGenesis({ seats: 4, nonce, timeMs: 0, version: machineRules });
+  const genesis = devGenesis({ seats: 4, nonce, timeMs: 0, version: usualRules });
   const rules = ledgerRules(genesis, nativeSuite, fees);
   let ledger = machineLedger(
     new StateCursor(genesisChain(rules).map),

@@ -19,7 +19,6 @@ import { fileURLToPath } from 'node:url';
 import { z } from 'zod';
 import { declaredCountMax, type InputForm } from '../../protocol/input/form.ts';
 import { itemBytesMax } from '../../protocol/params.ts';
-import { offersTables } from '../../protocol/versions.ts';
 import { type CutRule, programNameMax, programVersionMax } from '../../protocol/wasm/manifest.ts';
 import { makeFolder } from '../folders.ts';
 import { KitError } from '../program/error.ts';
@@ -65,7 +64,7 @@ const projectSchema = z.strictObject({
   ]) satisfies z.ZodType<CutRule>,
   input: inputSchema.optional(),
   machine: z.boolean().optional(),
-  table: z.boolean().refine(offersTables, 'this release has no tables').optional(),
+  table: z.boolean().optional(),
 });
 
 /** The folder of a program. */

@@ -1,4 +1,4 @@
-/** Entry of the package `anwansi/client`: an HTTP client of a node, `runJob` and `runSql`. */
+/** Entry of the package `anwansi/client`: an HTTP client of a node, jobs, queries, machines and tables. */
 export type { FiledExecutor } from '../executor/thread.ts';
 export { type Adapter, type Delivery, MachineError } from '../program/machine.ts';
 export { SqlError } from '../sql/error.ts';
@@ -8,6 +8,23 @@ export * from './http.ts';
 export { type MachineAccount, openAccount } from './machines.ts';
 export { type JobOutcome, type JobRequest, type RunEvent, type RunOptions, runJob } from './run.ts';
 export { runSql, type SqlEvent, type SqlRequest, sqlEngine } from './sql.ts';
+export type {
+  AppliedBatch,
+  ApplyProgress,
+  TicketKeeper,
+  TransitionOptions,
+} from './tables/apply.ts';
+export type { TableMessage, TableRow } from './tables/batch.ts';
+export type { BatchTicket } from './tables/follow.ts';
+export type { TableRefusal, TableVersion } from './tables/read.ts';
+export {
+  type NewTable,
+  openTables,
+  type TableAccount,
+  TableError,
+  type TableSettings,
+  type TablesOptions,
+} from './tables.ts';
 export {
   type TransactionOutcome,
   type TransactionRequest,

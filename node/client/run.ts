@@ -142,7 +142,7 @@ export type JobRequest = JobSettings & {
 export type JobSettings = {
   /**
    * Accepted probability of a wrong result: a power of ten, 1e-15 to 0.1 (default: 1e-9). `none`
-   * runs the job on one seat a lane, without any check; networks of version 2 can do that.
+   * runs the job on one seat a lane, without any check; networks of rules 1 cannot do that.
    */
   readonly loss?: number | 'none' | undefined;
   /** Share of seats that may collude (default: 0.2, in small networks `max`). */

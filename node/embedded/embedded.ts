@@ -11,7 +11,7 @@
  * keys. All data lies in a temporary folder, which `stop` removes.
  */
 import { randomBytes } from 'node:crypto';
-import { isKnownVersion, usualRules } from '../../protocol/versions.ts';
+import { isKnownVersion, latestRules, usualRules } from '../../protocol/versions.ts';
 import type { Client } from '../client/http.ts';
 import type { FiledExecutor } from '../executor/thread.ts';
 import { checkNodeVersion } from '../node-version.ts';
@@ -40,13 +40,14 @@ export async function startNetwork({
 }: {
   /** Number of validators, 4 to 31 (default: 7). */
   readonly seats?: number;
-  /** Version of the network's rules, 1 to 3 (default: 2). */
+  /** Version of the network's rules, 1 to 4 (default: 4). */
   readonly rules?: number;
 } = {}): Promise<EmbeddedNetwork> {
   checkNodeVersion('anwansi/embedded');
   if (!Number.isInteger(seats) || seats < 4 || seats > 31)
     throw new RangeError(`seats: expected 4 to 31, not ${seats}`);
-  if (!isKnownVersion(rules)) throw new RangeError(`rules: expected 1 to 3, not ${rules}`);
+  if (!isKnownVersion(rules))
+    throw new RangeError(`rules: expected 1 to ${latestRules()}, not ${rules}`);
   const nonce = randomBytes(32);
   const network = await startEmbedded({
     seats,

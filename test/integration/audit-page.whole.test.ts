@@ -34,7 +34,6 @@ import { scene } from '../support/receipt-scene.ts';
 import { fixtures } from '../support/released.ts';
 import { renewalScene } from '../support/renewal-scene.ts';
 import { tableScene } from '../support/table-scene.ts';
-import { unsealedBundle } from '../support/unsealed-bundle.ts';
 
 /** Bytes of the page, compressed, with the readers of all inputs, the parser of SQL and the linker of commands. */
 const pageBytesMax = 325 * 1000;
@@ -157,14 +156,10 @@ describe('the page', () => {
     await page.close();
   });
 
-  browse('shows a row and a transition of a table, once it knows their rules', async () => {
+  browse('shows a row and a transition of a table', async () => {
     const { honest, forged } = tableScene();
     const file = (bytes: Uint8Array) => ({ name: 'table.proof', bytes });
-    const released = await openPage();
-    expect(await report(released, file(honest.row))).toMatch(/^CANNOT TELL\n/);
-    await released.close();
-    await writeFile(join(directory, 'unsealed.html'), unsealedBundle(text));
-    const page = await openPage(pathToFileURL(join(directory, 'unsealed.html')).href);
+    const page = await openPage();
     expect(await report(page, file(honest.row))).toMatch(/^CANNOT TELL\n.*development network/);
     await page.click('#trust-dev');
     await expect

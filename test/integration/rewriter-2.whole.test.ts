@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { countAgreed } from '../../bench/noise.ts';
 import { openModule, sectionOf } from '../../node/wasi/module.ts';
-import { auditPageText, verifierText } from '../../packaging/bundle.ts';
+import { verifierText } from '../../packaging/bundle.ts';
 import { buildProgram, hasClang, programPath } from '../../programs/build.ts';
 import { auditReceipt } from '../../protocol/receipt/audit.ts';
 import { receiptCodec } from '../../protocol/receipt/receipt.ts';
@@ -15,7 +15,7 @@ import { devTrust } from '../../protocol/receipt/trust.ts';
 import { moduleMagic } from '../../protocol/wasm/outline.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';
 import { newPlace, packageRoot } from '../support/anwansi-process.ts';
-import { lacksChromium, reportsOf, unsealed } from '../support/audit-page.ts';
+import { lacksChromium, pageReports } from '../support/audit-page.ts';
 import { repeated } from '../support/large-programs.ts';
 import { catGuest } from '../support/wasi-guests.ts';
 
@@ -31,7 +31,7 @@ function put(files: Readonly<Record<string, string | Uint8Array>>): void {
   }
 }
 
-function run(line: string, script = join(packageRoot, 'test/support/unsealed.ts')) {
+function run(line: string, script = join(packageRoot, 'node/anwansi.mjs')) {
   const env = { TMPDIR: place.temporary, NO_COLOR: '1' };
   const options = { cwd: place.directory, encoding: 'utf8', env, timeout: 240_000 } as const;
   const { status, stdout, stderr } = spawnSync(
@@ -105,18 +105,13 @@ test('a command of 20 MB', slow, async () => {
   const stuffed = receiptCodec.encode({ ...receipt, program: catGuest });
   expect(finding(stuffed, { program })).toMatchObject({ status: 'failed', code: 'AUDIT_PROGRAM' });
 
-  put({ 'verifier.mjs': unsealed(verifierText()) });
+  put({ 'verifier.mjs': verifierText() });
   expect(run('r --trust dev', at('verifier.mjs'))).toEqual(needed);
   expect(run('r --trust dev --program big.wasm --input in.txt', at('verifier.mjs'))).toEqual(
     original,
   );
   if (lacksChromium) return;
-  expect(
-    await reportsOf(unsealed(auditPageText()), [
-      ['r'].map(at),
-      ['r', 'r.wasm', 'big.wasm', 'in.txt'].map(at),
-    ]),
-  ).toEqual([
+  expect(await pageReports(['r'].map(at), ['r', 'r.wasm', 'big.wasm', 'in.txt'].map(at))).toEqual([
     expect.stringMatching(/CANNOT TELL[\s\S]*Drop it on this page/),
     expect.stringMatching(/VERIFIED[\s\S]*the same as big.wasm/),
   ]);

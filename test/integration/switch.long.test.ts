@@ -1,6 +1,6 @@
 // Goal: networks that the second release left behind change to rules 4 while they work and while
 // validators are killed; nothing is lost, old receipts hold, and software without the rules says so.
-// Method: one process for each validator, with the unsealed command line; clients run in this one.
+// Method: one process for each validator; clients run in this one.
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,9 +16,9 @@ import { parseReceipt } from '../../protocol/receipt/receipt.ts';
 import { checkpointOf, devPolicy, formatTrust } from '../../protocol/receipt/trust.ts';
 import { anwansi } from '../support/anwansi-process.ts';
 
-import { unsealedPlace, until, words } from '../support/unsealed-place.ts';
+import { releasedPlace, until, words } from '../support/released-place.ts';
 
-const { place, directory, bytesOf, command, start, startDev } = unsealedPlace();
+const { place, directory, bytesOf, command, start, startDev } = releasedPlace();
 
 /** Does something again and again until the returned function is called. That gives the count. */
 function repeat(act: () => Promise<unknown>): () => Promise<number> {
@@ -136,13 +136,14 @@ test.each([2, 3])('the released network of rules %i', { timeout: 400_000 }, asyn
   expect((await client.machines()).data).toHaveLength(1);
   if (rules === 3) return;
 
-  // The real command line lacks rules 4: its auditor cannot tell, and its node stops.
-  expect(
-    (await anwansi(words('verify across.receipt --trust first.json'), { place })).exitCode,
-  ).toBe(5);
+  // Of a release that lacks rules 4, the auditor cannot tell and the node stops.
+  const earlier = { place, script: join(import.meta.dirname, '../support/earlier-release.ts') };
+  expect((await anwansi(words('verify across.receipt --trust first.json'), earlier)).exitCode).toBe(
+    5,
+  );
   const [init = '', follow = ''] = joining.replaceAll('anwansi ', '').split(' && ');
   await anwansi(words(init), { place });
-  const stopped = await anwansi(words(follow), { place });
+  const stopped = await anwansi(words(follow), earlier);
   expect([stopped.exitCode, stopped.err]).toEqual([
     2,
     expect.stringContaining('this network now has rules 4'),

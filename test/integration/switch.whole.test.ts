@@ -1,18 +1,18 @@
-// Goal: operators change the rules by `dev --upgrade` and `node rules`, and are told their mistakes;
-// nothing that users have reaches rules 4.
-// Method: the unsealed command line and the real one, as processes.
-import { execFileSync } from 'node:child_process';
-import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
+// Goal: operators change the rules by `dev --upgrade` and `node rules`, and are told their mistakes.
+// Method: the command line, as processes.
+
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { createClient } from '../../node/client/http.ts';
+import { startNetwork } from '../../node/embedded/embedded.ts';
 import { genesisCodec } from '../../protocol/ledger/genesis.ts';
-import { anwansi, packageRoot } from '../support/anwansi-process.ts';
+import { anwansi } from '../support/anwansi-process.ts';
 import { runWords } from '../support/command-line.ts';
 
-import { commands, unsealedPlace, until, words } from '../support/unsealed-place.ts';
+import { commands, releasedPlace, until, words } from '../support/released-place.ts';
 
-const { place, directory, bytesOf, command, startDev } = unsealedPlace();
+const { place, directory, bytesOf, command, startDev } = releasedPlace();
 
 test('dev --upgrade, and what node rules says of a stopped node and of mistakes', {
   timeout: 200_000,
@@ -51,7 +51,7 @@ test('dev --upgrade, and what node rules says of a stopped node and of mistakes'
   expect(await rules('--ready 4')).toBe('NETWORK_RULES_FIXED');
 });
 
-test('the real command, the library and a genesis file refuse rules 4', {
+test('the command, the library and a genesis file refuse rules that are not known', {
   timeout: 120_000,
 }, async () => {
   const real = async (line: string) => {
@@ -59,25 +59,16 @@ test('the real command, the library and a genesis file refuse rules 4', {
     return [exitCode, JSON.parse(Buffer.from(out).toString()).errors[0].code];
   };
   const genesis = genesisCodec.decode(bytesOf('net-3', 'genesis.cbor'));
-  writeFileSync(join(directory, 'four.cbor'), genesisCodec.encode({ ...genesis, version: 4 }));
-  cpSync(join(directory, 'net-3/genesis.cbor'), join(directory, 'net-3/node-0/genesis.cbor'));
+  writeFileSync(join(directory, 'five.cbor'), genesisCodec.encode({ ...genesis, version: 5 }));
   const refusals = {
-    'dev --rules 4': 'USAGE',
-    'run primes --rules 4': 'USAGE',
-    'genesis new --rules 4': 'USAGE',
-    'node start --observer --data-dir four --genesis four.cbor': 'GENESIS_VERSION',
-    'node rules --ready 4 --data-dir net-3/node-0': 'NETWORK_RULES_UNSUPPORTED',
-    'dev --upgrade --data-dir net-2 --api-port 0': 'NETWORK_RULES_UNSUPPORTED',
+    'dev --rules 5': 'USAGE',
+    'run primes --rules 5': 'USAGE',
+    'genesis new --rules 5': 'USAGE',
+    'node start --observer --data-dir five --genesis five.cbor': 'GENESIS_VERSION',
   };
   for (const [line, code] of Object.entries(refusals))
     expect(await real(line), line).toEqual([2, code]);
-  const library = `
-    const { startNetwork } = await import('./node/embedded/embedded.ts');
-    await startNetwork({ rules: 4 }).catch((error) => console.log(error.message));
-    for (const entry of ['protocol/index', 'protocol/verify', 'node/client/index', 'node/embedded/embedded'])
-      if ('reachUnsealed' in (await import('./' + entry + '.ts'))) console.log(entry);`;
-  const options = { cwd: packageRoot, encoding: 'utf8', timeout: 60_000 } as const;
-  expect(execFileSync(process.execPath, ['--input-type=module', '-e', library], options)).toBe(
-    'rules: expected 1 to 3, not 4\n',
+  await expect(async () => startNetwork({ rules: 5 })).rejects.toThrow(
+    'rules: expected 1 to 4, not 5',
   );
 });

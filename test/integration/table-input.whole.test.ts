@@ -17,9 +17,9 @@ import { folderFiles } from '../../node/program/files.ts';
 import type { TransitionRecord } from '../../protocol/ledger/tables/store.ts';
 import { auditTableProof } from '../../protocol/receipt/table-audit.ts';
 import { devTrust } from '../../protocol/receipt/trust.ts';
-import { newPlace, packageRoot, type Started, startAnwansi } from '../support/anwansi-process.ts';
+import { newPlace, type Started, startAnwansi } from '../support/anwansi-process.ts';
 import { runWords } from '../support/command-line.ts';
-import { until } from '../support/unsealed-place.ts';
+import { until } from '../support/released-place.ts';
 
 const place = newPlace();
 const { directory } = place;
@@ -48,8 +48,7 @@ async function stop(): Promise<void> {
 }
 
 beforeAll(async () => {
-  const script = join(packageRoot, 'test/support/unsealed.ts');
-  dev = startAnwansi('dev --rules 4 --nodes 4 --api-port 0 --json'.split(' '), { place, script });
+  dev = startAnwansi('dev --rules 4 --nodes 4 --api-port 0 --json'.split(' '), { place });
   const bank = await loadProgram('bank', path);
   await until('it starts', () => dev.out().includes('"ready"'));
   api = JSON.parse(dev.out()).api;

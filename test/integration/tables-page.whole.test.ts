@@ -1,5 +1,5 @@
 // Goal: docs/tables.md works as it is written; an apply that is killed counts once when it is repeated.
-// Method: the unsealed command line in real processes, against a development network of rules 4.
+// Method: the command line in real processes, against a development network.
 import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -7,15 +7,14 @@ import { tableCommands } from '../../node/cli/commands/table.ts';
 import { newPlace, packageRoot, startAnwansi } from '../support/anwansi-process.ts';
 import { runWords } from '../support/command-line.ts';
 import { wordsOf } from '../support/page-commands.ts';
-import { until } from '../support/unsealed-place.ts';
+import { until } from '../support/released-place.ts';
 
 const slow = { timeout: 300_000 };
 const page = readFileSync(join(packageRoot, 'docs/tables.md'), 'utf8');
 const place = newPlace();
 const { directory } = place;
 const environment = { ANWANSI_DATA_DIR: join(directory, 'data') };
-const script = join(packageRoot, 'test/support/unsealed.ts');
-const start = (words: readonly string[]) => startAnwansi(words, { place, script, environment });
+const start = (words: readonly string[]) => startAnwansi(words, { place, environment });
 let dev: ReturnType<typeof start>;
 let api: string;
 
@@ -23,7 +22,7 @@ beforeAll(async () => {
   for (const file of ['accounts.csv', 'transfers.jsonl'])
     cpSync(join(packageRoot, 'programs/bank', file), join(directory, file));
   const words = /`anwansi (dev [^`]*)`/.exec(page)![1]!.split(' ');
-  dev = startAnwansi([...words, '--api-port', '0', '--json'], { place, script });
+  dev = startAnwansi([...words, '--api-port', '0', '--json'], { place });
   await until('it starts', () => dev.out().includes('\n'));
   ({ api } = JSON.parse(dev.out().split('\n')[0]!));
 }, slow.timeout);

@@ -8,22 +8,9 @@ import { chromiumPath, startChromium } from '../fixtures/browser/chromium.ts';
 export const lacksChromium = chromiumPath === null;
 
 /** The report for each set of files. The page is written beside the first file. */
-export function pageReports(...sets: readonly (readonly string[])[]): Promise<string[]> {
-  return reportsOf(auditPageText(), sets);
-}
-
-/** A bundle that knows the rules that are not sealed. A page loses its policy, which has its hash. */
-export function unsealed(bundle: string): string {
-  return bundle.replace('=[1,2,3];', '=[1,2,3,4];').replace(/<meta http-equiv[^>]*>/, '');
-}
-
-/** The same with any text of the page. */
-export async function reportsOf(
-  text: string,
-  sets: readonly (readonly string[])[],
-): Promise<string[]> {
+export async function pageReports(...sets: readonly (readonly string[])[]): Promise<string[]> {
   const file = join(dirname(sets[0]![0]!), 'audit.html');
-  writeFileSync(file, text);
+  writeFileSync(file, auditPageText());
   const browser = await startChromium(chromiumPath!);
   try {
     const reports: string[] = [];

@@ -20,7 +20,6 @@ import { hex, unhex } from '../../protocol/brand.ts';
 import { jobId } from '../../protocol/job/job.ts';
 import { type NetworkParameters, networkId } from '../../protocol/ledger/genesis.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
-import { featuresOf } from '../../protocol/versions.ts';
 import { script } from './anwansi-process.ts';
 import { primesItems, primesProgram, signPrimes } from './nodes.ts';
 
@@ -68,8 +67,6 @@ export type FleetWish = {
   readonly started?: readonly number[];
 };
 
-const unsealedScript = join(import.meta.dirname, 'unsealed.ts');
-
 /** Lays out a network of `seats` and starts them. */
 export async function startFleet(seats: number, wish: FleetWish = {}): Promise<Fleet> {
   const { to = 100_000, parameters = {}, rules = 2, epochMs, readyMsMax = 60_000 } = wish;
@@ -97,14 +94,10 @@ export async function startFleet(seats: number, wish: FleetWish = {}): Promise<F
     const { directory } = machines[seat]!;
     const first = ['node', 'start', '--validator', '--genesis', layout.genesisFile];
     const words = added.get(seat) ?? first;
-    const child = spawn(
-      process.execPath,
-      [featuresOf(rules).tables ? unsealedScript : script, ...words, '--data-dir', directory],
-      {
-        cwd: root,
-        stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-      },
-    );
+    const child = spawn(process.execPath, [script, ...words, '--data-dir', directory], {
+      cwd: root,
+      stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+    });
     children.set(seat, child);
     const keep = (text: string): void => {
       logs[seat] = (logs[seat]! + text).slice(-200_000);

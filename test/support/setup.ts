@@ -3,9 +3,7 @@ import { sha256 } from '@noble/hashes/sha2.js';
 import fc from 'fast-check';
 import { observeMarks } from '../../protocol/assert.ts';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
-import { reachUnsealed } from '../../protocol/versions.ts';
 
-reachUnsealed();
 // Properties try the same values in every run; SEED=N tries others.
 fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) });
 installSha256(sha256);

@@ -102,7 +102,7 @@ export const accountSend = defineCommand({
     ['anwansi account send --to dev1 --tokens 1000', 'From dev0, on a development network.'],
     [
       'anwansi account send --to 2f… --tokens 1000 --key-file owner.key',
-      'From your own account. The network needs rules of version 2.',
+      'From your own account. Networks of rules 1 have no transactions.',
     ],
   ],
   options: {

@@ -100,7 +100,7 @@ export const dev = defineCommand({
     const root = values.dataDir ?? scratchFolder(context);
     const nonce = values.seed === undefined ? randomBytes(32) : sha256(utf8(values.seed));
     if (values.epoch !== undefined && !featuresOf(values.rules ?? usualRules).epochs)
-      throw usageError('--epoch needs --rules 2', 'Leave out --rules 1, or --epoch.');
+      throw usageError('--epoch needs --rules 2 or later', 'Leave out --rules 1, or --epoch.');
     const layout = await layDevNetwork({
       root,
       seats: values.nodes ?? null,

@@ -10,20 +10,10 @@ import {
   genesisCodec,
   networkId,
 } from '../../../protocol/ledger/genesis.ts';
-import { featuresOf, latestRules, offersTables, usualRules } from '../../../protocol/versions.ts';
+import { featuresOf, latestRules, usualRules } from '../../../protocol/versions.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { checkAbsent, checkTarget, parseEpoch, writeNew, writeTarget } from '../frame/options.ts';
-
-const tableOptions = {
-  tableBytes: {
-    kind: 'integer',
-    placeholder: 'BYTES',
-    describe: 'Most bytes of all tables together; 0 allows no rows (rules 4; default: 64 GiB).',
-    min: 0,
-    max: 2 ** 50,
-  },
-} as const;
 
 export const genesisNew = defineCommand({
   name: 'genesis new',
@@ -90,7 +80,13 @@ export const genesisNew = defineCommand({
       kind: 'flag',
       describe: 'A newcomer can join only once a quorum of the seats has admitted it (rules 4).',
     },
-    ...(offersTables() ? tableOptions : ({} as typeof tableOptions)),
+    tableBytes: {
+      kind: 'integer',
+      placeholder: 'BYTES',
+      describe: 'Most bytes of all tables together; 0 allows no rows (rules 4; default: 64 GiB).',
+      min: 0,
+      max: 2 ** 50,
+    },
     parameters: {
       kind: 'source',
       placeholder: 'FILE',
@@ -161,7 +157,7 @@ export const genesisNew = defineCommand({
     const isFunded = genesis.accounts.some(({ tokens }) => tokens > 0n);
     if (featuresOf(rules).entryFees && values.contracts === 'none' && !isFunded)
       throw usageError(
-        'nobody could submit jobs: with --rules 2 and --contracts none, only accounts with tokens can',
+        'nobody could submit jobs: from --rules 2 on, with --contracts none, only accounts with tokens can',
         'List each submitter with --account KEY=1.',
       );
     // Checks both before writing one.
@@ -252,7 +248,7 @@ function readEpochs({ epoch, leastBond, rules, contracts }: EpochValues) {
     );
   }
   if (!featuresOf(rules).epochs)
-    throw usageError('--epoch needs --rules 2', 'Use --rules 2, or leave --epoch out.');
+    throw usageError('--epoch needs --rules 2 or later', 'Use --rules 4, or leave --epoch out.');
   if (contracts === 'none')
     throw usageError(
       '--epoch needs tokens that validators can stake',
@@ -268,7 +264,10 @@ function readEpochs({ epoch, leastBond, rules, contracts }: EpochValues) {
 function readLeastFee(text: string | undefined, rules: number): bigint | undefined {
   if (text === undefined) return undefined;
   if (!featuresOf(rules).entryFees)
-    throw usageError('--least-fee needs --rules 2', 'Use --rules 2, or leave --least-fee out.');
+    throw usageError(
+      '--least-fee needs --rules 2 or later',
+      'Use --rules 4, or leave --least-fee out.',
+    );
   return readTokens('--least-fee', text);
 }
 

@@ -4,7 +4,6 @@ import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { ProtocolError } from '../../../protocol/errors.ts';
-import { offersTables } from '../../../protocol/versions.ts';
 import { type Language, languageNames, languages } from '../../authoring/languages/languages.ts';
 import { bundledProgram } from '../../authoring/load-program.ts';
 import type { TestedCase } from '../../authoring/test-case.ts';
@@ -16,10 +15,6 @@ import { exitCodes, usageError } from '../frame/error.ts';
 import { unwritable, writeTarget } from '../frame/options.ts';
 import { resultDocument } from '../print/audit.ts';
 
-const tableOptions = {
-  forTable: { kind: 'flag', describe: 'The step of a table that validators keep, in ts.' },
-} as const;
-
 export const programNew = defineCommand({
   name: 'program new',
   summary: 'Create a folder with a working program for you to change.',
@@ -29,6 +24,7 @@ export const programNew = defineCommand({
         [`anwansi program new my-sum --lang ${name}`, `In ${languages[name].title}.`] as const,
     ),
     ['anwansi program new sales --table', 'Over the rows of a CSV file, in TypeScript.'],
+    ['anwansi program new shop --for-table', 'The step of a table that validators keep.'],
     ['anwansi program new counter --machine', 'A machine with state, in TypeScript.'],
   ],
   arguments: {
@@ -43,7 +39,7 @@ export const programNew = defineCommand({
     },
     table: { kind: 'flag', describe: 'A program over the rows of a table, in ts or js.' },
     machine: { kind: 'flag', describe: 'The program of a machine, not of jobs, in ts.' },
-    ...(offersTables() ? tableOptions : ({} as typeof tableOptions)),
+    forTable: { kind: 'flag', describe: 'The step of a table that validators keep, in ts.' },
   },
   run: async ({ output, resolvePath }, { name: folder, machine, table, forTable, lang: given }) => {
     if (forTable && (machine || table))
@@ -86,7 +82,7 @@ export const programNew = defineCommand({
       output.note(`  anwansi program check ${shown} --input YOUR-DATA`);
       output.note(`  anwansi program bench ${shown} --input YOUR-DATA`);
     }
-    if (table && offersTables())
+    if (table)
       output.note('this is a job over CSV files; --for-table makes the step for anwansi table');
     output.result({ folder, name: recipe.name, language: recipe.language }, folder);
   },

@@ -1,5 +1,4 @@
 /** The command `run`: runs a program as a job on a network and keeps its receipt. */
-import { offersTables } from '../../../protocol/versions.ts';
 import { loadProgram } from '../../authoring/load-program.ts';
 import { ClientError } from '../../program/error.ts';
 import { refuseTableProgram } from '../../program/kind.ts';
@@ -14,14 +13,6 @@ import {
   runJobCommand,
   usualNetworks,
 } from '../shared/job-command.ts';
-
-const tableOptions = {
-  table: {
-    kind: 'text',
-    placeholder: 'TABLE[@VERSION]',
-    describe: 'A table of the network as the input: each page, lines of [key,value], is an item.',
-  },
-} as const;
 
 /** The command, on a network from `start` or through a node from `find`. */
 export function runOn(
@@ -75,7 +66,12 @@ export function runOn(
         placeholder: 'JSON',
         describe: 'Parameters, passed to the program unchanged.',
       },
-      ...(offersTables() ? tableOptions : ({} as typeof tableOptions)),
+      table: {
+        kind: 'text',
+        placeholder: 'TABLE[@VERSION]',
+        describe:
+          'A table of the network as the input: each page, lines of [key,value], is an item.',
+      },
       ...jobOptions,
       out: {
         ...jobOptions.out,

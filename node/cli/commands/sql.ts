@@ -1,5 +1,4 @@
 /** The command `sql`: runs a query over files as a job, and keeps its receipt. */
-import { offersTables } from '../../../protocol/versions.ts';
 import { defineCommand } from '../frame/command.ts';
 import { type JobNetworks, jobOptions, usualNetworks } from '../shared/job-command.ts';
 
@@ -46,7 +45,8 @@ export function sqlOn(networks: JobNetworks) {
       table: {
         kind: 'repeated',
         placeholder: 'NAME=PATH',
-        describe: `The file, folder or pattern of a table; \`-\` is standard input.${offersTables() ? ' TABLE or TABLE@VERSION alone is a table of the network.' : ''}`,
+        describe:
+          'The file, folder or pattern of a table; `-` is standard input. TABLE or TABLE@VERSION alone is a table of the network.',
       },
       type: {
         kind: 'repeated',

@@ -11,7 +11,6 @@ import { auditStateProof } from '../../../protocol/receipt/state-audit.ts';
 import { auditTableProof } from '../../../protocol/receipt/table-audit.ts';
 import { isTableProof } from '../../../protocol/receipt/table-proof.ts';
 import { type Checkpoint, formatTrust, type Trust } from '../../../protocol/receipt/trust.ts';
-import { offersTables } from '../../../protocol/versions.ts';
 import { readInputCopy } from '../../client/input-copy.ts';
 import { reexecute } from '../../client/reexecute.ts';
 import { nativeSuite } from '../../crypto.ts';
@@ -37,24 +36,6 @@ import {
 } from '../shared/audit-files.ts';
 import { nodeOptions, scratchFolder } from '../shared/connect.ts';
 import { checkFolder, writeFolder } from '../shared/result-folder.ts';
-
-const tableOptions = {
-  table: {
-    kind: 'source',
-    placeholder: 'FILE',
-    describe: 'The file RECEIPT.table of `run` or `sql`; the job must have run on that version.',
-  },
-  rows: {
-    kind: 'sources',
-    placeholder: 'FILE',
-    describe: 'With --table, what `table export` wrote of it. Default: a node is asked if need be.',
-  },
-  ...nodeOptions,
-  api: {
-    ...nodeOptions.api,
-    describe: `${nodeOptions.api.describe} Only for the pages of a table.`,
-  },
-} as const;
 
 export const verify = defineCommand({
   name: 'verify',
@@ -135,7 +116,22 @@ export const verify = defineCommand({
       placeholder: 'RECEIPT',
       describe: 'Receipts of further jobs; each must have run on the outputs of the one before.',
     },
-    ...(offersTables() ? tableOptions : ({} as typeof tableOptions)),
+    table: {
+      kind: 'source',
+      placeholder: 'FILE',
+      describe: 'The file RECEIPT.table of `run` or `sql`; the job must have run on that version.',
+    },
+    rows: {
+      kind: 'sources',
+      placeholder: 'FILE',
+      describe:
+        'With --table, what `table export` wrote of it. Default: a node is asked if need be.',
+    },
+    ...nodeOptions,
+    api: {
+      ...nodeOptions.api,
+      describe: `${nodeOptions.api.describe} Only for the pages of a table.`,
+    },
     source: {
       kind: 'target',
       placeholder: 'FILE',

@@ -392,7 +392,10 @@ async function runEmbedded(
   const { nodes: seats, faulty, fault, seed = null, rules } = values;
   const request = await requestOf(values, seats, context);
   if (!featuresOf(rules ?? usualRules).tiers && request.tier === 'none')
-    throw usageError('--loss none needs --rules 2', 'Leave out --rules 1, or choose a loss.');
+    throw usageError(
+      '--loss none needs --rules 2 or later',
+      'Leave out --rules 1, or choose a loss.',
+    );
   const started = Date.now();
   const looking = values.unchecked;
   const stores = Object.values(request.data?.stores ?? {}).flatMap((one) => one?.access ?? []);

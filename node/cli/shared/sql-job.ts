@@ -2,7 +2,6 @@
 
 import { utf8 } from '../../../protocol/brand.ts';
 import type { JobFailure } from '../../../protocol/receipt/audit.ts';
-import { offersTables } from '../../../protocol/versions.ts';
 import { admittedProgram } from '../../client/run.ts';
 import { findFiles } from '../../program/find-files.ts';
 import { sqlEngine } from '../../sql/engine.ts';
@@ -138,7 +137,7 @@ async function jobOf(
     }),
   };
   const sets = await dataSources(query.tables, values.data, context);
-  const isKept = (text: string): boolean => offersTables() && !text.includes('=');
+  const isKept = (text: string): boolean => !text.includes('=');
   const others = query.tables.filter((table) => sets.every(({ name }) => name !== table));
   const kept = await keptSources(others, values.table.filter(isKept), values, context);
   const tables = others.filter((table) => kept.sources.every(({ name }) => name !== table));

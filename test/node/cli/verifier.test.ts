@@ -12,7 +12,6 @@ import { packageRoot } from '../../support/anwansi-process.ts';
 import { runWords } from '../../support/command-line.ts';
 import { fixtures } from '../../support/released.ts';
 import { tableScene } from '../../support/table-scene.ts';
-import { unsealedBundle } from '../../support/unsealed-bundle.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-verifier-'));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -39,16 +38,12 @@ test.each(['wordcount.receipt', 'failed.receipt', 'job.proof'])('%s', async (nam
 });
 
 test('a row and a transition: true, forged, and with another program', async () => {
-  writeFileSync(
-    script.replace('.mjs', '-unsealed.mjs'),
-    unsealedBundle(readFileSync(script, 'utf8')),
-  );
   const { honest, forged } = tableScene();
   const file = join(directory, 'table.proof');
   const told = async (bytes: Uint8Array, ...more: string[]) => {
     writeFileSync(file, bytes);
     const words = [file, '--trust', 'dev', ...more];
-    const mine = spawnSync(process.execPath, ['anwansi-verify-unsealed.mjs', ...words], {
+    const mine = spawnSync(process.execPath, [script, ...words], {
       cwd: directory,
       encoding: 'utf8',
     });

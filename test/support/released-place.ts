@@ -1,4 +1,4 @@
-/** A folder with the files of the second release, and the unsealed command line in it. */
+/** A folder with the files of the second release, and the command line in it. */
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -23,10 +23,9 @@ export async function until(what: string, isSo: () => Promise<boolean> | boolean
 }
 
 /** Call once at the top of a test file. */
-export function unsealedPlace() {
+export function releasedPlace() {
   const place = newPlace();
   const { directory } = place;
-  const unsealed = { place, script: join(packageRoot, 'test', 'support', 'unsealed.ts') };
   const bytesOf = (...path: string[]) => new Uint8Array(readFileSync(join(directory, ...path)));
 
   beforeAll(() => {
@@ -47,7 +46,7 @@ export function unsealedPlace() {
   }
 
   function start(line: string) {
-    const started = startAnwansi(words(line), unsealed);
+    const started = startAnwansi(words(line), { place });
     const stop = () => {
       started.child.kill('SIGTERM');
       return started.ended;
