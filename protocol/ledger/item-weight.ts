@@ -1,4 +1,5 @@
 /** Weighs the items of a block, and refuses those for which it has no room. */
+import { isFree } from '../account/transaction.ts';
 import { code } from '../assert.ts';
 import { hex } from '../brand.ts';
 import type { BlockItem } from './block.ts';
@@ -73,6 +74,7 @@ export function withinWeight(
   if (refusal !== null) return refusal;
   load.weight += weight;
   load.transactions = transactions;
+  if (item.kind === 'transaction' && !isFree(item.signed.transaction)) load.priced += weight;
   if (item.kind === 'statement') load.weighed.add(hex(item.signed.statement.job));
   return null;
 }

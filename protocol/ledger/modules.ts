@@ -74,7 +74,7 @@ const nonces: LedgerModule = { begin: forgetNonces, order: {}, end: () => [] };
 /** Weighs the block, and prices transactions by the weight of those before. */
 const weights: LedgerModule = {
   begin: (cursor, block) => {
-    cursor.load = { weight: 0, transactions: 0, weighed: new Set(), faulted: new Map() };
+    cursor.load = { weight: 0, transactions: 0, priced: 0, weighed: new Set(), faulted: new Map() };
     forgetSomeNonces(cursor, block);
   },
   order: {},

@@ -175,6 +175,8 @@ const kinds = {
   transition: [digest, number],
   'tables-due': [number],
   'table-bytes': [],
+  'table-places': [],
+  'table-waiting': [number],
 } as const satisfies Readonly<Record<string, readonly Part[]>>;
 
 /** What a key of the state is of. */

@@ -157,8 +157,9 @@ function write({ value, encode }: EntryChange): Uint8Array | null {
 /** The work of a block so far, under rules with weights. No attempt undoes it. */
 export type BlockLoad = {
   weight: number;
-  /** Of that, the weight of its transactions. */
+  /** Of that, the weight of its transactions, and of those that are not free. */
   transactions: number;
+  priced: number;
   /** Jobs whose end it has been weighed for, and those that have run into a bug, by id. */
   readonly weighed: Set<Hex>;
   readonly faulted: Map<Hex, Uint8Array>;

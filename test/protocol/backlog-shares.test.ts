@@ -32,7 +32,7 @@ test('the length of an inbox does not use up the room of its turn', () => {
   const { owner } = world.create(logging);
   world.step(...[0, 1, 2].map(() => world.sending(0, world.message(0, owner, 'add'))));
   const cursor = new StateCursor(world.tip.map);
-  cursor.load = { weight: 0, transactions: 0, weighed: new Set(), faulted: new Map() };
+  cursor.load = { weight: 0, transactions: 0, priced: 0, weighed: new Set(), faulted: new Map() };
   const ledger = machineLedger(cursor, world.tip.header, world.rules);
   expect(planTurn(ledger, owner.to, turnWeight)!.turn.batches.length).toBe(3);
   expect(cursor.load.weight).toBeGreaterThan(turnWeight);

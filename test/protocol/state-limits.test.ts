@@ -28,6 +28,7 @@ import {
 } from '../../protocol/ledger/state-entry.ts';
 import {
   dueCountMax,
+  placeCountMax,
   queuedCountMax,
   type TableStore,
   tableStore,
@@ -452,6 +453,12 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
   }),
   'tables-due': ofTables((store) => store.due(0), times(dueCountMax, id)),
   'table-bytes': ofTables((store) => store.bytes(), serial),
+  'table-places': ofTables((store) => store.places(), {
+    taken: placeCountMax,
+    head: count,
+    tail: count,
+  }),
+  'table-waiting': ofTables((store) => store.waiting(count), id),
 };
 
 /** Returns the kinds of the keys that were written. */

@@ -7,8 +7,10 @@ import { publicSeat } from '../../protocol/account/seat.ts';
 import { hex, utf8 } from '../../protocol/brand.ts';
 import { hash, installSha256 } from '../../protocol/crypto/hash.ts';
 import { stream } from '../../protocol/crypto/stream.ts';
+import { excessOf } from '../../protocol/ledger/accounts/price.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { emptySize } from '../../protocol/ledger/tables/run.ts';
+import { placeCountMax } from '../../protocol/ledger/tables/store.ts';
 import { auditTableProof } from '../../protocol/receipt/table-audit.ts';
 import { checkpointOf, devPolicy, devTrust, type Policy } from '../../protocol/receipt/trust.ts';
 import { bucketOf, holdersOf } from '../../protocol/table/holders.ts';
@@ -395,4 +397,51 @@ describe('proofs', () => {
         expect(proved).toMatchObject({ key: expect.not.stringMatching(/^a$/), value: null });
     }
   });
+});
+
+test('only so many jobs of tables are under way, cancelled ones too, and the others get their turn', () => {
+  const world = new TableWorld();
+  const tables = Array.from({ length: placeCountMax + 6 }, (_, at) =>
+    world.create({ name: `t${at}` }),
+  );
+  const open = (): number => new StateCursor(world.tip.map).open().length;
+  for (const seat of [0, 1, 2, 3]) world.roles.set(seat, 'silent');
+  const wishes = tables.map((table) => world.wish(table, rich, { isEdit: true }));
+  for (let at = 0; at < wishes.length; at += 10)
+    expect(
+      world.step(...wishes.slice(at, at + 10).map((wish) => [0, wish] as const)),
+    ).not.toContain('BLOCK_FULL');
+  const { table, tag } = wishes[0]!;
+  expect(world.step([0, { kind: 'cancel', table, writer: world.address(0), tag }])).toEqual([null]);
+  for (let blocks = 0; blocks < 4; blocks++) world.step();
+  expect([open(), world.store.places().get()]).toEqual([
+    placeCountMax,
+    { taken: placeCountMax, head: 0, tail: 6 },
+  ]);
+
+  world.roles.clear();
+  for (let blocks = 0; world.store.places().get() !== null && blocks < 600; blocks++) {
+    world.step();
+    expect(open()).toBeLessThanOrEqual(placeCountMax);
+  }
+  for (const one of tables) world.settle(one);
+  const ends = tables.map((one) => endOf(world.records(one)[0]!));
+  expect(ends).toEqual(tables.map((_, at) => (at === 0 ? 'TABLE_CANCELLED' : 'done')));
+  expect([world.store.waiting(5).get(), world.surplus()]).toEqual([null, 0n]);
+});
+
+test('the word of holders does not raise the price of transactions, as paid ones do', () => {
+  const world = new TableWorld();
+  const tables = Array.from({ length: 16 }, (_, at) => world.create({ name: `t${at}` }));
+  world.stepMs = 250;
+  const excess = () => excessOf(new StateCursor(world.tip.map)).get();
+  for (const seat of [0, 1, 2, 3]) world.full.add(seat);
+  world.step(...tables.map((table) => [0, world.wish(table, rich, { isEdit: true })] as const));
+  expect(excess()).toBeGreaterThan(0);
+  for (const table of tables) world.settle(table, 'storing');
+  world.full.clear();
+  world.step();
+  const stages = tables.map((table) => world.store.run(table).get()!.stage);
+  expect(stages).toMatchObject(tables.map(() => ({ stored: [expect.anything()] })));
+  expect(excess()).toBeNull();
 });

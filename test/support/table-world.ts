@@ -43,6 +43,7 @@ export class TableWorld extends LedgerWorld {
   readonly disks = new Map<string, Set<string>>();
   /** Seats that compute, and do not store. */
   readonly full = new Set<number>();
+  stepMs = 1_000;
   readonly #tables = new Map<string, Uint8Array>();
   readonly #results = new Map<string, TableLaneResult>();
   #serial = 1n;
@@ -98,7 +99,7 @@ export class TableWorld extends LedgerWorld {
       ),
     );
     const said = this.due().map((signed) => ({ kind: 'statement', signed }) as const);
-    const left = this.block([...said, ...this.#stored(), ...items]);
+    const left = this.block([...said, ...this.#stored(), ...items], { stepMs: this.stepMs });
     const cursor = new StateCursor(this.tip.map);
     return items.map((one) => {
       const refusal = left.find(({ item }) => item === one)?.code;

@@ -26,11 +26,11 @@ export function excessOf(cursor: StateCursor) {
   return cursor.place(excessCodec, utf8('excess'));
 }
 
-/** Notes by how much the transactions of recent blocks were heavier than usual. */
+/** Notes by how much recent transactions were heavier than usual. No price would deter free ones. */
 export function followLoad(cursor: StateCursor, { timeMs, parent }: BlockContext): void {
   const before = excessOf(cursor).get() ?? 0;
   const usual = usualWeight * Math.max(1, Math.floor((timeMs - parent.timeMs) / usualMs));
-  const after = Math.min(Math.max(before + cursor.load!.transactions - usual, 0), excessMax - 1);
+  const after = Math.min(Math.max(before + cursor.load!.priced - usual, 0), excessMax - 1);
   if (after !== before) excessOf(cursor).set(after === 0 ? null : after);
 }
 

@@ -10,6 +10,7 @@ import { jobEscrow, openJob } from '../jobs/order.ts';
 import type { JobRecord } from '../jobs/record.ts';
 import type { MachineLedger, TableTask } from '../machines/store.ts';
 import { turnLossExponent } from '../machines/task.ts';
+import { dropTask } from './places.ts';
 import { endRun, failRun, goOn, wishFault } from './run.ts';
 import { type TableHead, type TableRun, tableStore } from './store.ts';
 import { beginStoring } from './storing.ts';
@@ -38,7 +39,7 @@ export function orderTableTask(ledger: MachineLedger, block: BlockContext, task:
   const escrow = jobEscrow(job, ledger.rules);
   const failure = run && (obstacle(head, run) ?? (run.budget < escrow ? 'TABLE_BUDGET' : null));
   if (run === null || failure !== null) {
-    ledger.task(jobId(job)).set(null);
+    dropTask(ledger, jobId(job));
     if (failure !== null) failRun(ledger, table, failure);
     return;
   }
@@ -59,7 +60,7 @@ export function endTableTask(
   mark('Z41');
   const { table } = task;
   const run = runOf(ledger, task);
-  ledger.task(jobId(task.job)).set(null);
+  dropTask(ledger, jobId(task.job));
   if (run === null) return;
   const head = tableStore(ledger.cursor).head(table).get()!;
   if (record.state !== 'settled') failRun(ledger, table, 'TABLE_JOB_FAILED', record.reason);
@@ -102,6 +103,7 @@ function afterGather(
 
 /** After a bug. If even this fails, the run stays until it is cancelled. */
 export function abandonTableTask(ledger: MachineLedger, task: TableTask): void {
+  dropTask(ledger, jobId(task.job));
   if (runOf(ledger, task) !== null)
     survives(ledger.cursor, () => failRun(ledger, task.table, jobFaultCode));
 }

@@ -6,7 +6,8 @@ import { tableFailure } from '../../table/failure.ts';
 import { emptyTableList } from '../../table/page.ts';
 import { listEntryCost, type TableSize } from '../../table/round.ts';
 import { tableBytesUsual } from '../genesis.ts';
-import { enqueue, type MachineLedger, type TableTask } from '../machines/store.ts';
+import type { MachineLedger, TableTask } from '../machines/store.ts';
+import { askForPlace } from './places.ts';
 import {
   type TableHead,
   type TableRun,
@@ -101,7 +102,7 @@ export function goOn(
 ): void {
   const job = jobId(task.job);
   ledger.task(job).set(task);
-  enqueue(ledger, job);
+  askForPlace(ledger, job);
   tableStore(ledger.cursor)
     .run(task.table)
     .set({ ...run, stage: { kind: 'computing', job, ...sizeOf(size) } });

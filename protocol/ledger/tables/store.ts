@@ -93,9 +93,18 @@ const recordShape = struct({
 export type TransitionRecord = ShapeOf<typeof recordShape>;
 export const transitionCodec: Codec<TransitionRecord> = codec('transition', 8_192, recordShape);
 
+/** Jobs of tables at once. With turns and computations they stay below what raises the fee of jobs. */
+export const placeCountMax = 128;
+
 const queueCodec = codec('table queue', 131_072, list(wishShape, queuedCountMax + 1, 1));
 const runCodec = codec('table run', 8_192 + 40 * seatCountMax, runShape);
 const dueCodec = codec('tables due', 16_384, list(addressShape, dueCountMax, 1));
+const placesCodec = codec(
+  'table places',
+  32,
+  struct({ taken: uint(placeCountMax, 1), head: countShape, tail: countShape }),
+);
+const waitingCodec = codec('waiting task', 64, addressShape);
 const bytesCodec = codec('table bytes', 16, uint(2 ** 52, 1));
 
 export const tableKeys = {
@@ -107,6 +116,8 @@ export const tableKeys = {
     concatBytes(utf8('transition/'), table, uint64(number % transitionCountMax)),
   due: (second: number) => concatBytes(utf8('tables-due/'), uint64(second)),
   bytes: () => utf8('table-bytes'),
+  places: () => utf8('table-places'),
+  waiting: (number: number) => concatBytes(utf8('table-waiting/'), uint64(number)),
 };
 
 /** The part of a state that tables use. Each name gives a place to `get` and to `set`. */
@@ -120,6 +131,9 @@ export function tableStore(cursor: StateCursor) {
     due: (second: number) => cursor.place(dueCodec, tableKeys.due(second)),
     /** What all tables weigh together. */
     bytes: () => cursor.place(bytesCodec, tableKeys.bytes()),
+    /** How many tasks have a place; the numbers of the first that waits for one, and behind the last. */
+    places: () => cursor.place(placesCodec, tableKeys.places()),
+    waiting: (number: number) => cursor.place(waitingCodec, tableKeys.waiting(number)),
   };
 }
 
