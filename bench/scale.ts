@@ -19,7 +19,6 @@ import {
   mapUpdate,
   type StateMap,
 } from '../protocol/merkle/map.ts';
-import { usualRules } from '../protocol/versions.ts';
 import { packageRoot } from '../test/support/anwansi-process.ts';
 import { logging, MachineWorld } from '../test/support/machine-world.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
@@ -63,7 +62,7 @@ async function rowsOf(entries: number, runs: number): Promise<readonly Row[]> {
       value: ownedEntryCodec.encode({ value: jsonValue(at), deposit: 2n, envelope: null }),
     })),
   ];
-  const starts = await withStoredState(usualRules, state, async (store) => {
+  const starts = await withStoredState(3, state, async (store) => {
     // The store is like one of a released version: the first start makes the index.
     const first = await startOnce(packageRoot, store);
     const usual = await startOnce(packageRoot, store);

@@ -16,7 +16,8 @@ import { parseReceipt } from '../../protocol/receipt/receipt.ts';
 import { checkpointOf, devPolicy, formatTrust } from '../../protocol/receipt/trust.ts';
 import { anwansi } from '../support/anwansi-process.ts';
 
-import { releasedPlace, until, words } from '../support/released-place.ts';
+import { releasedPlace, words } from '../support/released-place.ts';
+import { until } from '../support/until.ts';
 
 const { place, directory, bytesOf, command, start, startDev } = releasedPlace();
 

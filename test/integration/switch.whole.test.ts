@@ -10,7 +10,8 @@ import { genesisCodec } from '../../protocol/ledger/genesis.ts';
 import { anwansi } from '../support/anwansi-process.ts';
 import { runWords } from '../support/command-line.ts';
 
-import { commands, releasedPlace, until, words } from '../support/released-place.ts';
+import { commands, releasedPlace, words } from '../support/released-place.ts';
+import { until } from '../support/until.ts';
 
 const { place, directory, bytesOf, command, startDev } = releasedPlace();
 

@@ -19,7 +19,7 @@ import { auditTableProof } from '../../protocol/receipt/table-audit.ts';
 import { devTrust } from '../../protocol/receipt/trust.ts';
 import { newPlace, type Started, startAnwansi } from '../support/anwansi-process.ts';
 import { runWords } from '../support/command-line.ts';
-import { until } from '../support/released-place.ts';
+import { until } from '../support/until.ts';
 
 const place = newPlace();
 const { directory } = place;

@@ -1,13 +1,13 @@
 // Goal: docs/tables.md works as it is written; an apply that is killed counts once when it is repeated.
 // Method: the command line in real processes, against a development network.
-import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, symlinkSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { tableCommands } from '../../node/cli/commands/table.ts';
 import { newPlace, packageRoot, startAnwansi } from '../support/anwansi-process.ts';
 import { runWords } from '../support/command-line.ts';
 import { wordsOf } from '../support/page-commands.ts';
-import { until } from '../support/released-place.ts';
+import { until } from '../support/until.ts';
 
 const slow = { timeout: 300_000 };
 const page = readFileSync(join(packageRoot, 'docs/tables.md'), 'utf8');
@@ -35,17 +35,37 @@ afterAll(async () => {
 const table = (line: string) =>
   runWords(tableCommands, ['table', ...line.split(' '), '--api', api], { directory, environment });
 
-test('each command of the first section prints what its comment says', slow, async () => {
-  const lines = [...page.split('\n## ')[1]!.matchAll(/^(anwansi .*?) +# (.*)$/gm)];
-  expect(lines.length).toBeGreaterThan(12);
+/** Each command of a text has to print what its comment says. */
+async function follow(section: string, count: number, ...more: readonly string[]): Promise<void> {
+  const lines = [...section.matchAll(/^(anwansi .*?) +# (.*)$/gm)];
+  expect(lines.length).toBeGreaterThanOrEqual(count);
   for (const [, text = '', told = ''] of lines) {
     const words = wordsOf({ text }, directory);
     const { exitCode, out, err } = await start(
-      words[0] === 'table' ? [...words, '--api', api] : words,
+      words[0] === 'table' ? [...words, '--api', api, ...more] : words,
     ).ended;
     const printed = new TextDecoder().decode(out) + err;
     expect([text, exitCode, printed]).toEqual([text, 0, expect.stringContaining(told)]);
   }
+}
+
+test('the commands of the first section', slow, () => follow(page.split('\n## ')[1]!, 13));
+
+test('the transition of the README', slow, async () => {
+  symlinkSync(join(packageRoot, 'programs'), join(directory, 'programs'));
+  const [top = ''] = readFileSync(join(packageRoot, 'README.md'), 'utf8').split('\n## ');
+  // For the first account, the versions would go on from those of its deleted table.
+  await follow(top, 4, '--account', 'dev2');
+});
+
+test('the script', slow, async () => {
+  mkdirSync(join(directory, 'node_modules'));
+  symlinkSync(packageRoot, join(directory, 'node_modules/anwansi'));
+  const [, code = '', told] = /^```js\n([^`]*\/\/ (.*))\n```/m.exec(page)!;
+  const script = join(directory, 'script.mjs');
+  writeFileSync(script, code.replace('http://127.0.0.1:26922', api));
+  const { out, err } = await startAnwansi([], { place, script }).ended;
+  expect(new TextDecoder().decode(out) + err).toBe(`${told}\n`);
 });
 
 test('an apply that was killed is not applied again by the same command', slow, async () => {

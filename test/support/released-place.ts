@@ -4,7 +4,6 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { brotliDecompressSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, onTestFinished } from 'vitest';
-import { wait } from '../../node/async.ts';
 import { jobReceipt } from '../../node/cli/commands/job.ts';
 import { machineCommands } from '../../node/cli/commands/machine.ts';
 import { nodeStatus } from '../../node/cli/commands/node.ts';
@@ -13,14 +12,10 @@ import { run } from '../../node/cli/commands/run.ts';
 import { verify } from '../../node/cli/commands/verify.ts';
 import { newPlace, packageRoot, startAnwansi } from './anwansi-process.ts';
 import { runWords } from './command-line.ts';
+import { until } from './until.ts';
 
 export const commands = [nodeRules, nodeStatus, run, verify, jobReceipt, ...machineCommands];
 export const words = (line: string): string[] => line.split(' ');
-
-export async function until(what: string, isSo: () => Promise<boolean> | boolean): Promise<void> {
-  for (const end = Date.now() + 150_000; !(await isSo()); await wait(50))
-    if (Date.now() > end) throw new Error(`not in time: ${what}`);
-}
 
 /** Call once at the top of a test file. */
 export function releasedPlace() {

@@ -118,11 +118,11 @@ test('a genesis that is there is left as it is, unless it is to be replaced', as
   }
 });
 
-test('a new network has version 2, unless it is free for all or asks for version 1', async () => {
+test('a new network has version 4, unless it is free for all or asks for version 1', async () => {
   const words = ['--validator', ...four];
   // Its only submitter cannot buy two seats, with which he could stop it.
   expect(await made([...words, '--account', `${four[0]}=1000`])).toMatchObject({
-    version: 2,
+    version: 4,
     epochMs: 86_400_000,
     leastBond: 501n,
   });
@@ -133,7 +133,7 @@ test('a new network has version 2, unless it is free for all or asks for version
   const free = [...words, '--contracts', 'none'];
   expect(await made(free)).toMatchObject({ version: 1 });
   expect(await made([...free, '--account', `${four[0]}=1`])).toMatchObject({
-    version: 2,
+    version: 4,
     epochMs: 0,
   });
 });

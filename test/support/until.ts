@@ -1,0 +1,7 @@
+/** Waits for something that other processes do. */
+import { wait } from '../../node/async.ts';
+
+export async function until(what: string, isSo: () => Promise<boolean> | boolean): Promise<void> {
+  for (const end = Date.now() + 150_000; !(await isSo()); await wait(50))
+    if (Date.now() > end) throw new Error(`not in time: ${what}`);
+}
