@@ -95,6 +95,7 @@ describe('run', () => {
           measured: expect.objectContaining({ items: 2, most: units, failed: [], unrun: null }),
           mapFuel: units,
           paid: units,
+          paidFuel: units,
           entryFee: units,
           total: units,
           isExact: true,

@@ -263,10 +263,11 @@ describe('in the sandbox', () => {
     const each = BigInt(job.measured.most);
     expect(BigInt(job.measured.least)).toBe(each);
     expect(BigInt(job.fuel)).toBe(4n * each);
-    // Three executions; seven seats hold four items at their limit.
+    // Three executions; seven seats hold four items at their limit, and two folds at theirs.
+    expect(job.limits.fold).toBe('8000000');
     expect(quotes[0]).toMatchObject({
       price: String(3n * ((4n * each) / 1_000_000n)),
-      escrow: String(7n * 256n),
+      escrow: String(7n * (256n + 16n)),
     });
     const told = await words(['quote', ...alike, '--seats', '7']);
     expect(told.out).toContain('price (tokens)  held (tokens)');
