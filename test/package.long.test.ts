@@ -21,7 +21,7 @@ import * as client from '../node/client/index.ts';
 import * as core from '../protocol/index.ts';
 import * as verify from '../protocol/verify.ts';
 import { packageRoot } from './support/anwansi-process.ts';
-import { countedWords, readmeScript } from './support/readme.ts';
+import { countedWords, readmeScript, simulatorPage } from './support/readme.ts';
 
 const execute = promisify(execFile);
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-package-'));
@@ -122,6 +122,13 @@ describe('the libraries', () => {
   test('run the job of the README', async () => {
     write('count.mjs', readmeScript());
     expect((await run(process.execPath, 'count.mjs')).stdout).toMatch(countedWords);
+  });
+
+  test('run the simulation of the manual', async () => {
+    const { code, printed } = simulatorPage();
+    await run('node_modules/.bin/anwansi', 'program', 'new', 'counter', '--machine');
+    write('visits.mjs', code);
+    expect((await run(process.execPath, 'visits.mjs')).stdout).toBe(printed);
   });
 
   test('export to JavaScript what the clone exports', async () => {

@@ -37,7 +37,7 @@ const nodeRows = [
   ['program', 'linker', 'network', 'browser', 'stores'],
   ['sql', 'wasi', 'fleet'],
   ['runtime', 'client', 'authoring'],
-  ['api', 'outputs'],
+  ['api', 'outputs', 'simulate'],
   ['operator', 'embedded'],
   ['replicate', 'data'],
   ['cli'],
@@ -171,6 +171,12 @@ const rules = {
       const found = word.exec(code);
       return found === null ? [] : [`${found[0].trim()}: use ${instead}`];
     });
+  },
+  'processes and workers share no memory': (path, text) => {
+    if (!/^(node|pages)\//.test(path)) return [];
+    const memory = /\b(SharedArrayBuffer|Atomics|SharedWorker|shared: true)\b/.exec(codeOf(text));
+    const threads = importsOf(text).filter((name) => /^(node:)?worker_threads$/.test(name));
+    return [...(memory?.slice(0, 1) ?? []), ...threads].map((word) => `${word}: send a message`);
   },
   'nothing is exported by default': (_path, text) =>
     /^export (default\b|\{[^}]*\bas default\b)/m.test(text) ? ['exports by default'] : [],
@@ -385,6 +391,10 @@ const twins: readonly (readonly [keyof typeof rules, string, string, string])[] 
   ['packages stay in their places', 'contracts-sim/a.ts', "from 'fast-check'", 'fast-check'],
   ['packages stay in their places', 'node/driver.ts', "from '@libp2p/tcp'", 'only node/network/'],
   ['packages stay in their places', 'node/api/a.ts', "from 'classic-level'", 'only node/storage/'],
+  ['processes and workers share no memory', 'node/a.ts', 'new SharedArrayBuffer(8)', 'Shared'],
+  ['processes and workers share no memory', 'pages/a.ts', 'Atomics.wait(a, 0, 0)', 'Atomics'],
+  ['processes and workers share no memory', 'node/a.ts', 'new Memory({ shared: true })', 'shared'],
+  ['processes and workers share no memory', 'node/a.ts', "from 'node:worker_threads'", 'threads'],
   ['nothing is exported by default', 'node/a.ts', 'export default 1;', 'default'],
   ['nothing is exported by default', 'node/a.ts', 'export { a as default };', 'default'],
   ['a file has at most 700 lines', 'test/a.ts', 'x\n'.repeat(701), '701 lines'],

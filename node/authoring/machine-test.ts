@@ -4,7 +4,6 @@ import { fees } from '../../contracts-sim/fees.ts';
 import { utf8 } from '../../protocol/brand.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
 import { genesisChain, ledgerRules } from '../../protocol/ledger/chain.ts';
-import { applyUpdate } from '../../protocol/ledger/machines/delivery.ts';
 import {
   dequeue,
   drawRandom,
@@ -14,32 +13,24 @@ import {
 import { machineLedger } from '../../protocol/ledger/machines/store.ts';
 import { closeTurn, openTurn, turnInput } from '../../protocol/ledger/machines/turns.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
-import { Unexpected, within } from '../../protocol/machine/json.ts';
-import {
-  emptyUpdate,
-  heldIn,
-  jsonValue,
-  plainMessage,
-  type Update,
-  updateShape,
-} from '../../protocol/machine/value.ts';
+import { Unexpected } from '../../protocol/machine/json.ts';
+import { emptyUpdate, jsonValue } from '../../protocol/machine/value.ts';
 import { blobCid, formatCid } from '../../protocol/merkle/blob.ts';
 import { devGenesis } from '../../protocol/receipt/dev.ts';
 import { usualRules } from '../../protocol/versions.ts';
 import { nativeSuite } from '../crypto.ts';
 import {
   dataOf,
-  draftUpdate,
   driveTurn,
   endpointOf,
   MachineError,
   noticeOf,
   replyTo,
-  unpacking,
 } from '../program/machine.ts';
 import { sentJson, typedValue } from '../program/machine-json.ts';
 import type { SandboxedProgram } from '../program/program.ts';
 import { savedText } from '../saved-text.ts';
+import { localAccount } from './local-account.ts';
 import type { Case } from './project.ts';
 import { differenceText, type TestedCase } from './test-case.ts';
 
@@ -116,17 +107,9 @@ async function openWorld(sandboxed: SandboxedProgram) {
   const account = genesis.accounts[0]!.key;
   const firstNames = ['machine', 'machine.admin'];
   let [seen, named] = [0, 0];
-  const apply = (update: Update): void => {
-    const code = applyUpdate(ledger, account, within(updateShape, update, 'the message'));
-    if (code !== null) throw new MachineError(code, 'refused');
-  };
-  const send = async (to: string, method: string, data: unknown, brought = 0n): Promise<void> => {
-    const draft = draftUpdate(async (key) => ledger.entry(account, key).get());
-    const message = plainMessage(await draft.take(to), method, await draft.value(data));
-    apply(
-      draft.sending([{ ...message, tokens: brought, budget: tokens, reply: replyTo(account, '') }]),
-    );
-  };
+  const own = localAccount(() => ledger, account);
+  const send = (to: string, method: string, data: unknown, brought = 0n): Promise<void> =>
+    own.send(to, method, data, { tokens: brought, budget: tokens, reply: replyTo(account, '') });
   /** Runs until all is idle, which the budgets see to. */
   const run = async (): Promise<void> => {
     for (;;) {
@@ -146,10 +129,9 @@ async function openWorld(sandboxed: SandboxedProgram) {
     await run();
     const lines: string[] = [];
     for (; seen < ledger.counts().next; seen++) {
-      const entry = ledger.entry(account, `inbox/${seen}`).get();
-      if (entry === null) continue;
-      const names = heldIn(entry).map(() => firstNames.shift() ?? `${++named}`);
-      apply(unpacking(`inbox/${seen}`, entry, names));
+      const taken = own.take(seen, () => firstNames.shift() ?? `${++named}`);
+      if (taken === null) continue;
+      const { entry, names } = taken;
       const { code, detail } = noticeOf(entry.value);
       const { method, context, tokens: paid } = entry.envelope!;
       const parts = [
@@ -171,7 +153,7 @@ async function openWorld(sandboxed: SandboxedProgram) {
   };
   await send('create', 'create', { program: formatCid(blobCid(sandboxed.program.bytes)) }, tokens);
   await settle();
-  apply({
+  own.apply({
     ...emptyUpdate,
     writes: [{ key: 'me', value: jsonValue(null, [endpointOf(account, 'me')]) }],
   });

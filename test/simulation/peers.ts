@@ -1,4 +1,5 @@
 /** Peers of one collection in virtual time, on a network that loses, doubles and reorders. */
+import { transactOn } from '../../node/simulate/replica.ts';
 import { concatBytes, hex, sameBytes } from '../../protocol/brand.ts';
 import { sha256, uint64 } from '../../protocol/crypto/hash.ts';
 import * as collection from '../../protocol/replication/collection.ts';
@@ -6,7 +7,7 @@ import * as cut from '../../protocol/replication/cut.ts';
 import { collectionId, type Definition } from '../../protocol/replication/entry.ts';
 import { type PeerMessage, peerFrameCodec } from '../../protocol/replication/message.ts';
 import * as reconcile from '../../protocol/replication/reconcile.ts';
-import { RecordDraft, type RecordWork } from '../../protocol/replication/records.ts';
+import type { RecordWork } from '../../protocol/replication/records.ts';
 import * as rules from '../../protocol/replication/rules.ts';
 import type { HeldEntry } from '../../protocol/replication/seal.ts';
 import { type Cut, loadTwin } from './mutant.ts';
@@ -45,20 +46,14 @@ export class SimulatedPeer {
 
   transact<T>(work: (scope: collection.CollectionScope) => RecordWork<T>): T {
     const { id, definition, nowMs } = this.#world;
-    const draft = new RecordDraft();
-    const running = work({
-      ...{ id, definition, draft, location: this.location, bytesMax: this.bytesMax },
+    const scope: Omit<collection.CollectionScope, 'draft'> = {
+      ...{ id, definition, location: this.location, bytesMax: this.bytesMax },
       signer: { publicKey: this.key, sign: (message) => signatureOf(this.key, message) },
       verify: (key, message, signature) => sameBytes(signatureOf(key, message), signature),
       nonce: () => uint64(++nonces),
       nowMs: nowMs + this.skewMs,
-    });
-    let step = running.next();
-    while (!step.done) step = running.next(step.value.map((key) => this.records.get(key) ?? null));
-    for (const [key, record] of draft.changes)
-      if (record === null) this.records.delete(key);
-      else this.records.set(key, record);
-    return step.value;
+    };
+    return transactOn(this.records, scope, work);
   }
 
   get root(): string {

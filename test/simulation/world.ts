@@ -1,5 +1,6 @@
 /** Run replicas in virtual time over an unreliable network, from one seed. */
 import { nativeSha256 } from '../../node/crypto.ts';
+import { queue } from '../../node/simulate/queue.ts';
 import type { SignedTransaction } from '../../protocol/account/transaction.ts';
 import { type Hex, hex } from '../../protocol/brand.ts';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
@@ -14,7 +15,6 @@ import { judgeGossip, judgeRules } from '../../protocol/replica/validate-gossip.
 import { adversary, type Role } from './adversaries.ts';
 import { type Checker, checker } from './checker.ts';
 import { emptyDisk, type Forgets, keptOn, store } from './disk.ts';
-import { queue } from './engine/queue.ts';
 import { type Behaviour, type Lie, simulateLane } from './lane.ts';
 import { type Machine, realMachine, type SimNode } from './machine.ts';
 import { type SimulatedNetwork, simulatedNetwork } from './network.ts';

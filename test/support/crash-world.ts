@@ -4,6 +4,7 @@ import { immediate } from '../../node/async.ts';
 import type { Bucket, Clock, Store, StoreChange } from '../../node/ports.ts';
 import { createKeeper, type Driver, drive } from '../../node/runtime/driver.ts';
 import { answerSync } from '../../node/runtime/sync.ts';
+import { queue } from '../../node/simulate/queue.ts';
 import { orderedChanges, readSubmission, submissionChanges } from '../../node/storage/jobs.ts';
 import { readKept } from '../../node/storage/recovery.ts';
 import { hex } from '../../protocol/brand.ts';
@@ -19,7 +20,6 @@ import {
   syncRequestCodec,
   syncResponseCodec,
 } from '../../protocol/replica/wire.ts';
-import { queue } from '../simulation/engine/queue.ts';
 import { simulateLane } from '../simulation/lane.ts';
 import { type SimulatedNetwork, simulatedNetwork } from '../simulation/network.ts';
 import { oaths } from '../simulation/oaths.ts';

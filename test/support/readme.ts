@@ -10,3 +10,10 @@ export function readmeScript(): string {
 
 /** Progress, then the verified result. */
 export const countedWords = /^\w+ \d of \d\nverified \{"be":2,"not":1,"or":1,"to":2\}\n$/m;
+
+/** The script of the page about the simulator, and what the page says that it prints. */
+export function simulatorPage(): { readonly code: string; readonly printed: string } {
+  const page = readFileSync(new URL('../../docs/simulating.md', import.meta.url), 'utf8');
+  const [, code, printed] = /^```js\n(.*?)^```\n.*?^```text\n(.*?)^```/ms.exec(page)!;
+  return { code: code!, printed: printed! };
+}

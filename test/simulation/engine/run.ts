@@ -1,4 +1,6 @@
 /** Run one seed: chaos, then healing, then the verdict. */
+
+import { queue } from '../../../node/simulate/queue.ts';
 import { type Hex, hex, utf8 } from '../../../protocol/brand.ts';
 import type { BlockRef } from '../../../protocol/consensus/message.ts';
 import { faultyMax, leaderOf } from '../../../protocol/consensus/seats.ts';
@@ -7,7 +9,6 @@ import { sha256, zeroDigest } from '../../../protocol/crypto/hash.ts';
 import { type Adversary, equivocator } from './adversary.ts';
 import { checker as newChecker } from './checker.ts';
 import { type Engine, type Host, host, type Message, type World } from './host.ts';
-import { queue } from './queue.ts';
 import { random as newRandom } from './random.ts';
 import { fakeSignature, fakeVerify } from './signature.ts';
 

@@ -1,8 +1,8 @@
-/** Keep what is to happen in order of time, first come first served among equals. */
+/** The events of a simulation in order of time, first come first served among equals. */
 
-type Entry = { readonly at: number; readonly order: number; readonly act: () => void };
+type QueuedEvent = { readonly at: number; readonly order: number; readonly act: () => void };
 
-export type Queue = {
+export type EventQueue = {
   readonly add: (at: number, act: () => void) => void;
   /** Takes the next event out, or null when none is left. */
   readonly next: () => { readonly at: number; readonly act: () => void } | null;
@@ -10,10 +10,10 @@ export type Queue = {
 };
 
 /** A binary heap. */
-export function queue(): Queue {
-  const heap: Entry[] = [];
+export function queue(): EventQueue {
+  const heap: QueuedEvent[] = [];
   let order = 0;
-  const before = (a: Entry, b: Entry): boolean =>
+  const before = (a: QueuedEvent, b: QueuedEvent): boolean =>
     a.at < b.at || (a.at === b.at && a.order < b.order);
 
   const add = (at: number, act: () => void): void => {
@@ -29,7 +29,7 @@ export function queue(): Queue {
     heap[hole] = entry;
   };
 
-  const next = (): Entry | null => {
+  const next = (): QueuedEvent | null => {
     const top = heap[0];
     const last = heap.pop();
     if (top === undefined || last === undefined || heap.length === 0) return top ?? null;

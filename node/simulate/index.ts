@@ -1,0 +1,9 @@
+/** Entry of the package `anwansi/simulate`: hosts, machines and collections in virtual time. */
+export { SimulationError } from './error.ts';
+export { explore, type ShrunkRun, simulate } from './explore.ts';
+export type { SimulatedHost } from './host.ts';
+export type { HostMessage, MachineAnswer } from './ledger.ts';
+export { loadMachine, type SimulatedProgram } from './program.ts';
+export type { SimulatedCollection } from './replica.ts';
+export { type FaultRates, noFaults, type TraceStep } from './schedule.ts';
+export type { Scenario, SimulatedMachine, SimulatedRun, SimulatedWorld } from './world.ts';

@@ -1,0 +1,314 @@
+/** Machines on the real ledger, whose lanes are run here instead of by seats. */
+import { fees } from '../../contracts-sim/fees.ts';
+import { hex } from '../../protocol/brand.ts';
+import { hash, zeroDigest } from '../../protocol/crypto/hash.ts';
+import { genesisChain, type LedgerRules, ledgerRules } from '../../protocol/ledger/chain.ts';
+import {
+  beginSharedMachines,
+  endSharedMachines,
+  hasMachineBacklog,
+} from '../../protocol/ledger/machines/shared-machines.ts';
+import { laneInput } from '../../protocol/ledger/machines/shared-turns.ts';
+import { type MachineLedger, machineLedger } from '../../protocol/ledger/machines/store.ts';
+import { StateCursor } from '../../protocol/ledger/state.ts';
+import { Unexpected } from '../../protocol/machine/json.ts';
+import { laneResultCodec, runSharedLane } from '../../protocol/machine/shared-lane.ts';
+import { runTurn } from '../../protocol/machine/turn.ts';
+import { type Capability, heldIn, jsonValue, plainMessage } from '../../protocol/machine/value.ts';
+import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
+import { devGenesis } from '../../protocol/receipt/dev.ts';
+import { latestRules } from '../../protocol/versions.ts';
+import { localAccount } from '../authoring/local-account.ts';
+import { nativeSuite } from '../crypto.ts';
+import { dataOf, endpointOf, MachineError, noticeOf, replyTo } from '../program/machine.ts';
+import { sentJson } from '../program/machine-json.ts';
+import { demand, SimulationError } from './error.ts';
+import { answerAll, type SimulatedProgram } from './program.ts';
+import { type Schedule, tickMs } from './schedule.ts';
+import { type BlockState, formatSnapshot, parseSnapshot } from './snapshot.ts';
+
+/** Tokens of each account; of a new machine and of a budget, as the client gives them. */
+const [accountTokens, usualTokens] = [10n ** 15n, 10_000n];
+/** A turn is ordered, drawn and published in three blocks. */
+const turnMs = 2 * tickMs;
+/** Blocks for all that follows from one message of the set-up. */
+const preparingBlockCountMax = 1_000;
+const seats = 4;
+/** The account that makes the machines. No host can have its name. */
+const maker = 'the set-up';
+
+export type HostMessage = {
+  readonly from: string;
+  readonly method: string;
+  readonly value: unknown;
+  /** If a machine wants an answer: the name to send `answer` to. */
+  readonly reply?: string;
+};
+
+export type MachineAnswer = {
+  /** The code and detail if the message failed. */
+  readonly failure: string | null;
+  readonly value: unknown;
+};
+
+export type MachineCall = {
+  readonly from: string;
+  readonly to: string;
+  readonly method: string;
+  readonly value: unknown;
+  readonly tokens?: bigint | undefined;
+  readonly budget?: bigint | undefined;
+  readonly answered?: ((answer: MachineAnswer) => void) | undefined;
+};
+
+type LedgerParts = {
+  readonly seed: number;
+  readonly schedule: Schedule;
+  readonly log: (line: string) => void;
+  /** A message has reached the endpoint of a host. */
+  readonly arrived: (host: string, message: HostMessage) => void;
+};
+
+const addressOf = (host: string): Uint8Array => hash('dev', 'simulated host', host);
+let knownRules: LedgerRules | undefined;
+
+function simulatedRules(): LedgerRules {
+  const genesis = devGenesis({ seats, nonce: zeroDigest, timeMs: 0, version: latestRules() });
+  return ledgerRules({ ...genesis, epochMs: 0 }, nativeSuite, fees);
+}
+
+export class SimulatedLedger {
+  /** They go into the next block. */
+  readonly calls: MachineCall[] = [];
+  readonly #rules = (knownRules ??= simulatedRules());
+  readonly #parts: LedgerParts;
+  readonly #programs = new Map<string, SimulatedProgram>();
+  /** By address. */
+  readonly #names = new Map<string, string>();
+  /** By the context of their replies. */
+  readonly #unanswered = new Map<string, MachineCall['answered']>();
+  #accounts: readonly string[] = [maker];
+  #last: BlockState;
+  #ledger: MachineLedger;
+
+  constructor(parts: LedgerParts, snapshot?: string) {
+    this.#parts = parts;
+    this.#last =
+      snapshot === undefined
+        ? { map: genesisChain(this.#rules).map, height: 0, timeMs: 0, due: {} }
+        : parseSnapshot(snapshot, this.#rules.version);
+    this.#ledger = this.#open(this.#last);
+  }
+
+  get timeMs(): number {
+    return this.#last.timeMs;
+  }
+
+  snapshot(): string {
+    return formatSnapshot(this.#last, this.#rules.version);
+  }
+
+  /** Makes the machines that are not there, lets all reach all, and sends the first messages of new machines. */
+  async populate(
+    hosts: readonly string[],
+    machines: ReadonlyMap<string, SimulatedProgram>,
+    first: readonly Omit<MachineCall, 'from'>[],
+  ): Promise<void> {
+    const { cursor, entry, counts, machine } = this.#ledger;
+    this.#accounts = [maker, ...hosts];
+    for (const address of this.#accounts.map(addressOf))
+      if (cursor.tokens(address) === 0n) cursor.setTokens(address, accountTokens);
+    const grants = new Map(hosts.map((host) => [host, endpointOf(addressOf(host), host)]));
+    const made = new Set<string>();
+    for (const [name, program] of machines) {
+      this.#programs.set(program.id, program);
+      const names = [name, `${name}.admin`];
+      if (entry(addressOf(maker), name).get() === null) {
+        const call = { from: maker, to: 'create', method: 'create', tokens: usualTokens };
+        await this.#send({ ...call, value: { program: program.id }, answered: () => {} });
+        this.#account(maker).take(counts().next - 1, (at) => names[at]!);
+        made.add(name);
+      }
+      for (const one of names) grants.set(one, this.#capability(one));
+      const { to } = this.#capability(name);
+      const held = formatCid(machine(to).get()!.program as Cid);
+      demand(held === program.id, `in the snapshot, ${name} has another program`);
+      this.#names.set(hex(to), name);
+    }
+    for (const account of this.#accounts) {
+      this.#names.set(hex(addressOf(account)), account);
+      for (const [name, capability] of grants) {
+        const value = jsonValue({ $capability: 0 }, [capability]);
+        entry(addressOf(account), name).set({ value, deposit: 0n, envelope: null });
+      }
+    }
+    this.#close(this.#last.due);
+    for (const call of first) if (made.has(call.to)) await this.#prepare(call);
+  }
+
+  async #prepare(call: Omit<MachineCall, 'from'>): Promise<void> {
+    const what = `${call.method} of ${call.to}`;
+    const answered = ({ failure }: MachineAnswer): void =>
+      demand(failure === null, `${what} failed in the set-up: ${failure}`);
+    this.calls.push({ ...call, from: maker, answered });
+    for (let count = 0; count < preparingBlockCountMax; count++) {
+      await this.block(true);
+      if (this.#ledger.cursor.open().length === 0 && !hasMachineBacklog(this.#ledger)) return;
+    }
+    throw new SimulationError('SIMULATION_ENDLESS', `the machines do not rest after ${what}`);
+  }
+
+  /** Applies a block at the time of the schedule. @param endsAll - Whether no lane has to be due. */
+  async block(endsAll = false): Promise<void> {
+    const { seed, schedule } = this.#parts;
+    const { height: below, timeMs: before, due } = this.#last;
+    const [height, timeMs] = [below + 1, schedule.nowMs];
+    const own = { height, view: height, timeMs, proposer: height % seats };
+    const parent = { hash: zeroDigest, height: below, view: below, timeMs: before };
+    const block = {
+      ...own,
+      parent,
+      version: this.#rules.version,
+      beacon: hash('dev', seed, height),
+    };
+    const { cursor, counts } = (this.#ledger = this.#open(own));
+    const serial = counts().next;
+    cursor.load = { weight: 0, transactions: 0, priced: 0, weighed: new Set(), faulted: new Map() };
+    cursor.setOrdered([]);
+    beginSharedMachines(cursor, block, this.#rules);
+    for (const call of this.calls.splice(0)) await this.#send(call);
+    for (const id of cursor.open()) if (endsAll || due[hex(id)]! <= timeMs) this.#endJob(id);
+    endSharedMachines(cursor, block, this.#rules, []);
+    cursor.setRecent({ ...own, hash: zeroDigest });
+    for (let at = serial; at < counts().next; at++)
+      for (const account of this.#accounts) this.#receive(account, at);
+    const endOf = (id: Uint8Array): number =>
+      due[hex(id)] ?? timeMs + turnMs + (schedule.fault('delay', this.#laneName(id)) ?? 0);
+    this.#close(Object.fromEntries(cursor.open().map((id) => [hex(id), endOf(id)])));
+  }
+
+  entry(name: string, key: string): unknown {
+    const entry = this.#ledger.entry(this.#capability(name).to, key).get();
+    const names = heldIn(entry).map(({ to }) => this.#nameOf(to));
+    return entry === null ? undefined : dataOf(entry.value, names);
+  }
+
+  /** Runs a step on the last state, and keeps nothing of it. @throws MachineError */
+  ask(name: string, method: string, data: unknown): unknown {
+    const { entry, machine, price, timeMs } = this.#ledger;
+    const [to, from] = [this.#capability(name), addressOf(maker)];
+    const message = plainMessage(to, method, { text: sentJson(data), capabilities: [] });
+    const messages = [{ ...message, reply: replyTo(from, 'ask') }];
+    const batches = [{ from, payer: from, budget: accountTokens, messages, upgrade: null }];
+    const read = (key: string) => entry(to.to, key).get();
+    const owner = { address: to.to, isAccount: false, tokens: accountTokens, entry: read, price };
+    const { call } = this.#programOf(machine(to.to).get()!.program)!;
+    const outcome = answerAll(runTurn({ owner, batches, timeMs, rate: 1n }), call)[0]!;
+    if (outcome.kind === 'failed') throw new MachineError(outcome.code, outcome.detail);
+    const answer = outcome.update.sends.find((sent) => sent.to.context === 'ask');
+    demand(answer, `${name} does not answer ${method} at once`);
+    return dataOf(answer.value);
+  }
+
+  #open(block: Pick<BlockState, 'height' | 'timeMs'>): MachineLedger {
+    return machineLedger(new StateCursor(this.#last.map), block, this.#rules);
+  }
+
+  #close(due: BlockState['due']): void {
+    const { cursor, height, timeMs } = this.#ledger;
+    this.#last = { map: cursor.finish(), height, timeMs, due };
+    this.#ledger = this.#open(this.#last);
+  }
+
+  #account(name: string) {
+    return localAccount(() => this.#ledger, addressOf(name));
+  }
+
+  #capability(name: string): Capability {
+    const [capability] = heldIn(this.#ledger.entry(addressOf(maker), name).get());
+    demand(capability, `${name} cannot be read before the set-up has ended`);
+    return capability;
+  }
+
+  #nameOf(address: Uint8Array): string {
+    return this.#names.get(hex(address)) ?? hex(address).slice(0, 8);
+  }
+
+  #programOf(cid: Uint8Array): SimulatedProgram | undefined {
+    return this.#programs.get(formatCid(cid as Cid));
+  }
+
+  #laneName(id: Uint8Array): string {
+    const task = this.#ledger.task(id).get()!;
+    if (task.kind !== 'shared') return `the job ${task.job.nonce}`;
+    return `the turn of ${task.turns.map(({ machine }) => this.#nameOf(machine)).join(', ')}`;
+  }
+
+  #send({ from, to, method, value, answered, ...paid }: MachineCall): Promise<void> {
+    // A serial of the ledger, so that no reply within a snapshot has this context.
+    const context = `call ${this.#ledger.count('next')}`;
+    if (answered) this.#unanswered.set(context, answered);
+    const { tokens = 0n, budget = usualTokens } = paid;
+    const reply = answered ? replyTo(addressOf(from), context) : null;
+    const sending = this.#account(from).send(to, method, value, { tokens, budget, reply });
+    return sending.catch((error: unknown) => {
+      if (!(error instanceof Unexpected || error instanceof MachineError)) throw error;
+      const why = error instanceof MachineError ? `${error.code}: ${error.message}` : error.message;
+      demand(false, `${from} cannot send ${method} to ${to}: ${why}`);
+    });
+  }
+
+  #receive(account: string, serial: number): void {
+    const taken = this.#account(account).take(serial, (at) => `held/${serial}.${at}`);
+    if (taken === null) return;
+    const { entry, names } = taken;
+    const { from, method, context, reply } = entry.envelope!;
+    const value = dataOf(entry.value, names);
+    if (context === endpointOf(zeroDigest, account).context) {
+      const message = { from: this.#nameOf(from), method, value };
+      this.#parts.arrived(account, { ...message, ...(reply && { reply: names.at(-1)! }) });
+      return;
+    }
+    const { code, detail } = noticeOf(entry.value);
+    const failure = method === 'failed' ? `${code}${detail && `: ${detail}`}` : null;
+    this.#unanswered.get(context)?.({ failure, value });
+    this.#unanswered.delete(context);
+  }
+
+  /** Leaves in the state what the statements of seats would. */
+  #endJob(id: Uint8Array): void {
+    const { cursor, result, earners, finished } = this.#ledger;
+    const value = this.#runLane(id);
+    if (value === null) this.#parts.log(`${this.#laneName(id)} has no result`);
+    const end = value
+      ? ({ state: 'settled', reason: 'JOB_SETTLED' } as const)
+      : ({ state: 'expired', reason: 'JOB_OUT_OF_WAVES' } as const);
+    cursor.setJob(id, { ...cursor.job(id)!, ...end });
+    cursor.setOpen(cursor.open().filter((other) => hex(other) !== hex(id)));
+    result(id).set(value);
+    earners(id).set([]);
+    finished().set([...(finished().get() ?? []), id]);
+  }
+
+  /** Null for a job of `compute`, for a program that nobody has, and where the schedule says so. */
+  #runLane(id: Uint8Array): Uint8Array | null {
+    const task = this.#ledger.task(id).get()!;
+    if (task.kind !== 'shared') return null;
+    const programs = task.turns.map(({ program }) => this.#programOf(program));
+    if (programs.includes(undefined)) return null;
+    if (this.#parts.schedule.fault('fail', this.#laneName(id)) !== null) return null;
+    const turns = laneInput(this.#ledger, task, this.#ledger.price);
+    const done = answerAll(runSharedLane(turns), (step) => programs[step.turn]!.call(step));
+    for (const [turn, { outcomes }] of done.entries())
+      for (const [at, outcome] of outcomes.entries()) {
+        const { owner, batches } = turns[turn]!;
+        const { from, messages } = batches[at]!;
+        const said = messages.map(({ method, value }) => `${method} ${value.text}`).join('; ');
+        const end = outcome.kind === 'failed' ? `: ${outcome.code} ${outcome.detail}` : '';
+        this.#parts.log(
+          `${this.#nameOf(owner.address)} runs ${said} from ${this.#nameOf(from)}${end}`,
+        );
+      }
+    return laneResultCodec.encode(done);
+  }
+}

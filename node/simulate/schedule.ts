@@ -1,0 +1,98 @@
+/** Every choice of a run: drawn from its seed, or read from a trace. */
+import { chance } from './chance.ts';
+import { demand } from './error.ts';
+
+/** Probabilities: of each message, of each host in each second, and of each lane of turns. */
+export type FaultRates = Readonly<Record<keyof typeof usualFaults, number>>;
+
+const usualFaults = {
+  ...{ loss: 0.1, duplicates: 0.1, delays: 0.2 },
+  ...{ partitions: 0.05, crashes: 0.05, failedTurns: 0.1 },
+};
+export const noFaults: FaultRates = {
+  ...{ loss: 0, duplicates: 0, delays: 0 },
+  ...{ partitions: 0, crashes: 0, failedTurns: 0 },
+};
+
+/** Something that happened and need not have. */
+export type TraceStep = {
+  readonly atMs: number;
+  readonly kind: 'action' | keyof typeof faultKinds;
+  readonly subject: string;
+  /** How often it could have happened before. */
+  readonly occasion: number;
+  /** How long it lasts, or how late the message or its copy is. */
+  readonly ms: number;
+};
+
+/** Between two blocks, and two occasions for actions, crashes and partitions. */
+export const tickMs = 100;
+const perTick = tickMs / 1_000;
+
+const faultKinds = {
+  lose: { rate: 'loss', scale: 1, msMax: 0 },
+  double: { rate: 'duplicates', scale: 1, msMax: 2_000 },
+  delay: { rate: 'delays', scale: 1, msMax: 1_000 },
+  partition: { rate: 'partitions', scale: perTick, msMax: 4_000 },
+  crash: { rate: 'crashes', scale: perTick, msMax: 2_000 },
+  fail: { rate: 'failedTurns', scale: 1, msMax: 0 },
+} as const;
+
+type StepOccasion = Omit<TraceStep, 'ms'>;
+
+/** The steps to take. Found by their occasions, they can follow messages that now come at other times. */
+export type GivenTrace = { readonly steps: readonly TraceStep[]; readonly by: 'atMs' | 'occasion' };
+
+const keyOf = (choice: StepOccasion, by: GivenTrace['by']): string =>
+  `${choice[by]} ${choice.kind} ${choice.subject}`;
+
+/** A drawn choice depends only on the seed, its time and its subject. */
+export class Schedule {
+  readonly taken: TraceStep[] = [];
+  nowMs = 0;
+  /** Otherwise there are no faults and no actions. */
+  isStormy = false;
+  readonly #seed: number;
+  readonly #rates: FaultRates;
+  readonly #given: ((choice: StepOccasion) => TraceStep | undefined) | undefined;
+  readonly #occasions = new Map<string, number>();
+
+  constructor(seed: number, rates: Partial<FaultRates> = {}, trace?: GivenTrace) {
+    for (const [name, rate] of Object.entries(rates)) {
+      demand(name in usualFaults, `no fault ${name}: expected ${Object.keys(usualFaults)}`);
+      demand(typeof rate === 'number' && rate >= 0 && rate <= 1, `${name} is from 0 to 1`);
+    }
+    this.#seed = seed;
+    this.#rates = { ...usualFaults, ...rates };
+    if (trace === undefined) return;
+    const given = new Map(trace.steps.map((step) => [keyOf(step, trace.by), step]));
+    this.#given = (choice) => given.get(keyOf(choice, trace.by));
+  }
+
+  /** Its milliseconds if it happens now, else null. */
+  fault(kind: keyof typeof faultKinds, subject: string): number | null {
+    const { rate, scale, msMax } = faultKinds[kind];
+    return this.#choose(kind, subject, this.#rates[rate] * scale, msMax);
+  }
+
+  acts(subject: string, perSecond: number): boolean {
+    return this.#choose('action', subject, perSecond * perTick, 0) !== null;
+  }
+
+  #choose(
+    kind: StepOccasion['kind'],
+    subject: string,
+    probability: number,
+    msMax: number,
+  ): number | null {
+    if (!this.isStormy) return null;
+    const occasion = this.#occasions.get(kind + subject) ?? 0;
+    this.#occasions.set(kind + subject, occasion + 1);
+    const choice = { atMs: this.nowMs, kind, subject, occasion };
+    const { below } = chance(this.#seed, keyOf(choice, 'atMs'));
+    const drawn = below(2 ** 32) < probability * 2 ** 32 ? msMax && 1 + below(msMax) : null;
+    const ms = this.#given === undefined ? drawn : (this.#given(choice)?.ms ?? null);
+    if (ms !== null) this.taken.push({ ...choice, ms });
+    return ms;
+  }
+}

@@ -1,0 +1,50 @@
+/** The state of simulated machines between two blocks, and its form as a text. */
+import { z } from 'zod';
+import { hex, unhex } from '../../protocol/brand.ts';
+import {
+  emptyMap,
+  mapEntries,
+  mapRoot,
+  mapUpdate,
+  type StateMap,
+} from '../../protocol/merkle/map.ts';
+import { demand, SimulationError } from './error.ts';
+
+export type BlockState = {
+  readonly map: StateMap;
+  readonly height: number;
+  readonly timeMs: number;
+  /** When each open job ends, by its id. */
+  readonly due: Readonly<Record<string, number>>;
+};
+
+const bytes = z.hex().transform((text) => unhex(text)!);
+const snapshotSchema = z.strictObject({
+  rules: z.int(),
+  height: z.int().min(0),
+  timeMs: z.int().min(0),
+  due: z.record(z.hex(), z.int()),
+  root: z.hex(),
+  entries: z.array(z.strictObject({ key: bytes, value: bytes })),
+});
+
+export function formatSnapshot({ map, ...block }: BlockState, rules: number): string {
+  const entries = [...mapEntries(map)].map(({ key, value }) => ({
+    key: hex(key),
+    value: hex(value),
+  }));
+  return JSON.stringify({ rules, ...block, root: hex(mapRoot(map)), entries });
+}
+
+export function parseSnapshot(text: string, version: number): BlockState {
+  try {
+    const { rules, root, entries, ...block } = snapshotSchema.parse(JSON.parse(text));
+    const map = mapUpdate(emptyMap, entries);
+    demand(rules === version, `the snapshot is of rules ${rules}, not ${version}`);
+    demand(hex(mapRoot(map)) === root, 'the snapshot is damaged');
+    return { ...block, map };
+  } catch (error) {
+    if (error instanceof SimulationError) throw error;
+    throw new SimulationError('SIMULATION_INVALID', 'expected the text of a snapshot');
+  }
+}

@@ -1,0 +1,174 @@
+/** One run of a scenario: its set-up, its events in order of time, and its invariants. */
+import { publicAddress } from '../program/machine.ts';
+import { chance } from './chance.ts';
+import { demand, demandWhole, SimulationError } from './error.ts';
+import { HostProcess, type SimulatedHost } from './host.ts';
+import { type MachineCall, SimulatedLedger } from './ledger.ts';
+import { SimulatedLinks } from './network.ts';
+import type { SimulatedProgram } from './program.ts';
+import { type FaultRates, type GivenTrace, Schedule, type TraceStep, tickMs } from './schedule.ts';
+
+export type Scenario = {
+  /** Called anew for each run. All state of the scenario has to be made in it. */
+  readonly setup: (world: SimulatedWorld) => void;
+  readonly faults?: Partial<FaultRates>;
+  /** The time with actions and faults, and that without, which follows. Each is 10 s by default. */
+  readonly durationMs?: number;
+  readonly settleMs?: number;
+  /** A snapshot that the machines and the time continue from. */
+  readonly from?: string;
+};
+
+export type SimulatedMachine = {
+  /** A message that is handled before the run, without faults; not if the machine is from a snapshot. */
+  prepare(method: string, value?: unknown): void;
+  /** The value of an entry. */
+  get<T>(key: string): T | undefined;
+  /** The answer of a step that is not kept. */
+  ask<T>(method: string, value?: unknown): T;
+};
+
+export type SimulatedWorld = {
+  readonly nowMs: number;
+  /** `start` runs at the beginning, and after each crash. */
+  host(name: string, start?: (host: SimulatedHost) => void): SimulatedHost;
+  machine(name: string, program: SimulatedProgram): SimulatedMachine;
+  /** Checked after each event, or at the end. An invariant fails if it returns false or throws. */
+  always(name: string, holds: () => unknown): void;
+  eventually(name: string, holds: () => unknown): void;
+  /** A whole number from 0 to `count - 1`. */
+  random(count: number): number;
+  /** All machines as of the last block, with the messages and timers that wait for them. */
+  snapshot(): string;
+};
+
+export type SimulatedRun = {
+  readonly seed: number;
+  readonly violation: {
+    readonly name: string;
+    readonly atMs: number;
+    /** The message of what was thrown, if anything was. */
+    readonly detail: string;
+  } | null;
+  readonly steps: readonly TraceStep[];
+  readonly log: readonly string[];
+};
+
+/** Events of a run: a few seconds of processor time. */
+const eventCountMax = 1_000_000;
+
+export async function runScenario(
+  scenario: Scenario,
+  seed: number,
+  trace?: GivenTrace,
+): Promise<SimulatedRun> {
+  demand(typeof scenario?.setup === 'function', 'a scenario has a function setup');
+  const { setup, faults, durationMs = 10_000, settleMs = 10_000, from } = scenario;
+  for (const [name, value] of Object.entries({ seed, durationMs, settleMs }))
+    demandWhole(value, name);
+  const schedule = new Schedule(seed, faults, trace);
+  const links = new SimulatedLinks(schedule);
+  const hosts = new Map<string, HostProcess>();
+  const machines = new Map<string, SimulatedProgram>();
+  const log = (line: string): void => links.log(line);
+  const ledger = new SimulatedLedger(
+    { seed, schedule, log, arrived: (host, message) => hosts.get(host)!.fetch(message) },
+    from,
+  );
+  const startMs = (schedule.nowMs = ledger.timeMs);
+  const first: Omit<MachineCall, 'from'>[] = [];
+  const invariants = { always: [] as (() => void)[], eventually: [] as (() => void)[] };
+  let violation: SimulatedRun['violation'] = null;
+  let isSetUp = false;
+  let stream = { atMs: -1, ...chance(seed, '') };
+
+  const judge = (name: string, act: () => unknown, isInvariant: boolean): void => {
+    const fail = (detail: string) => (violation ??= { name, atMs: schedule.nowMs, detail });
+    try {
+      if (synchronous(act(), name) === false && isInvariant) fail('');
+    } catch (error) {
+      if (error instanceof SimulationError) throw error;
+      fail(error instanceof Error ? error.message : String(error));
+    }
+  };
+  const guard = (host: string, act: () => unknown): void => judge(`${host} throws`, act, false);
+  const parts = { links, hosts, guard, calls: ledger.calls, replicas: new Map() };
+  const declare = (name: string): void => {
+    demand(!isSetUp, `${name} is declared after the set-up`);
+    demand(/^[a-z][\w-]{0,31}$/i.test(name), `${name} is no name of 1 to 32 letters and digits`);
+    const isFree = !hosts.has(name) && !machines.has(name) && publicAddress(name) === null;
+    demand(isFree, `the name ${name} is taken`);
+  };
+  const invariant = (kind: keyof typeof invariants) => (name: string, holds: () => unknown) => {
+    demand(typeof holds === 'function', 'an invariant has a name and a function');
+    invariants[kind].push(() => judge(name, holds, true));
+  };
+  const world: SimulatedWorld = {
+    get nowMs() {
+      return schedule.nowMs;
+    },
+    host: (name, start = () => {}) => {
+      declare(name);
+      const host = new HostProcess(name, start, parts);
+      hosts.set(name, host);
+      links.hosts.set(name, host);
+      return host;
+    },
+    machine: (name, program) => {
+      declare(name);
+      demand(typeof program?.call === 'function', `${name} needs a program of await loadMachine()`);
+      machines.set(name, program);
+      return {
+        prepare: (method, value) => {
+          demand(!isSetUp, `${name} is prepared after the set-up`);
+          first.push({ to: name, method, value });
+        },
+        get: <T>(key: string) => ledger.entry(name, key) as T | undefined,
+        ask: <T>(method: string, value?: unknown) => ledger.ask(name, method, value) as T,
+      };
+    },
+    always: invariant('always'),
+    eventually: invariant('eventually'),
+    random: (count) => {
+      demandWhole(count, 'the argument of random', 1);
+      // A stream for each moment: what is drawn stays when earlier steps are taken out.
+      const atMs = schedule.nowMs;
+      if (stream.atMs !== atMs) stream = { atMs, ...chance(seed, `random ${atMs}`) };
+      return stream.below(count);
+    },
+    snapshot: () => ledger.snapshot(),
+  };
+  synchronous(setup(world), 'setup');
+  isSetUp = true;
+  await ledger.populate([...hosts.keys()], machines, first);
+
+  let isBlockDue = false;
+  const tick = (): void => {
+    for (const host of hosts.values()) host.tick();
+    isBlockDue = machines.size > 0 || ledger.calls.length > 0;
+    links.after(tickMs, tick);
+  };
+  links.after(0, () => hosts.forEach((host) => void host.boot()));
+  links.after(tickMs, tick);
+  for (let count = 0; violation === null; count++) {
+    if (count === eventCountMax)
+      throw new SimulationError('SIMULATION_ENDLESS', `seed ${seed} has more than ${count} events`);
+    const { at, act } = links.events.next()!;
+    if (at > startMs + durationMs + settleMs) break;
+    schedule.nowMs = at;
+    schedule.isStormy = at <= startMs + durationMs;
+    act();
+    if (isBlockDue) await ledger.block();
+    isBlockDue = false;
+    for (const check of invariants.always) check();
+  }
+  if (violation === null) for (const check of invariants.eventually) check();
+  return { seed, violation, steps: schedule.taken, log: links.lines };
+}
+
+/** What a promise does later would happen outside of virtual time, and an invariant would always hold. */
+function synchronous(result: unknown, name: string): unknown {
+  if (result instanceof Promise) result.catch(() => {});
+  demand(!(result instanceof Promise), `${name}: the code of a scenario cannot be async`);
+  return result;
+}

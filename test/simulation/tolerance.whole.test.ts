@@ -1,0 +1,18 @@
+// Goal: jobs succeed under lost messages and crashed seats as often as predicted.
+// Method: two rows of the table in docs/reliability.md, and worlds that break what it assumes.
+import { expect, test } from 'vitest';
+import { deviations, measured } from './tolerance.ts';
+
+test.each([
+  { lossPercent: 10, crashed: 3 },
+  { lossPercent: 0, crashed: 4 },
+])('$crashed of 10 seats are down, $lossPercent % are lost', (row) => {
+  const found = measured(row, 1);
+  expect(deviations(found, row)).toEqual([]);
+  expect(deviations(found, { ...row, crashed: 0 })).toContain('firstDraw');
+});
+
+test('more liars than assumed get wrong results accepted', () => {
+  const row = { lossPercent: 0, crashed: 0 };
+  expect(deviations(measured(row, 1, 6), row)).toContain('wrong');
+});
