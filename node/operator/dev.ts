@@ -24,6 +24,7 @@ import {
 import { latestRules, usualRules } from '../../protocol/versions.ts';
 import { abortable } from '../async.ts';
 import { peerIdOf } from '../network/peers.ts';
+import { withRelays } from '../network/relay.ts';
 import { devPeerSeed, type Embedded, seatDirectory, startEmbedded } from '../runtime/embedded.ts';
 import { allowedStores, type StoreSettings, storesSchema } from '../stores/allowed.ts';
 import { configSchema, readToml, storesOf } from './config.ts';
@@ -71,6 +72,8 @@ export async function startDevTogether(layout: DevLayout, log: Log): Promise<Dev
       kept: { genesis, directory },
       stores: await allowedStores(layout.stores, directory),
       listen: (seat) => listenAddress(seats[seat]!.ports),
+      // A node that joins is connected to one seat, and needs the blobs and pages of the others.
+      wrap: withRelays,
     });
     opened.add('the network', () => network.stop());
     const { promise: failed, reject } = Promise.withResolvers<never>();
