@@ -5,6 +5,8 @@ import { fileURLToPath } from 'node:url';
 import { accountNew, accountPublicKey, accountSend, accountShow } from './cli/commands/account.ts';
 import { collectionCommands } from './cli/commands/collection.ts';
 import { collectionDemo } from './cli/commands/collection-demo.ts';
+import { collectionHistoryCommands } from './cli/commands/collection-history.ts';
+import { collectionOwnerCommands } from './cli/commands/collection-owner.ts';
 import { collectionCut, collectionProve } from './cli/commands/collection-prove.ts';
 import { dataGet, dataPut } from './cli/commands/data.ts';
 import { dataSetCommands } from './cli/commands/data-set.ts';
@@ -71,6 +73,8 @@ const commands = [
   ...machineCommands,
   ...tableCommands,
   ...collectionCommands,
+  ...collectionHistoryCommands,
+  ...collectionOwnerCommands,
   collectionCut,
   collectionProve,
   collectionDemo,

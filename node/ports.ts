@@ -99,6 +99,8 @@ export type Store = {
     bucket: Bucket,
     options: { from?: Uint8Array; to?: Uint8Array; limit?: number; reverse?: boolean },
   ) => Promise<readonly (readonly [Uint8Array, Uint8Array])[]>;
+  /** Frees the space of deleted entries with `from <= key < to` now, and not some day. */
+  readonly compact?: (bucket: Bucket, from: Uint8Array, to: Uint8Array) => Promise<void>;
   readonly close: () => Promise<void>;
 };
 

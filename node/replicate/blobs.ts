@@ -2,7 +2,11 @@
 import { mark } from '../../protocol/assert.ts';
 import { concatBytes, hex } from '../../protocol/brand.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
-import { entryValueBytesMax } from '../../protocol/replication/entry.ts';
+import {
+  type EntryValue,
+  entryValueBytesMax,
+  type NamedEntry,
+} from '../../protocol/replication/entry.ts';
 import { CollectionError } from '../../protocol/replication/error.ts';
 import { keepWish } from '../../protocol/replication/verbs.ts';
 import type { Collection } from './collection.ts';
@@ -13,7 +17,7 @@ export const collectionBlobBytesMax = 2 ** 32;
 /** Pieces of one transaction. */
 const writtenCountMax = 32;
 
-/** Stores bytes for ever and returns their id. Equal pieces are stored once. */
+/** Stores bytes and returns their id. Equal pieces are stored once. */
 export async function putBlob(
   { replicator }: Collection,
   source: Uint8Array | AsyncIterable<Uint8Array>,
@@ -65,6 +69,38 @@ async function* piecesOf(
   yield piece.slice(0, filled);
 }
 
+type HeldPiece = Omit<NamedEntry, 'value'> & { readonly value: Uint8Array };
+
+/** Any writer can put anything under the key of a piece. */
+function piecesAmong(held: readonly NamedEntry[], name: string): HeldPiece[] {
+  return held.filter(
+    (one): one is HeldPiece =>
+      one.value instanceof Uint8Array && hex(hash('piece', one.value)) === name,
+  );
+}
+
+/**
+ * The copies of each piece of the blobs whose ids occur in a value.
+ * @param visited - Pieces to pass over; it gets the new ones.
+ */
+export async function* piecesNamed(
+  read: (key: string) => Promise<readonly NamedEntry[]>,
+  value: EntryValue,
+  visited: Set<string>,
+): AsyncGenerator<readonly HeldPiece[]> {
+  const names: string[] = (typeof value === 'string' && value.match(/[0-9a-f]{64}/g)) || [];
+  for (let name = names.pop(); name !== undefined; name = names.pop()) {
+    if (visited.has(name)) continue;
+    const copies = piecesAmong(await read(`$blob/${name}`), name);
+    if (copies.length === 0) continue;
+    visited.add(name);
+    yield copies;
+    const piece = copies[0]!.value;
+    if (piece[0] !== 0)
+      for (let at = 1; at < piece.length; at += 32) names.push(hex(piece.subarray(at, at + 32)));
+  }
+}
+
 /** @throws CollectionError COLLECTION_BLOB_MISSING, COLLECTION_ENTRY_INVALID */
 export function streamBlob(
   { replicator }: Collection,
@@ -75,11 +111,8 @@ export function streamBlob(
   let readsLeft = Math.ceil((1.01 * bytesMax) / pieceBytes) + 4;
   async function* below(name: string, above: number): AsyncGenerator<Uint8Array> {
     if (readsLeft-- === 0) throw tooLong(bytesMax);
-    const values = (await replicator.read(`$blob/${name}`)).map(({ value }) => value);
-    const piece = values.find(
-      (value): value is Uint8Array =>
-        value instanceof Uint8Array && hex(hash('piece', value)) === name,
-    );
+    const [held] = piecesAmong(await replicator.read(`$blob/${name}`), name);
+    const piece = held?.value;
     const level = piece?.[0] ?? above;
     if (piece === undefined || level >= above)
       throw new CollectionError('COLLECTION_BLOB_MISSING', 'a part of the blob has not arrived');

@@ -26,7 +26,7 @@ export type Collection<I = unknown, V = I> = {
   entries(prefix?: string): AsyncGenerator<readonly [key: string, guess: Guess<V>]>;
   /** Their values, merged. */
   fold(prefix?: string): Promise<V | undefined>;
-  /** Lets another key write, and grant, for ever. */
+  /** Lets another key write, and grant, until the owner revokes it. */
   grant(publicKey: string): Promise<void>;
   /** Calls back after each change with its keys; null stands for any. Returns what stops it. */
   watch(listener: (keys: readonly string[] | null) => unknown): () => void;
@@ -39,6 +39,14 @@ export type Collection<I = unknown, V = I> = {
 };
 
 export const isPublicKey = (text: string): boolean => /^[0-9a-f]{64}$/.test(text);
+
+export function checkPublicKey(text: string): void {
+  if (!isPublicKey(text))
+    throw new CollectionError(
+      'COLLECTION_ENTRY_INVALID',
+      'a public key is 64 hexadecimal digits in lower case',
+    );
+}
 
 export function collectionOn<I, V>(
   replicator: Replicator,
@@ -68,10 +76,12 @@ export function collectionOn<I, V>(
       return all;
     },
     grant: async (publicKey) => {
-      if (!isPublicKey(publicKey))
+      checkPublicKey(publicKey);
+      const charter = await replicator.transact(({ draft }) => draft.get('charter', ''));
+      if (charter?.terms.revoked.includes(publicKey))
         throw new CollectionError(
-          'COLLECTION_ENTRY_INVALID',
-          'a public key is 64 hexadecimal digits in lower case',
+          'COLLECTION_NOT_WRITER',
+          'a key is revoked for good: grant a new one',
         );
       await replicator.write(keepWish(grantKey(publicKey), 'true'));
     },
@@ -92,7 +102,7 @@ function listen<T>(listeners: Set<T>, listener: T): () => void {
   return () => void listeners.delete(listener);
 }
 
-function ownKey(key: string): string {
+export function ownKey(key: string): string {
   if (typeof key === 'string' && key.isWellFormed() && !isPermanent(key)) return key;
   throw new CollectionError(
     'COLLECTION_ENTRY_INVALID',

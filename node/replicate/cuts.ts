@@ -1,15 +1,21 @@
 /** Makes and reads the cuts of a collection. They replicate as its permanent entries. */
 import { mark } from '../../protocol/assert.ts';
 import { hex } from '../../protocol/brand.ts';
-import { tryDecode } from '../../protocol/codec/codec.ts';
+import { type CodecOf, tryDecode } from '../../protocol/codec/codec.ts';
 import { latest, unpackValue } from '../../protocol/replication/algebras.ts';
+import { CharterView } from '../../protocol/replication/charter.ts';
 import { sealedOf, writerRefusal } from '../../protocol/replication/collection.ts';
-import { type CollectionCut, cutCodec, uncut } from '../../protocol/replication/cut.ts';
-import { keyOfAuthor, type NamedEntry } from '../../protocol/replication/entry.ts';
+import { baseCodec, type CollectionCut, cutCodec, uncut } from '../../protocol/replication/cut.ts';
+import {
+  entryValueBytesMax,
+  keyOfAuthor,
+  type NamedEntry,
+} from '../../protocol/replication/entry.ts';
 import { CollectionError } from '../../protocol/replication/error.ts';
-import { type HeldEntry, openSeal } from '../../protocol/replication/seal.ts';
+import { type HeldEntry, openSeal, type SealedEntries } from '../../protocol/replication/seal.ts';
 import { getBlob, putBlob } from './blobs.ts';
 import type { Collection } from './collection.ts';
+import { tooMuchToRead } from './memory.ts';
 import { type Replicator, scanPlaces } from './replicator.ts';
 import { perform } from './store.ts';
 
@@ -27,8 +33,8 @@ export type Sequencer = {
 
 /** Others can get their cut in first. */
 const attemptCountMax = 8;
-const cutKey = (number: number): string => `$cut/${number}`;
-const checked = new WeakMap<Replicator, CollectionCut[]>();
+export const cutKey = (number: number): string => `$cut/${number}`;
+const checked = new WeakMap<Replicator, { base: string; cuts: CollectionCut[] }>();
 
 const invalid = (number: number, reason: string): CollectionError =>
   new CollectionError('COLLECTION_CUT_INVALID', `cut ${number} ${reason}`);
@@ -68,32 +74,79 @@ export async function readCuts(
   sequencer?: Sequencer,
 ): Promise<readonly CollectionCut[]> {
   const { replicator } = collection;
-  const known = checked.get(replicator) ?? [];
+  const baseNow = async (): Promise<string> =>
+    (await replicator.transact(({ draft }) => draft.get('charter', '')))?.terms.base ?? '';
+  const base = await baseNow();
+  const last = checked.get(replicator);
+  const known = last?.base === base ? last.cuts : [];
+  const note = replicator.memory.reading();
+  let batches: (readonly SealedEntries[])[] | undefined;
+  const open = async (id: string): Promise<CollectionCut | null> => {
+    batches ??= (await readBase(collection)).batches;
+    const sealed = batches[cuts.length];
+    if (sealed !== undefined) return openCut(collection, cuts, id, sealed);
+    const cut = await sealsOfCut(collection, id);
+    if (cut === undefined) return null;
+    if (cut?.previous !== (cuts.at(-1)?.id ?? null))
+      throw invalid(cuts.length + 1, 'does not follow the one before');
+    return openCut(collection, cuts, id, cut.sealed);
+  };
   const cuts: CollectionCut[] = [];
   for (let number = 1; ; number++) {
     const id = await idOfCut(collection, number, sequencer);
     if (id === undefined) break;
-    const cut =
-      known[number - 1]?.id === id ? known[number - 1]! : await openCut(collection, cuts, id);
+    const cut = known[number - 1]?.id === id ? known[number - 1]! : await open(id);
     if (cut === null) break;
+    note(cut.entries);
     cuts.push(cut);
   }
-  checked.set(replicator, cuts);
+  // The blobs of some cuts may have gone meanwhile.
+  if ((await baseNow()) !== base) return readCuts(collection, sequencer);
+  checked.set(replicator, { base, cuts });
   return cuts;
+}
+
+/** What stays of the cuts whose history is forgotten, and the id of the charter that has it. */
+export function readBase({
+  replicator,
+}: Collection): Promise<{ id: string; batches: (readonly SealedEntries[])[] }> {
+  return replicator.transact(function* (scope) {
+    const view = yield* new CharterView(scope).load();
+    const { base: id = '', cut = 0, basePages = 0 } = view.charter?.terms ?? {};
+    if (cut === 0) return { id, batches: [] };
+    if ((basePages - 1) * entryValueBytesMax > replicator.memory.encodedBytesMax)
+      throw tooMuchToRead();
+    const base = tryDecode(baseCodec, (yield* view.read(id, 'b')) ?? new Uint8Array());
+    if (base?.cut !== cut || base.batches.length !== cut)
+      throw invalid(cut, 'was forgotten, and what stays of it is malformed');
+    return { id, batches: [...base.batches] };
+  });
+}
+
+/** Undefined while its blob has not arrived, null if that is no cut. */
+export async function sealsOfCut(
+  collection: Collection,
+  id: string,
+): Promise<CodecOf<typeof cutCodec> | null | undefined> {
+  const { encodedBytesMax } = collection.replicator.memory;
+  const bytes = await getBlob(collection, id, Math.min(cutCodec.bytesMax, encodedBytesMax)).catch(
+    (error: CollectionError) => {
+      const isCapped =
+        error.code === 'COLLECTION_ENTRY_INVALID' && encodedBytesMax < cutCodec.bytesMax;
+      throw isCapped ? tooMuchToRead() : error;
+    },
+  );
+  return bytes === null ? undefined : tryDecode(cutCodec, bytes);
 }
 
 async function openCut(
   collection: Collection,
   before: readonly CollectionCut[],
   id: string,
+  sealed: readonly SealedEntries[],
 ): Promise<CollectionCut | null> {
   const number = before.length + 1;
-  const bytes = await getBlob(collection, id, cutCodec.bytesMax);
-  if (bytes === null) return null;
-  const cut = tryDecode(cutCodec, bytes);
-  if (cut?.previous !== (before.at(-1)?.id ?? null))
-    throw invalid(number, 'does not follow the one before');
-  const opened = cut.sealed.map(openSeal);
+  const opened = sealed.map(openSeal);
   const entries = opened.flatMap((seal) => seal.entries);
   return collection.replicator.transact(function* (scope) {
     // A grant may still be on its way.
@@ -110,12 +163,19 @@ export async function entriesSince(
   { replicator }: Collection,
   cuts: readonly CollectionCut[],
 ): Promise<NamedEntry[]> {
-  return uncut(cuts, await gather(replicator.places()));
+  return uncut(cuts, await gather(replicator, replicator.places()));
 }
 
-async function gather(places: AsyncIterable<readonly HeldEntry[]>): Promise<HeldEntry[]> {
+async function gather(
+  { memory }: Replicator,
+  places: AsyncIterable<readonly HeldEntry[]>,
+): Promise<HeldEntry[]> {
   const entries: HeldEntry[] = [];
-  for await (const held of places) entries.push(...held);
+  const note = memory.reading();
+  for await (const held of places) {
+    note(held);
+    entries.push(...held);
+  }
   return entries;
 }
 
@@ -136,7 +196,7 @@ export async function makeCut(
     const number = cuts.length + 1;
     if ((await idOfCut(collection, number, sequencer)) !== undefined) continue;
     const sealed = await replicator.transact(async ({ draft, signer }, records) => {
-      const entries = uncut(cuts, await gather(scanPlaces(records.scan, '')));
+      const entries = uncut(cuts, await gather(replicator, scanPlaces(records.scan, '')));
       if (entries.length === 0 && cuts.length > 0) return null;
       if (!byMachine(collection) && order !== hex(signer.publicKey))
         throw new CollectionError(

@@ -15,6 +15,7 @@ import { openNodePeer } from './node-peer.ts';
 import type { LocalPeer, PeerOptions } from './peer.ts';
 import { type PeerServer, type PeerServerOptions, servePeer } from './server.ts';
 import type { PeerStore } from './store.ts';
+import { swept } from './sweep.ts';
 import { type Dialer, webSocket } from './transports.ts';
 
 /** The collections of a data directory. Its author's key lies with the other keys. */
@@ -53,6 +54,7 @@ export async function caughtUp(collection: Collection, signal: AbortSignal): Pro
   const either = AbortSignal.any([signal, done.signal]);
   const watch = async (): Promise<void> => {
     for (let [roots, sinceMs] = ['', 0]; ; await wait(100, either)) {
+      await swept(collection.replicator);
       const { root, peers } = await collection.status();
       const [{ root: other = null, refusal = null } = {}] = peers;
       // A server of this very store is no copy, so `stored` would wait for ever.
@@ -67,6 +69,7 @@ export async function caughtUp(collection: Collection, signal: AbortSignal): Pro
     }
   };
   await Promise.race([collection.stored(1, either), watch()]).finally(() => done.abort());
+  await swept(collection.replicator);
 }
 
 /** Warns once for each time without a connection. A WebSocket does not tell why it was refused. */

@@ -33,9 +33,12 @@ export class PeerLink {
   canCompare = false;
   readonly #reader: ReadableStreamDefaultReader<Uint8Array>;
   readonly #writer: WritableStreamDefaultWriter<Uint8Array>;
+  readonly #share: () => number;
   #queuedBytes = 0;
 
-  constructor({ readable, writable }: ByteDuplex) {
+  /** @param share - The unsent bytes that the peer's cap on memory allows. */
+  constructor({ readable, writable }: ByteDuplex, share: () => number = () => Infinity) {
+    this.#share = share;
     this.#reader = readable.getReader();
     this.#writer = writable.getWriter();
     this.send(zeroDigest, { kind: 'find', name: compareOffer });
@@ -43,7 +46,9 @@ export class PeerLink {
 
   /** Never waits: two peers that both wait to write would never read. */
   send(collection: Uint8Array, message: PeerMessage, encoded?: Uint8Array): void {
-    if (this.#queuedBytes > (message.kind === 'news' ? newsBytesMax : queuedBytesMax)) return;
+    const isNews = message.kind === 'news';
+    if (this.#queuedBytes > (isNews ? newsBytesMax : queuedBytesMax)) return;
+    if (this.#queuedBytes > this.#share() / (isNews ? 2 : 1)) return;
     const frame = encoded ?? frameOf(collection, message);
     // A short frame takes more memory in the queue than its bytes.
     const bytes = frame.length + 512;

@@ -10,6 +10,8 @@
  *   `server.ts`; `gossip.ts` connects to random servers.
  * - On top of collections: `blobs.ts` (long values), `cuts.ts` (one agreed order), `react.ts`
  *   (rules), `prove.ts` (jobs over cuts), `merge.ts` (documents), `folder/folder.ts` (files), `replicated-reduce.ts`.
+ * - `owner.ts` and `forget.ts` write the owner's charter, which `sweep.ts` makes each store obey.
+ *   `memory.ts` divides a cap on memory.
  *
  * `index.ts` is the entry for web pages and imports nothing of Node; `node.ts` adds what Node has.
  */
@@ -33,8 +35,10 @@ import { abortable, semaphore, wait } from '../async.ts';
 import { checkNodeVersion } from '../node-version.ts';
 import { type Collection, collectionOn, isPublicKey } from './collection.ts';
 import { type ByteDuplex, PeerLink } from './link.ts';
+import { MemoryCap } from './memory.ts';
 import { Replicator, type ReplicatorHost } from './replicator.ts';
 import { memoryStore, type PeerStore, randomBytes } from './store.ts';
+import { followCharter } from './sweep.ts';
 import type { Dialer } from './transports.ts';
 
 /** Seconds without a byte after which a connection is dead: four hellos. */
@@ -46,6 +50,8 @@ export type PeerOptions = {
   readonly store?: PeerStore;
   /** Quota of each collection. Default: 256 MiB in memory, 1 GiB in a browser, 16 GiB in a folder. */
   readonly bytesMax?: number | undefined;
+  /** Bytes of memory, at least 32 MiB, within which the peer stays by refusing work. Default: no cap. */
+  readonly memoryMax?: number | undefined;
   /** Gets what goes wrong where no caller waits. Default: `console.warn`. */
   readonly warn?: (problem: unknown) => void;
   readonly crypto?: {
@@ -103,6 +109,7 @@ export function openPeer(options: PeerOptions = {}): LocalPeer {
     signer: (seed: Uint8Array) => signer(seatSecrets(seed).signing),
     verify: verifySignature,
   };
+  const memory = new MemoryCap(options.memoryMax);
   const closing = new AbortController();
   const turn = semaphore(1);
   const replicators = new Map<string, Replicator>();
@@ -114,6 +121,7 @@ export function openPeer(options: PeerOptions = {}): LocalPeer {
 
   const host: ReplicatorHost = {
     closed: closing.signal,
+    memory,
     announce: () => store.announce?.(),
     warn: (problem) => problem === closing.signal.reason || warn(problem),
     exclusive: async (id, work) => {
@@ -125,7 +133,7 @@ export function openPeer(options: PeerOptions = {}): LocalPeer {
           .then(({ seed, location }) => ({ signer: signerOf(seed), location }));
         const scope = { ...identity!, verify, bytesMax, nonce: () => randomBytes(8) };
         return await store.exclusive((records) =>
-          work(records(id), { ...scope, nowMs: Date.now() }),
+          work(records(id), { ...scope, heap: memory.heapOf(store), nowMs: Date.now() }),
         );
       } finally {
         give();
@@ -159,6 +167,7 @@ export function openPeer(options: PeerOptions = {}): LocalPeer {
           if (hex(collectionId(first!)) !== id)
             host.warn(`${name}: this store has another collection of that name, with other terms`);
         }, host.warn);
+      if (canTravel(definition)) followCharter(replicator, host.warn);
       for (const link of links) replicator.attach(link);
     }
     return collectionOn(replicators.get(id)!, algebra);
@@ -215,7 +224,7 @@ export function openPeer(options: PeerOptions = {}): LocalPeer {
   };
 
   const converse = async (duplex: ByteDuplex, signal: AbortSignal): Promise<void> => {
-    const link = new PeerLink(duplex);
+    const link = new PeerLink(duplex, () => memory.unsentBytesMax / Math.max(1, links.size));
     const close = (): void => link.close();
     if (signal.aborted) return close();
     signal.addEventListener('abort', close);

@@ -15,6 +15,7 @@ import { RecordDraft, type RecordWork, recordKey } from '../../protocol/replicat
 import type { HeldEntry } from '../../protocol/replication/seal.ts';
 import { abortable } from '../async.ts';
 import { frameOf, type PeerLink } from './link.ts';
+import type { MemoryCap } from './memory.ts';
 import { perform, type Records } from './store.ts';
 
 /** Writes of one transaction: some tens of milliseconds. */
@@ -35,6 +36,7 @@ export type ReplicatorHost = {
   /** For what goes wrong where no caller waits. */
   readonly warn: (problem: unknown) => void;
   readonly closed: AbortSignal;
+  readonly memory: MemoryCap;
 };
 
 export type NeighbourStatus = {
@@ -69,6 +71,7 @@ type QueuedWish = {
 export class Replicator {
   readonly id: Uint8Array;
   readonly definition: Definition;
+  readonly memory: MemoryCap;
   readonly changeListeners = new Set<ChangeListener>();
   readonly statusListeners = new Set<(status: CollectionStatus) => void>();
   readonly warn: ReplicatorHost['warn'];
@@ -87,6 +90,7 @@ export class Replicator {
     this.definition = definition;
     this.warn = host.warn;
     this.#host = host;
+    this.memory = host.memory;
   }
 
   /** Runs work after all that was begun before, and stores its changes. */
@@ -111,6 +115,7 @@ export class Replicator {
   /** Resolves when the entry is stored. Writes that wait together share a transaction. */
   write(wish: EntryDraft): Promise<void> {
     return new Promise((resolve, reject) => {
+      this.memory.beginWrite(wish);
       if (
         this.#batch === null ||
         this.#batch.length >= writtenCountMax ||
@@ -142,6 +147,7 @@ export class Replicator {
       begin();
       for (const { reject } of batch) reject(error);
     }
+    for (const { wish } of batch) this.memory.endWrite(wish);
   }
 
   async read(key: string): Promise<readonly HeldEntry[]> {
@@ -200,6 +206,7 @@ export class Replicator {
     const answer = await this.transact((scope) => answerPeer(scope, neighbour.pull, message));
     for (const back of answer.back) link.send(this.id, back);
     this.#spread(answer.added ?? [], answer.onward ?? [], link);
+    if (answer.hasExpelled) this.tellChange();
     if (answer.wasCloned)
       this.#host.warn(
         `${this.definition.name}: this store was restored or copied, and writes as a new author from now on`,
@@ -217,6 +224,11 @@ export class Replicator {
         : (answer.refusal ?? status.refusal);
     neighbour.status = status;
     this.#tell(this.statusListeners, this.#status());
+  }
+
+  /** Tells the listeners that any key may have changed. */
+  tellChange(): void {
+    this.#tell(this.changeListeners, null);
   }
 
   /** Once a second. */

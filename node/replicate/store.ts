@@ -1,7 +1,13 @@
 /** Where a peer keeps its records: the interface, records on an ordered store, and in memory. */
 import { concatBytes, hex, utf8 } from '../../protocol/brand.ts';
 import { recent } from '../../protocol/lru.ts';
-import { codecOfRecord, type RecordWork } from '../../protocol/replication/records.ts';
+import { heapBytesOf } from '../../protocol/replication/entry.ts';
+import {
+  codecOfRecord,
+  type RecordOf,
+  type RecordWork,
+  recordKey,
+} from '../../protocol/replication/records.ts';
 import type { Store } from '../ports.ts';
 
 /** The records of one collection. */
@@ -11,6 +17,8 @@ export type Records = {
   readonly commit: (changes: ReadonlyMap<string, unknown>) => Promise<void> | void;
   /** Some of the next records whose keys have a prefix, in order; none at the end. */
   readonly scan: (prefix: string, after: string | null) => Promise<unknown[]> | unknown[];
+  /** Frees the space of deleted records, where the store does not by itself. */
+  readonly compact?: () => Promise<void> | undefined;
 };
 export type RecordsById = (collection: Uint8Array) => Records;
 
@@ -24,6 +32,8 @@ export type PeerStore = {
   readonly announce?: () => void;
   readonly listen?: (changed: () => void) => void;
   readonly close?: () => Promise<void>;
+  /** What it takes, if it is in memory. */
+  readonly heapBytes?: () => number;
   /** The default quota of a collection. */
   readonly bytesMax: number;
 };
@@ -40,7 +50,7 @@ export async function perform<T>(records: Records, work: RecordWork<T>): Promise
 }
 
 const scannedCountMax = 512;
-/** Heads and regions, of at most 10 kB each. */
+/** Regions, of at most 10 kB each, and each collection's head and charter. */
 const cachedCountMax = 2_048;
 
 /** Has a cache, so it is valid only while nobody else writes to the store. */
@@ -51,7 +61,7 @@ export function recordsOn(store: Omit<Store, 'close'>): RecordsById {
     const name = hex(id);
     const full = (key: string): Uint8Array => concatBytes(id, utf8(key));
     const remember = (key: string, record: unknown): unknown => {
-      if (/^[hr]/.test(key)) cache.set(name + key, record);
+      if (/^[chr]/.test(key)) cache.set(name + key, record);
       return record;
     };
     const read = async (key: string): Promise<unknown> => {
@@ -76,6 +86,7 @@ export function recordsOn(store: Omit<Store, 'close'>): RecordsById {
         );
         for (const [key, record] of changes) remember(key, record);
       },
+      compact: () => store.compact?.(bucket, id, concatBytes(id, Uint8Array.of(0xff))),
       scan: async (prefix, after) => {
         const from = after === null ? full(prefix) : concatBytes(full(after), Uint8Array.of(0));
         const to = concatBytes(full(prefix), Uint8Array.of(0xff));
@@ -109,6 +120,11 @@ export function memoryStore(seed: Uint8Array = randomBytes(32)): PeerStore {
   return {
     identity: async () => ({ seed, location: '' }),
     exclusive: (work) => work(records),
+    heapBytes: () =>
+      [...all.values()].reduce((sum, held) => {
+        const head = held.get(recordKey('head', '')) as RecordOf<'head'> | undefined;
+        return sum + heapBytesOf(head?.root.count ?? 0, head?.bytes ?? 0);
+      }, 0),
     bytesMax: 2 ** 28,
   };
 }

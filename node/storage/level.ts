@@ -130,6 +130,8 @@ function store(database: Database, directory: string, found: OpenedStore): Store
           ([key, value]) => [plain(key).subarray(1), whole(bucket, key, value)] as const,
         );
       }),
+    compact: (bucket, from, to) =>
+      reading(() => database.compactRange(fullKey(bucket, from), fullKey(bucket, to))),
     close: async () => {
       if (!open) return;
       open = false;

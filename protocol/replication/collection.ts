@@ -12,6 +12,7 @@
  *   compare regions of names and fetch what they lack (`reconcile.ts`, `message.ts`).
  * - A *cut* (`cut.ts`) fixes which entries count so far. *Rules* (`rules.ts`) turn entries into
  *   facts; `confluence.ts` finds the rules whose outcome depends on order, and so needs cuts.
+ * - The owner's *charter* (`charter.ts`) forgets history, revokes keys and sets a quota (`quota.ts`).
  *
  * The specification is spec/protocol/replication.md.
  */
@@ -20,13 +21,17 @@ import { concatBytes, hex } from '../brand.ts';
 import { hash } from '../crypto/hash.ts';
 import { type Signer, signedMessage } from '../crypto/signature.ts';
 import type { CryptoSuite } from '../crypto/suite.ts';
+import { CharterView, horizonOf, isCharterKey, pastNames } from './charter.ts';
 import {
   type Definition,
   type EntryBody,
   type EntryValue,
   entryDigest,
   entryFault,
+  entryWeight,
   grantKey,
+  heapBytesOf,
+  isGrant,
   keyOfAuthor,
   type NamedEntry,
   siblingCountMax,
@@ -35,8 +40,9 @@ import {
   withEntry,
 } from './entry.ts';
 import type { EntryRefusal } from './error.ts';
+import { namesAfter, WriterUsage } from './quota.ts';
 import type { RecordDraft, RecordOf, RecordWork } from './records.ts';
-import { emptyRegion, type NameChange, partOf, updateRegion } from './regions.ts';
+import { emptyRegion, entriesOf, type NameChange, partOf, updateRegion } from './regions.ts';
 import {
   type HeldEntry,
   heldEntry,
@@ -50,6 +56,8 @@ import {
 const placeBytesMax = 8 * 1024 * 1024;
 /** A peer's clock follows stamps up to a day ahead; a wrong clock does not spread further. */
 const followedMsMax = 86_400_000;
+/** Entries of one step of a sweep: at most 8 MiB of values. */
+const sweptCountMax = 256;
 
 /** What the host gives to one transaction on one collection. */
 export type CollectionScope = {
@@ -64,6 +72,8 @@ export type CollectionScope = {
   readonly nonce: () => Uint8Array;
   readonly nowMs: number;
   readonly bytesMax: number;
+  /** What the entries of all collections take in memory, and may take. Absent: no cap, or they are on disk. */
+  readonly heap?: { readonly bytes: number; readonly bytesMax: number } | undefined;
 };
 
 export type CollectionHead = RecordOf<'head'>;
@@ -84,13 +94,18 @@ export function authorOf({ signer, location }: CollectionScope, head: Collection
 }
 
 export function* writerRefusal(
-  { definition: { writers }, draft }: CollectionScope,
+  scope: CollectionScope,
   author: string,
 ): RecordWork<EntryRefusal | null> {
   mark('P7');
+  const { writers } = scope.definition;
   const key = keyOfAuthor(author);
   if (writers === null || writers.includes(key)) return null;
-  if ((yield* draft.get('place', grantKey(key))) !== null) return null;
+  const { charter, owner } = yield* new CharterView(scope).load();
+  const granted = charter?.terms.granted ?? null;
+  if (granted?.includes(key)) return null;
+  const grants = (yield* scope.draft.get('place', grantKey(key))) ?? [];
+  if (grants.some((one) => granted === null || keyOfAuthor(one.author) === owner)) return null;
   return { code: 'COLLECTION_NOT_WRITER', reason: `the key ${key} may not write` };
 }
 
@@ -99,6 +114,11 @@ class Intake {
   readonly added = new Set<HeldEntry>();
   readonly seals = new Map<string, RecordOf<'seal'>>();
   readonly head: { -readonly [K in keyof CollectionHead]: CollectionHead[K] };
+  readonly view: CharterView;
+  readonly usage: WriterUsage;
+  /** Whether an entry went that no other has replaced. */
+  hasExpelled = false;
+  #heapBytes: number;
   readonly #dropped: HeldEntry[] = [];
   readonly #places = new Map<string, readonly HeldEntry[]>();
   readonly #scope: CollectionScope;
@@ -106,39 +126,108 @@ class Intake {
   constructor(scope: CollectionScope, head: CollectionHead) {
     this.#scope = scope;
     this.head = { ...head };
+    this.view = new CharterView(scope);
+    this.usage = new WriterUsage(scope.draft);
+    this.#heapBytes = scope.heap?.bytes ?? 0;
   }
 
   *load(keys: readonly string[]): RecordWork<void> {
     const places = yield* this.#scope.draft.all('place', keys);
     for (const [at, place] of places.entries())
-      if (place !== null) this.#places.set(keys[at]!, place);
+      if (place !== null && !this.#places.has(keys[at]!)) this.#places.set(keys[at]!, place);
   }
 
   at(key: string): readonly HeldEntry[] {
     return this.#places.get(key) ?? [];
   }
 
-  take(entry: HeldEntry): EntryRefusal | null {
-    const { draft, nowMs, bytesMax } = this.#scope;
+  /** Whether an entry counts for its writer's quota. Grants do not: other entries rest on them. */
+  isCounted({ name, key, author }: HeldEntry): boolean {
+    const { charter, owner } = this.view;
+    return name <= (charter?.indexed ?? '') && !isGrant(key) && keyOfAuthor(author) !== owner;
+  }
+
+  /** Takes an entry if the charter allows it. */
+  *admit(entry: HeldEntry, isOwn: boolean): RecordWork<EntryRefusal | null> {
+    const refusal = yield* this.view.refusal(entry);
+    const quota = this.view.charter?.terms.quota ?? null;
+    if (refusal !== null || quota === null || !this.isCounted(entry))
+      return refusal ?? this.#take(entry);
+    mark('P42');
+    const writer = keyOfAuthor(entry.author);
+    const before = this.at(entry.key);
+    const after = withEntry(before, entry);
+    if (after === null) return null;
+    const freed = before.filter((one) => one.author.startsWith(writer) && !after.includes(one));
+    const growth = entryWeight(entry) - weightOf(freed);
+    const limit = isOwn && entry.value !== null ? quota : 2 * quota;
+    const excess = (yield* this.usage.of(writer)) + growth - limit;
+    if (excess <= 0 || growth <= 0) return this.#take(entry);
+    const oldest = isOwn ? null : yield* this.usage.oldest(writer, excess, entry.name, freed);
+    if (oldest === null) return full(`the key ${writer} has used its quota of ${quota} bytes`);
+    const refused = this.#take(entry);
+    if (refused === null) yield* this.expel(oldest);
+    return refused;
+  }
+
+  *expel(entries: readonly HeldEntry[]): RecordWork<void> {
+    yield* this.load(entries.map(({ key }) => key));
+    for (const { key, name } of entries) {
+      this.hasExpelled = true;
+      this.#place(
+        key,
+        this.at(key).filter((one) => one.name !== name),
+      );
+    }
+  }
+
+  #place(key: string, after: readonly HeldEntry[]): void {
+    const before = this.at(key);
+    for (const one of before) {
+      if (after.includes(one)) continue;
+      if (!this.added.delete(one)) this.#dropped.push(one);
+      if (this.isCounted(one)) this.usage.note(one, -1);
+    }
+    this.#places.set(key, after);
+    this.#scope.draft.set('place', key, after.length === 0 ? null : after);
+    this.head.bytes += weightOf(after) - weightOf(before);
+  }
+
+  #take(entry: HeldEntry): EntryRefusal | null {
+    const { nowMs, bytesMax, heap } = this.#scope;
     const fault = entryFault(entry, nowMs);
     if (fault !== null) return { code: 'COLLECTION_ENTRY_INVALID', reason: fault };
     const before = this.at(entry.key);
-    const after = withEntry(before, entry);
+    const isCharter = isCharterKey(entry.key) && this.view.owner !== null;
+    const isOwnersCut =
+      entry.key.startsWith('$cut/') && keyOfAuthor(entry.author) === this.view.owner;
+    // A store that was filled without charters can hold what others wrote in their place.
+    const rivals = isCharter
+      ? before.filter((one) => one.author.startsWith(this.view.owner!))
+      : before;
+    const after = withEntry(rivals, entry);
     if (after === null) return null;
     const growth = weightOf(after) - weightOf(before);
     // A removal can weigh more than a short value, and with a made-up `seen` hundreds of times more.
     const isRemoval =
       entry.value === null && before.some((one) => one.value !== null && !after.includes(one));
-    if (growth > 0 && this.head.bytes + growth > (isRemoval ? 2 : 1) * bytesMax)
+    // A charter, with its cut, is how a full collection gets room again.
+    if (
+      growth > 0 &&
+      this.head.bytes + growth > (isCharter || isOwnersCut ? 5 : isRemoval ? 2 : 1) * bytesMax
+    )
       return full(`the peer keeps at most ${bytesMax} bytes of a collection`);
     if (after.length > siblingCountMax || weightOf(after) > placeBytesMax)
       return full(`a key has at most ${siblingCountMax} entries and ${placeBytesMax} bytes`);
-    for (const one of before)
-      if (!after.includes(one) && !this.added.delete(one)) this.#dropped.push(one);
+    const heapGrowth = heapBytesOf(after.length - before.length, growth);
+    const heapBytesMax =
+      (isCharter || isOwnersCut || isRemoval ? 2 : 1) * (heap?.bytesMax ?? Infinity);
+    if (heapGrowth > 0 && this.#heapBytes + heapGrowth > heapBytesMax)
+      return full('the peer has reached its cap on memory');
+    this.#heapBytes += heapGrowth;
+    this.#place(entry.key, after);
     this.added.add(entry);
-    this.#places.set(entry.key, after);
-    draft.set('place', entry.key, after);
-    this.head.bytes += growth;
+    if (this.isCounted(entry)) this.usage.note(entry, 1);
     if (entry.stamp <= (nowMs + followedMsMax) * stampsPerMs)
       this.head.clock = Math.max(this.head.clock, entry.stamp);
     return null;
@@ -148,7 +237,8 @@ class Intake {
   *finish(): RecordWork<readonly HeldEntry[]> {
     const { draft } = this.#scope;
     const added = [...this.added];
-    if (added.length === 0) return added;
+    yield* this.usage.flush();
+    if (added.length + this.#dropped.length === 0) return added;
     const counts = new Map<string, number>();
     for (const { seal } of added) counts.set(seal, (counts.get(seal) ?? 0) + 1);
     for (const { seal } of this.#dropped) counts.set(seal, (counts.get(seal) ?? 0) - 1);
@@ -180,6 +270,8 @@ export type EntryDraft = {
   readonly key: string;
   /** `put` replaces all that is here under the key, `add` only the author's own entry. */
   readonly verb: 'put' | 'add';
+  /** The length of its value, where that is known. */
+  readonly bytes?: number | undefined;
   /** From the entries under the key; undefined writes nothing. */
   readonly value: (held: readonly NamedEntry[], author: string) => EntryValue | undefined;
 };
@@ -200,26 +292,29 @@ export function* writeEntries(
   const own = hex(author);
   const forbidden = yield* writerRefusal(scope, own);
   if (forbidden !== null) return { added: [], refusals: wishes.map(() => forbidden) };
+  const { charter } = yield* intake.view.load();
   yield* intake.load(wishes.map(({ key }) => key));
   // A clock that was far ahead has been corrected.
   if (intake.head.clock > (scope.nowMs + followedMsMax) * stampsPerMs) intake.head.clock = 0;
   const digestOf = new Map<HeldEntry, Uint8Array>();
-  const refusals = wishes.map(({ key, verb, value: make }) => {
+  const refusals: (EntryRefusal | null)[] = wishes.map(() => null);
+  for (const [at, { key, verb, value: make }] of wishes.entries()) {
     const held = intake.at(key);
     const value = make(held, own);
-    if (value === undefined) return null;
+    if (value === undefined) continue;
     const stamp = Math.max(
       scope.nowMs * stampsPerMs,
       intake.head.clock + 1,
       (held.at(-1)?.stamp ?? 0) + 1,
+      (charter === null ? 0 : (horizonOf(charter.terms, own)?.recent ?? 0)) + 1,
     );
     const replaced = verb === 'put' ? held : held.filter((one) => one.author === own);
     const body = { stamp, key, seen: seenOf(replaced, own), value };
     const digest = entryDigest(author, body);
     const entry = heldEntry(own, body, digest);
     digestOf.set(entry, digest);
-    return intake.take(entry);
-  });
+    refusals[at] = yield* intake.admit(entry, true);
+  }
   const added = [...intake.added];
   for (let first = 0; first < added.length; first += sealedCountMax) {
     const entries = added.slice(first, first + sealedCountMax);
@@ -248,6 +343,8 @@ export type TakenEntries = {
   readonly refusal: EntryRefusal | null;
   /** Another store wrote as this author; this one is a new author from now on. */
   readonly wasCloned: boolean;
+  /** Entries under other keys have gone, to keep a writer within its quota. */
+  readonly hasExpelled: boolean;
 };
 
 /** Takes in entries of a peer: in any order, any number of times. */
@@ -256,6 +353,7 @@ export function* takeEntries(
   sealed: readonly SealedEntries[],
 ): RecordWork<TakenEntries> {
   const intake = new Intake(scope, yield* headOf(scope));
+  yield* intake.view.load();
   const opened = sealed.map(openSeal);
   yield* intake.load(opened.flatMap(({ entries }) => entries.map(({ key }) => key)));
   let refusal: EntryRefusal | null = null;
@@ -271,7 +369,7 @@ export function* takeEntries(
     const { author, signature } = sealed[at]!;
     intake.seals.set(id, { author, signature, digests, held: 0 });
     for (const entry of entries) {
-      const refused = intake.take(entry);
+      const refused = yield* intake.admit(entry, false);
       refusal ??= refused;
     }
   }
@@ -281,7 +379,42 @@ export function* takeEntries(
     mark('P9');
     intake.head.incarnation = scope.nonce();
   }
-  return { added: yield* intake.finish(), refusal, wasCloned };
+  return { added: yield* intake.finish(), refusal, wasCloned, hasExpelled: intake.hasExpelled };
+}
+
+/**
+ * One step of deleting what the charter in force does not allow, and of counting what writers use.
+ * Returns whether all entries had been looked at before.
+ */
+export function* sweepEntries(scope: CollectionScope): RecordWork<boolean> {
+  mark('P43');
+  const { draft } = scope;
+  const intake = new Intake(scope, yield* headOf(scope));
+  const { view, usage } = intake;
+  const charter = (yield* view.load()).charter!;
+  const { quota } = charter.terms;
+  const names = yield* namesAfter(draft, charter.swept, sweptCountMax);
+  const [unwanted, staying]: [HeldEntry[], HeldEntry[]] = [[], []];
+  const forbidden = new Map<string, EntryRefusal | null>();
+  for (const entry of yield* entriesOf(draft, names)) {
+    const { author } = entry;
+    if (!forbidden.has(author)) forbidden.set(author, yield* writerRefusal(scope, author));
+    ((forbidden.get(author) ?? (yield* view.refusal(entry))) ? unwanted : staying).push(entry);
+  }
+  yield* intake.expel(unwanted);
+  const swept = names.at(-1)?.name ?? pastNames;
+  const indexed = quota !== null && swept > charter.indexed ? swept : charter.indexed;
+  view.charter = { ...charter, swept, indexed };
+  draft.set('charter', '', view.charter);
+  for (const entry of staying)
+    if (entry.name > charter.indexed && intake.isCounted(entry)) usage.note(entry, 1);
+  if (quota !== null)
+    for (const writer of new Set(staying.map(({ author }) => keyOfAuthor(author)))) {
+      const excess = (yield* usage.of(writer)) - 2 * quota;
+      if (excess > 0) yield* intake.expel((yield* usage.oldest(writer, excess, pastNames)) ?? []);
+    }
+  yield* intake.finish();
+  return names.length === 0;
 }
 
 /** Held entries as they travel. */

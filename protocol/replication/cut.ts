@@ -4,7 +4,7 @@ import { concatBytes, utf8 } from '../brand.ts';
 import { codec } from '../codec/codec.ts';
 import { list, nullable, struct } from '../codec/schema.ts';
 import { type Algebra, guessOf } from './algebras.ts';
-import { byName, hexShape, isPermanent, type NamedEntry, withEntry } from './entry.ts';
+import { byName, countShape, hexShape, isPermanent, type NamedEntry, withEntry } from './entry.ts';
 import { CollectionError } from './error.ts';
 import { sealedShape } from './seal.ts';
 
@@ -13,6 +13,14 @@ export const cutCodec = codec(
   'cut',
   2 ** 29,
   struct({ previous: nullable(hexShape(32)), sealed: list(sealedShape, 2 ** 21) }),
+  2 ** 25,
+);
+
+/** What stays of the cuts whose history is forgotten: the seals of each. */
+export const baseCodec = codec(
+  'base',
+  2 ** 29,
+  struct({ cut: countShape, batches: list(list(sealedShape, 2 ** 21), 2 ** 21) }),
   2 ** 25,
 );
 
@@ -37,16 +45,22 @@ export function uncut<T extends NamedEntry>(
     .sort(byName);
 }
 
-/** The value of each key after some entries, in order of keys. */
-export function valuesAfter(
-  algebra: Algebra<never, unknown>,
-  entries: readonly NamedEntry[],
-): unknown[] {
+/** The entries that count under each key after some entries. */
+export function placesAfter(entries: readonly NamedEntry[]): Map<string, readonly NamedEntry[]> {
   const places = new Map<string, readonly NamedEntry[]>();
   for (const entry of entries) {
     const held = places.get(entry.key) ?? [];
     places.set(entry.key, withEntry(held, entry) ?? held);
   }
+  return places;
+}
+
+/** The value of each key after some entries, in order of keys. */
+export function valuesAfter(
+  algebra: Algebra<never, unknown>,
+  entries: readonly NamedEntry[],
+): unknown[] {
+  const places = placesAfter(entries);
   return [...places.keys()]
     .sort()
     .map((key) => guessOf(algebra, places.get(key)!)?.value)

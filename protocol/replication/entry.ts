@@ -112,6 +112,7 @@ export function byName(a: { readonly name: string }, b: { readonly name: string 
 
 /** Keys of grants, blobs, cuts and results. */
 export const isPermanent = (key: string): boolean => key.startsWith('$');
+export const isGrant = (key: string): boolean => key.startsWith('$grant/');
 export const grantKey = (publicKey: string): string => `$grant/${publicKey}`;
 
 /** Of two entries under one key. */
@@ -155,6 +156,9 @@ function fits(value: string | Uint8Array, bytesMax: number): boolean {
 export function entryWeight({ key, seen, value }: EntryBody): number {
   return 200 + key.length + 52 * seen.length + (value?.length ?? 0);
 }
+
+/** At least what entries of some weight take in the memory of a JavaScript engine, with their seals. */
+export const heapBytesOf = (count: number, weight: number): number => 1_400 * count + 2 * weight;
 
 export function weightOf(entries: readonly EntryBody[]): number {
   return entries.reduce((sum, entry) => sum + entryWeight(entry), 0);

@@ -52,6 +52,11 @@ export class PullQueue {
     return this.#due();
   }
 
+  /** Whether the next walk starts if one more reply leads to nothing further. */
+  get isBeforeNext(): boolean {
+    return this.#next !== null && this.#open.length === 1 && this.#waiting.length === 0;
+  }
+
   replied(further: readonly PeerMessage[]): PeerMessage[] {
     this.#open.shift();
     if (this.#waitingSize < waitingSizeMax) for (const one of further.toReversed()) this.#wait(one);
@@ -129,8 +134,7 @@ export function* answerPeer(
       mark('P11');
       const { root } = yield* headOf(scope);
       const isEqual = sameBytes(root.digest, message.root);
-      const ask: PeerMessage = { kind: 'ask', prefix: '', hasNone: root.count === 0 };
-      const back = pull.start(isEqual ? null : pull.canCompare ? yield* firstRequest(scope) : ask);
+      const back = pull.start(isEqual ? null : yield* opening(scope, pull));
       if (message.wantsHello) back.push(yield* helloOf(scope, false));
       return { back };
     }
@@ -152,10 +156,10 @@ export function* answerPeer(
           hasNone: own.kind === 'names' && own.names.length === 0,
         }),
       );
-      return { back: pull.replied(further) };
+      return { back: yield* replied(scope, pull, further) };
     }
     case 'names':
-      return { back: pull.replied(yield* wantsOf(draft, [message])) };
+      return { back: yield* replied(scope, pull, yield* wantsOf(draft, [message])) };
     case 'differences':
     case 'entries':
     case 'news': {
@@ -168,7 +172,7 @@ export function* answerPeer(
               ...(yield* comparisonsOf(scope, yield* differing(draft, message.parts))),
             ]
           : [];
-      const back = message.kind === 'news' ? [] : pull.replied(further);
+      const back = message.kind === 'news' ? [] : yield* replied(scope, pull, further);
       if (taken.refusal !== null) back.push({ kind: 'no', ...taken.refusal });
       return { ...taken, back, onward: yield* newsOf(draft, taken.added) };
     }
@@ -177,6 +181,21 @@ export function* answerPeer(
     case 'found':
       return { back: [] };
   }
+}
+
+function* opening(scope: CollectionScope, pull: PullQueue): RecordWork<PeerMessage> {
+  if (pull.canCompare) return yield* firstRequest(scope);
+  return { kind: 'ask', prefix: '', hasNone: (yield* headOf(scope)).root.count === 0 };
+}
+
+/** A walk that has waited says what is held now, or the last one's entries would come again. */
+function* replied(
+  scope: CollectionScope,
+  pull: PullQueue,
+  further: readonly PeerMessage[],
+): RecordWork<PeerMessage[]> {
+  if (further.length === 0 && pull.isBeforeNext) pull.start(yield* opening(scope, pull));
+  return pull.replied(further);
 }
 
 function* differing(

@@ -3,6 +3,7 @@ import { type Codec, codec, localCodec } from '../codec/codec.ts';
 import {
   fixedBytes,
   list,
+  nullable,
   type Shape,
   type ShapeOf,
   struct,
@@ -27,6 +28,35 @@ export const partShape = struct({ prefix: prefixShape, count: countShape, digest
 /** The names with a prefix, in short. */
 export type RegionPart = ShapeOf<typeof partShape>;
 
+const regionShape = union({
+  names: struct({
+    names: list(struct({ name: nameShape, key: entryFields.key }), regionNamesMax),
+  }),
+  parts: struct({ parts: list(partShape, 16) }),
+});
+
+/** Keys or authors in one list of a charter, which every transaction reads. */
+export const charterListMax = 65_536;
+export const charterTermsShape = struct({
+  /** Bytes for each writer but the owner. */
+  quota: nullable(countShape),
+  revoked: list(hexShape(32), charterListMax),
+  /** Who had a grant when only the owner could still give one; null before. */
+  granted: nullable(list(hexShape(32), charterListMax)),
+  /** An author's entries are covered up to `all`, and under forgotten keys up to `recent`. */
+  horizons: list(
+    struct({ author: authorShape, all: countShape, recent: countShape }),
+    charterListMax,
+  ),
+  keyPages: countShape,
+  /** The first name of each page of listed names. */
+  firsts: list(nameShape, charterListMax),
+  /** History is forgotten up to this cut. What stays of these cuts is in pages of the charter `base`. */
+  cut: countShape,
+  base: text(32),
+  basePages: countShape,
+});
+
 /** The key of a record is the first letter of its table, then its own key. */
 const tables = {
   /** One record, under the empty key. */
@@ -48,12 +78,13 @@ const tables = {
     siblingCountMax,
   ),
   /** By prefix. */
-  region: union({
-    names: struct({
-      names: list(struct({ name: nameShape, key: entryFields.key }), regionNamesMax),
-    }),
-    parts: struct({ parts: list(partShape, 16) }),
-  }),
+  region: regionShape,
+  /** One record. Entries up to the name `swept` obey it; those up to `indexed` count for quotas. */
+  charter: struct({ id: text(32), terms: charterTermsShape, swept: text(80), indexed: text(80) }),
+  /** By writer and prefix: the regions of its names. */
+  index: regionShape,
+  /** By writer: the weight of its entries. */
+  usage: countShape,
   /** By id, while `held` of its entries count. */
   seal: struct({
     author: fixedBytes(40),

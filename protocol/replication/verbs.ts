@@ -14,6 +14,7 @@ export function putWish(key: string, value: EntryValue): EntryDraft {
   return {
     key,
     verb: 'put',
+    bytes: value?.length,
     value: (held) =>
       (value === null || held.length === 1) && held.every((one) => sameValue(one.value, value))
         ? undefined
@@ -26,6 +27,7 @@ export function addWish<I, V>(algebra: Algebra<I, V>, key: string, written: I): 
   return {
     key,
     verb: 'add',
+    bytes: packed?.length,
     value: (held, author) => {
       const own = unpackValue(algebra, held.find((one) => one.author === author)?.value ?? null);
       if (own === undefined) return packed;
@@ -47,6 +49,7 @@ export function keepWish(key: string, value: EntryValue): EntryDraft {
   return {
     key,
     verb: 'add',
+    bytes: value?.length,
     value: (held) => (held.some((one) => sameValue(one.value, value)) ? undefined : value),
   };
 }

@@ -10,6 +10,13 @@ import {
   type PeerOptions,
 } from '../../node/replicate/index.ts';
 import { openNodePeer } from '../../node/replicate/node.ts';
+import { swept } from '../../node/replicate/sweep.ts';
+import { sealedOf, takeEntries } from '../../protocol/replication/collection.ts';
+import { byName } from '../../protocol/replication/entry.ts';
+import type { EntryRefusal } from '../../protocol/replication/error.ts';
+import { namesAfter } from '../../protocol/replication/quota.ts';
+import { entriesOf } from '../../protocol/replication/regions.ts';
+import type { HeldEntry, SealedEntries } from '../../protocol/replication/seal.ts';
 
 export function testFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), 'anwansi-peers-'));
@@ -43,4 +50,42 @@ export async function meet(
   const part = link(a!, b!);
   await converged(...collections);
   await part();
+}
+
+/** All that a peer holds of a collection, in order of names. */
+export function heldBy({ replicator }: Collection): Promise<HeldEntry[]> {
+  return replicator.transact(function* ({ draft }) {
+    return (yield* entriesOf(draft, yield* namesAfter(draft, '', Infinity))).sort(byName);
+  });
+}
+
+/** Hands entries over without a connection, each in a message of its own. Returns the refusals. */
+export async function hand(
+  from: Collection,
+  to: Collection,
+  choose: (held: HeldEntry[]) => HeldEntry[] = (held) => held,
+): Promise<EntryRefusal[]> {
+  const known = new Set((await heldBy(to)).map(({ name }) => name));
+  const entries = choose((await heldBy(from)).filter(({ name }) => !known.has(name)));
+  const messages = await from.replicator.transact(function* ({ draft }) {
+    const all: SealedEntries[][] = [];
+    for (const entry of entries) all.push(yield* sealedOf(draft, [entry]));
+    return all;
+  });
+  const refusals: EntryRefusal[] = [];
+  for (const sealed of messages) {
+    const { refusal } = await to.replicator.transact((scope) => takeEntries(scope, sealed));
+    if (refusal !== null) refusals.push(refusal);
+  }
+  await swept(to.replicator);
+  return refusals;
+}
+
+export async function valuesIn(
+  collection: Collection,
+  prefix = '',
+): Promise<Record<string, unknown>> {
+  const all: Record<string, unknown> = {};
+  for await (const [key, { value }] of collection.entries(prefix)) all[key] = value;
+  return all;
 }

@@ -1,6 +1,7 @@
 /** Make reproducible values of the types that peers of collections exchange. */
 import { hex } from '../../protocol/brand.ts';
-import { cutCodec } from '../../protocol/replication/cut.ts';
+import { charterCodec } from '../../protocol/replication/charter.ts';
+import { baseCodec, cutCodec } from '../../protocol/replication/cut.ts';
 import { refusalCodes } from '../../protocol/replication/error.ts';
 import { type PeerMessage, peerFrameCodec } from '../../protocol/replication/message.ts';
 import type { SealedEntries } from '../../protocol/replication/seal.ts';
@@ -43,4 +44,14 @@ function message(d: Draw): PeerMessage {
 export const replicationTypes = [
   wireType(cutCodec, (d) => ({ previous: d.maybe(() => hex(d.digest())), sealed: seals(d) })),
   wireType(peerFrameCodec, (d) => ({ version: 1, collection: d.digest(), message: message(d) })),
+  wireType(baseCodec, (d) => ({ cut: stamp(d), batches: d.many(2, () => seals(d)) })),
+  wireType(charterCodec, (d) => ({
+    quota: d.maybe(() => stamp(d)),
+    revoked: d.many(2, () => hex(d.digest())),
+    granted: d.maybe(() => d.many(2, () => hex(d.digest()))),
+    horizons: d.many(2, () => ({ author: name(d), all: stamp(d), recent: stamp(d) })),
+    keyPages: stamp(d),
+    firsts: d.many(2, () => name(d)),
+    ...{ cut: stamp(d), base: hex(d.bytes(16)), basePages: stamp(d) },
+  })),
 ];

@@ -19,7 +19,7 @@ import { catalogued } from '../shared/transaction.ts';
 import { keyFile, ownKeys } from './account.ts';
 
 export const name = { kind: 'text', describe: 'Name of the collection.' } as const;
-const key = { kind: 'text', describe: 'Key, of at most 200 bytes.' } as const;
+export const key = { kind: 'text', describe: 'Key, of at most 200 bytes.' } as const;
 export const local = { dataDir: dataDirOption } as const;
 export const peerOption = {
   kind: 'text',
@@ -61,14 +61,14 @@ export const entriesText = (count: number): string =>
 /** What Node's types lack. */
 const { rawJSON } = JSON as JSON & { rawJSON(text: string): unknown };
 
-function asJson(value: unknown): unknown {
+export function asJson(value: unknown): unknown {
   if (value instanceof Uint8Array) return { bytes: hex(value) };
   if (Object.is(value, -0)) return rawJSON('-0');
   if (typeof value !== 'object' || value === null) return value;
   if (Array.isArray(value)) return value.map(asJson);
   return Object.fromEntries(Object.entries(value).map(([name, one]) => [name, asJson(one)]));
 }
-const shownValue = (value: unknown): string => JSON.stringify(asJson(value));
+export const shownValue = (value: unknown): string => JSON.stringify(asJson(value));
 
 const collectionNew = defineCommand({
   name: 'collection new',
@@ -182,7 +182,7 @@ const collectionShow = defineCommand({
 });
 
 /** JSON, or else text. What begins like JSON and is none is more likely a mistake than a text. */
-function parseValue(text: string): unknown {
+export function parseValue(text: string): unknown {
   const rounded: string[] = [];
   // The whole value counts as a field.
   let fieldCount = -1;
@@ -271,7 +271,7 @@ const collectionRemove = defineCommand({
 
 const collectionGrant = defineCommand({
   name: 'collection grant',
-  summary: 'Let another key write, for ever.',
+  summary: 'Let another key write.',
   examples: [['anwansi collection grant votes 2f…', '`collection list` shows a peer its key.']],
   arguments: { name, key: { kind: 'text', describe: 'Public key.' } },
   options: local,

@@ -16,6 +16,7 @@ import {
 } from '../../replicate/host.ts';
 import { openNodePeer } from '../../replicate/node-peer.ts';
 import type { LocalPeer } from '../../replicate/peer.ts';
+import { swept } from '../../replicate/sweep.ts';
 import { duplexPair, webSocket } from '../../replicate/transports.ts';
 import { isMissing, systemReason } from '../../system-error.ts';
 import { nearestWord, plainText, withoutControls } from '../../text.ts';
@@ -101,7 +102,10 @@ export async function commandPeer(
       // A mount point without its disk looks the same as a new stick.
       context.output.note(`${to} had no collection ${name}, and gets a copy`);
     }
-    return openDefined(peer, definition);
+    const collection = openDefined(peer, definition);
+    // An earlier process may have ended in the middle.
+    await swept(collection.replicator);
+    return collection;
   };
   let isWarned = false;
   const exchange: CommandPeer['exchange'] = async (collection) => {

@@ -377,14 +377,21 @@ test('a cut of a stranger is passed over; a forged entry in one, or two for a nu
   await expect(readCuts(a!)).rejects.toThrow(/made twice/);
 });
 
-test('a page that replicates needs less than 42 KiB gzipped, and nothing of Node', () => {
+test('a page that replicates needs less than 45 KiB gzipped, and nothing of Node', () => {
   const bundle = (entry: string): string =>
     buildSync({
       stdin: { contents: `export * from '${entry}';`, resolveDir: packageRoot },
       ...{ bundle: true, minify: true, format: 'esm', write: false, logLevel: 'silent' },
     }).outputFiles![0]!.text;
-  expect(gzipSync(bundle('anwansi/replicate')).length).toBeLessThan(42 * 1024);
-  for (const entry of ['react', 'replicate/gossip', 'replicate/merge', 'replicate/prove'])
+  expect(gzipSync(bundle('anwansi/replicate')).length).toBeLessThan(45 * 1024);
+  for (const entry of [
+    'react',
+    'replicate/gossip',
+    'replicate/history',
+    'replicate/merge',
+    'replicate/owner',
+    'replicate/prove',
+  ])
     expect(bundle(`anwansi/${entry}`)).not.toMatch(/['"]node:/);
   expect(() => bundle('anwansi/replicate/node')).toThrow(/node:/);
 });

@@ -1,0 +1,198 @@
+/** Chooses what the owner forgets: removals, replaced entries of cuts, and blobs that nothing names. */
+import { mark } from '../../protocol/assert.ts';
+import { latest, unpackValue } from '../../protocol/replication/algebras.ts';
+import { type CharterTerms, keyPrint } from '../../protocol/replication/charter.ts';
+import { type CollectionScope, sealedOf } from '../../protocol/replication/collection.ts';
+import { baseCodec, cutCodec, placesAfter, uncut } from '../../protocol/replication/cut.ts';
+import { keyOfAuthor, type NamedEntry, stampsPerMs } from '../../protocol/replication/entry.ts';
+import { CollectionError } from '../../protocol/replication/error.ts';
+import { entriesOf } from '../../protocol/replication/regions.ts';
+import { isStatedFact } from '../../protocol/replication/rules.ts';
+import { type HeldEntry, openSeal, type SealedEntries } from '../../protocol/replication/seal.ts';
+import { blobId, piecesNamed } from './blobs.ts';
+import type { Collection } from './collection.ts';
+import { cutKey, readBase, readCuts, sealsOfCut } from './cuts.ts';
+import { perform, type Records } from './store.ts';
+
+/** An entry without the bytes of its value, which for blobs can be gigabytes. */
+export type ListedEntry = HeldEntry & { readonly weight: number };
+
+/** How the next charter differs from the last. */
+export type Amendment = {
+  readonly terms: Partial<CharterTerms>;
+  /** Names of held entries that are to go. */
+  readonly dropped?: ReadonlySet<string>;
+  /** Of all forgotten keys from now on. */
+  readonly prints?: ReadonlySet<string>;
+  readonly base?: Uint8Array;
+  /** Permanent entries that are written with the charter. */
+  readonly written?: readonly (readonly [key: string, value: string])[];
+};
+
+export type AmendmentContext = {
+  readonly scope: CollectionScope;
+  readonly records: Records;
+  readonly terms: CharterTerms;
+  readonly prints: ReadonlySet<string>;
+  readonly held: readonly ListedEntry[];
+};
+
+export type ForgetOptions = {
+  /** Default: a new cut of all that is here. */
+  readonly cut?: number | undefined;
+  /** Also the blobs whose id is in no JSON value. */
+  readonly blobs?: boolean | undefined;
+  /** Also replaced and removed facts, although that can change what rules have settled. */
+  readonly facts?: boolean | undefined;
+};
+
+/** A removal that claims a later time would cover what its author has yet to write. */
+const aheadMsMax = 60_000;
+/**
+ * Forgotten keys beyond which the next forgetting covers all older entries in place of naming these.
+ * Until then, an entry that has not reached the owner is safe; each costs 8 bytes.
+ */
+const printCountMax = 8_192;
+
+const refused = (reason: string): CollectionError =>
+  new CollectionError('COLLECTION_NOT_FORGOTTEN', reason);
+
+/** Raises the stamp of each author to those of some entries, and to what they have seen. */
+function raise(stamps: Map<string, number>, entries: readonly NamedEntry[]): Map<string, number> {
+  for (const { author, stamp } of entries.flatMap((entry) => [entry, ...entry.seen]))
+    stamps.set(author, Math.max(stamps.get(author) ?? 0, stamp));
+  return stamps;
+}
+
+/** Seals with a digest in place of each entry but some, which are taken out of `names`. */
+function thinned(sealed: readonly SealedEntries[], names: Set<string>): SealedEntries[] {
+  return sealed.flatMap((seal) => {
+    const { digests, entries } = openSeal(seal);
+    const kept = entries.filter(({ name }) => names.delete(name));
+    const items: SealedEntries['items'][number][] = [...digests];
+    for (const entry of kept) items[entry.at] = entry;
+    return kept.length === 0 ? [] : [{ ...seal, items }];
+  });
+}
+
+/** Reads the cuts, and returns what finishes the choice inside the transaction of the charter. */
+export async function planForgetting(
+  collection: Collection,
+  options: ForgetOptions,
+): Promise<(context: AmendmentContext) => Promise<Amendment>> {
+  const { name, algebra } = collection.definition;
+  if (algebra === 'files')
+    throw refused(`${name} is a folder: without its removals, files would come back from disks`);
+  const cuts = await readCuts(collection);
+  const { id: baseId, batches } = await readBase(collection);
+  const { cut: wanted = cuts.length } = options;
+  if (
+    options.cut !== undefined &&
+    (!Number.isInteger(wanted) || wanted < 1 || wanted > cuts.length)
+  )
+    throw refused(`${name} has no cut ${wanted}: it has ${cuts.length}`);
+  if (wanted < batches.length)
+    throw refused(`history is forgotten up to cut ${batches.length} already`);
+  for (const { id } of cuts.slice(batches.length, wanted))
+    batches.push((await sealsOfCut(collection, id))?.sealed ?? []);
+
+  return async ({ scope, records, terms, prints, held }) => {
+    mark('P45');
+    const read = async (key: string): Promise<readonly NamedEntry[]> =>
+      (await perform(records, scope.draft.get('place', key))) ?? [];
+    const next = cutKey(cuts.length + 1);
+    const hasNext = (await read(next)).some(({ author }) =>
+      author.startsWith(scope.definition.order!),
+    );
+    if (terms.base !== baseId || hasNext)
+      throw new CollectionError(
+        'COLLECTION_BUSY',
+        'a cut has just been made, or has not wholly arrived',
+      );
+    const history = cuts.slice(0, wanted).flatMap(({ entries }) => entries);
+    const later = cuts.slice(wanted).flatMap(({ entries }) => entries);
+    const written: [string, string][] = [];
+    // The whole cut is never stored, so that a full collection can forget.
+    const fresh = options.cut === undefined ? uncut(cuts, held) : [];
+    if (fresh.length > 0 || batches.length === 0) {
+      const entries = await perform(records, entriesOf(scope.draft, fresh));
+      const sealed = await perform(records, sealedOf(scope.draft, entries));
+      const id = await blobId(cutCodec.encode({ previous: cuts.at(-1)?.id ?? null, sealed }));
+      written.push([next, JSON.stringify(id)]);
+      batches.push(sealed);
+      for (const entry of entries) history.push(entry);
+    }
+
+    const isRevoked = ({ author }: NamedEntry): boolean =>
+      terms.revoked.includes(keyOfAuthor(author));
+    const isPast = ({ stamp }: NamedEntry): boolean =>
+      stamp <= (scope.nowMs + aheadMsMax) * stampsPerMs;
+    const inHistory = new Set(history.map((one) => one.name));
+    const laterKeys = new Set(later.map(({ key }) => key));
+    const removals = [...Map.groupBy(held, ({ key }) => key).values()]
+      .filter((all) =>
+        all.every((one) => one.value === null && inHistory.has(one.name) && isPast(one)),
+      )
+      .flat()
+      .filter(({ key }) => !laterKeys.has(key));
+    const places = placesAfter(history);
+    // The values at the cut stay what they were, whatever a liar has claimed to replace.
+    for (const { key } of removals)
+      if (places.get(key)?.every(({ value }) => value === null)) places.delete(key);
+    const kept = [...places.values()].flat();
+    const keptNames = new Set(kept.map((one) => one.name));
+    const fact = history.find(
+      (one) => !keptNames.has(one.name) && isStatedFact(unpackValue<unknown>(latest, one.value)),
+    );
+    if (fact !== undefined && !options.facts)
+      throw refused(
+        `a cut has the fact ${fact.key}, which was replaced or removed; without it, rules can settle otherwise`,
+      );
+
+    const isSpent = ({ key }: NamedEntry): boolean => {
+      const [, kind, number] = /^\$(cut|result)\/(\d+)$/.exec(key) ?? [];
+      return Number(number) < batches.length + (kind === 'cut' ? 1 : 0);
+    };
+    const spent = held.filter(isSpent);
+    const needed = new Set<string>();
+    for (const { value } of [...held.filter((one) => !isSpent(one)), ...kept, ...later])
+      for await (const _ of piecesNamed(read, value, needed));
+    const unneeded = new Set(needed);
+    for (const { value } of spent) for await (const _ of piecesNamed(read, value, unneeded));
+    const reached = raise(new Map(), history);
+    const pieces = held.filter((one) => {
+      const { key, author, stamp } = one;
+      const piece = key.slice('$blob/'.length);
+      if (!key.startsWith('$blob/') || needed.has(piece)) return false;
+      return (
+        unneeded.has(piece) ||
+        (options.blobs && (isRevoked(one) || stamp <= (reached.get(author) ?? -1)))
+      );
+    });
+    const results = spent.filter(({ key }) => key.startsWith('$result/'));
+    const dropped = [...removals, ...pieces, ...results].filter(
+      (one) => isPast(one) || isRevoked(one),
+    );
+    const isMerged = prints.size > printCountMax;
+    const all = new Map(terms.horizons.map((one) => [one.author, isMerged ? one.recent : one.all]));
+    const recent = new Map(terms.horizons.map((one) => [one.author, one.recent]));
+    raise(recent, dropped.filter(isPast));
+    return {
+      terms: {
+        cut: batches.length,
+        horizons: [...recent].map(([author, stamp]) => ({
+          author,
+          all: all.get(author) ?? 0,
+          recent: stamp,
+        })),
+      },
+      prints: new Set([...(isMerged ? [] : prints), ...dropped.map(({ key }) => keyPrint(key))]),
+      dropped: new Set(dropped.map((one) => one.name)),
+      base: baseCodec.encode({
+        cut: batches.length,
+        batches: batches.map((sealed) => thinned(sealed, keptNames)),
+      }),
+      written,
+    };
+  };
+}

@@ -1,0 +1,66 @@
+/** Entry of the package `anwansi/replicate/history`: the log of a key, and differences of values. */
+import { guessOf, packValue, unpackValue } from '../../protocol/replication/algebras.ts';
+import { byName, type NamedEntry } from '../../protocol/replication/entry.ts';
+import { applyPatch } from '../../protocol/replication/patch.ts';
+import { putWish } from '../../protocol/replication/verbs.ts';
+import { type Collection, ownKey } from './collection.ts';
+import { readCuts, type Sequencer } from './cuts.ts';
+
+export {
+  type CausalOrder,
+  checkUpdates,
+  compareEntries,
+  type UpdateLaw,
+} from '../../protocol/replication/causality.ts';
+export { applyPatch, diffValues, type PatchStep } from '../../protocol/replication/patch.ts';
+
+export type LoggedEntry<V = unknown> = NamedEntry & {
+  /** Undefined for a removal, and for what is no value of the algebra. */
+  readonly written: V | undefined;
+  /** The cut that has it, if any. */
+  readonly cut: number | null;
+  /** Whether it is among the siblings that make the key's value now. */
+  readonly counts: boolean;
+};
+
+/** The entries of a key that count now or are in a cut, oldest first. Others have been deleted. */
+export async function keyLog<I, V>(
+  collection: Collection<I, V>,
+  key: string,
+  sequencer?: Sequencer,
+): Promise<LoggedEntry<V>[]> {
+  const cuts = await readCuts(collection, sequencer);
+  const held = await collection.replicator.read(ownKey(key));
+  const log = new Map<string, LoggedEntry<V>>();
+  const note = ({ name, author, stamp, seen, value }: NamedEntry, cut: number | null): void => {
+    const written = unpackValue(collection.algebra, value);
+    const counts = held.some((one) => one.name === name);
+    log.set(name, { name, author, stamp, key, seen, value, written, cut, counts });
+  };
+  for (const entry of held) note(entry, null);
+  for (const { number, entries } of cuts)
+    for (const entry of entries) if (entry.key === key) note(entry, number);
+  return [...log.values()].sort(byName);
+}
+
+/**
+ * Puts the patched value of a key, in one transaction. No value counts as null, and null removes.
+ * @throws CollectionError COLLECTION_PATCH; as `put` does
+ */
+export async function patchValue(
+  { algebra, replicator }: Collection,
+  key: string,
+  patch: unknown,
+): Promise<void> {
+  await replicator.write({
+    key: ownKey(key),
+    verb: 'put',
+    value: (held, author) => {
+      const patched = applyPatch(guessOf(algebra, held)?.value ?? null, patch);
+      return putWish(key, patched === null ? null : packValue(algebra, patched)).value(
+        held,
+        author,
+      );
+    },
+  });
+}

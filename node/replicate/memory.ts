@@ -1,0 +1,63 @@
+/** A peer's cap on memory, divided among all that grows with its load. */
+import type { CollectionScope, EntryDraft } from '../../protocol/replication/collection.ts';
+import { type EntryBody, heapBytesOf, weightOf } from '../../protocol/replication/entry.ts';
+import { CollectionError } from '../../protocol/replication/error.ts';
+import type { PeerStore } from './store.ts';
+
+/** The pieces of a blob that are written together must fit into the share of waiting writes. */
+const memoryBytesMin = 2 ** 25;
+
+const heapBytesOfWrite = ({ key, bytes = 0 }: EntryDraft): number =>
+  heapBytesOf(1, key.length + bytes);
+
+export const tooMuchToRead = (): CollectionError =>
+  new CollectionError(
+    'COLLECTION_FULL',
+    "reading all entries would exceed the peer's cap on memory",
+  );
+
+export class MemoryCap {
+  /** For all connections together. */
+  readonly unsentBytesMax: number;
+  /** Of a cut, which takes many times as much once it is decoded. */
+  readonly encodedBytesMax: number;
+  readonly #bytesMax: number;
+  #waitingBytes = 0;
+
+  constructor(bytesMax: number = Infinity) {
+    if (!(bytesMax >= memoryBytesMin))
+      throw new CollectionError('COLLECTION_DEFINITION', 'memoryMax is at least 32 MiB, in bytes');
+    this.#bytesMax = bytesMax;
+    this.unsentBytesMax = bytesMax / 8;
+    this.encodedBytesMax = bytesMax / 32;
+  }
+
+  /** A quarter is for a store in memory; removals may take as much again. */
+  heapOf({ heapBytes }: PeerStore): CollectionScope['heap'] {
+    if (heapBytes === undefined || this.#bytesMax === Infinity) return undefined;
+    return { bytes: heapBytes(), bytesMax: this.#bytesMax / 4 };
+  }
+
+  /** @throws CollectionError COLLECTION_BUSY */
+  beginWrite(wish: EntryDraft): void {
+    if (this.#waitingBytes > this.#bytesMax / 8)
+      throw new CollectionError(
+        'COLLECTION_BUSY',
+        "more writes wait than the peer's cap on memory allows",
+      );
+    this.#waitingBytes += heapBytesOfWrite(wish);
+  }
+
+  endWrite(wish: EntryDraft): void {
+    this.#waitingBytes -= heapBytesOfWrite(wish);
+  }
+
+  /** Returns what counts the entries that one call keeps in memory, and throws COLLECTION_FULL. */
+  reading(): (entries: readonly EntryBody[]) => void {
+    let bytes = 0;
+    return (entries) => {
+      bytes += heapBytesOf(entries.length, weightOf(entries));
+      if (bytes > this.#bytesMax / 2) throw tooMuchToRead();
+    };
+  }
+}

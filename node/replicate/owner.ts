@@ -1,0 +1,252 @@
+/** Entry of the package `anwansi/replicate/owner`: forgetting history, revoking a key, and quotas. */
+import { mark } from '../../protocol/assert.ts';
+import { concatBytes, hex, unhex } from '../../protocol/brand.ts';
+import { uint64 } from '../../protocol/crypto/hash.ts';
+import {
+  type CharterTerms,
+  CharterView,
+  charterCodec,
+  charterHeadKey,
+  charterPageKey,
+  coverOf,
+  isCharterKey,
+  keyPrint,
+  ownerOf,
+  pageOfPrint,
+  pastNames,
+} from '../../protocol/replication/charter.ts';
+import { type CollectionScope, writeEntries } from '../../protocol/replication/collection.ts';
+import {
+  entryValueBytesMax,
+  entryWeight,
+  isGrant,
+  keyOfAuthor,
+  stampsPerMs,
+} from '../../protocol/replication/entry.ts';
+import { CollectionError } from '../../protocol/replication/error.ts';
+import { namesAfter } from '../../protocol/replication/quota.ts';
+import { charterListMax, type RecordWork } from '../../protocol/replication/records.ts';
+import { entriesOf } from '../../protocol/replication/regions.ts';
+import { keepWish } from '../../protocol/replication/verbs.ts';
+import { type Collection, checkPublicKey } from './collection.ts';
+import {
+  type Amendment,
+  type AmendmentContext,
+  type ForgetOptions,
+  type ListedEntry,
+  planForgetting,
+} from './forget.ts';
+import type { MemoryCap } from './memory.ts';
+import { perform, randomBytes } from './store.ts';
+import { swept } from './sweep.ts';
+
+export type { ForgetOptions };
+
+/** What the owner has said, and what each key uses, as far as this peer knows. */
+export type CharterSummary = {
+  readonly owner: string | null;
+  /** History is forgotten up to this cut; 0 if none is. */
+  readonly forgotten: number;
+  readonly quota: number | null;
+  readonly revoked: readonly string[];
+  /** Bytes by key, also of those that only have a grant. */
+  readonly writers: Readonly<Record<string, number>>;
+};
+
+const noTerms: CharterTerms = {
+  ...{ quota: null, revoked: [], granted: null, horizons: [], firsts: [] },
+  ...{ cut: 0, base: '', basePages: 0, keyPages: 0 },
+};
+const pageNameCount = Math.floor(entryValueBytesMax / 40);
+/** Room for some small values. */
+const quotaBytesMin = 1_024;
+
+const notOwner = (reason: string): CollectionError =>
+  new CollectionError('COLLECTION_NOT_OWNER', reason);
+
+function* listEntries({ draft }: CollectionScope, memory: MemoryCap): RecordWork<ListedEntry[]> {
+  const held: ListedEntry[] = [];
+  const note = memory.reading();
+  for (let after = ''; ; ) {
+    const names = yield* namesAfter(draft, after, 256);
+    if (names.length === 0) return held;
+    after = names.at(-1)!.name;
+    for (const entry of yield* entriesOf(draft, names)) {
+      const value = entry.value instanceof Uint8Array ? new Uint8Array() : entry.value;
+      held.push({ ...entry, value, weight: entryWeight(entry) });
+      note(held.slice(-1));
+    }
+  }
+}
+
+const grantees = (held: readonly ListedEntry[]): string[] => [
+  ...new Set(held.flatMap(({ key }) => /^\$grant\/([0-9a-f]{64})$/.exec(key)?.[1] ?? [])),
+];
+
+function usageOf(held: readonly ListedEntry[]): Map<string, number> {
+  const usage = new Map<string, number>();
+  for (const { author, key, weight } of held)
+    if (!isGrant(key))
+      usage.set(keyOfAuthor(author), (usage.get(keyOfAuthor(author)) ?? 0) + weight);
+  return usage;
+}
+
+/** Reads every entry. */
+export async function readCharter({ replicator }: Collection): Promise<CharterSummary> {
+  await swept(replicator);
+  return replicator.transact(function* (scope) {
+    const { owner, charter } = yield* new CharterView(scope).load();
+    const { cut, quota, revoked } = charter?.terms ?? noTerms;
+    const held = yield* listEntries(scope, replicator.memory);
+    const keys = [...(scope.definition.writers ?? []), ...grantees(held)];
+    const writers = Object.fromEntries([...keys.map((key) => [key, 0]), ...usageOf(held)]);
+    return { owner, forgotten: cut, quota, revoked, writers };
+  });
+}
+
+function pagesOf(id: string, kind: 't' | 'b', bytes: Uint8Array): [string, Uint8Array][] {
+  return Array.from({ length: Math.floor(bytes.length / entryValueBytesMax) + 1 }, (_, page) => [
+    charterPageKey(id, kind, page),
+    bytes.slice(page * entryValueBytesMax, (page + 1) * entryValueBytesMax),
+  ]);
+}
+
+function printPages(prints: ReadonlySet<string>): string[][] {
+  const countMax = entryValueBytesMax / 8;
+  for (let count = Math.ceil((2 * prints.size) / countMax); ; count++) {
+    const pages = Array.from({ length: count }, (): string[] => []);
+    for (const print of prints) pages[pageOfPrint(print, count)]!.push(print);
+    if (pages.every(({ length }) => length <= countMax)) return pages;
+  }
+}
+
+function checkOwner({ definition, signer }: CollectionScope): string {
+  const owner = ownerOf(definition);
+  if (owner === hex(signer.publicKey)) return owner;
+  throw notOwner(
+    owner === null
+      ? `${definition.name} has no owner: its order is no key among its writers`
+      : `only the key ${owner} owns ${definition.name}`,
+  );
+}
+
+/** Writes the next charter in one transaction, from what is held in it, and then obeys it. */
+async function amend(
+  { replicator }: Collection,
+  change: (context: AmendmentContext) => Amendment | Promise<Amendment>,
+): Promise<void> {
+  await swept(replicator);
+  await replicator.transact(async (scope, records) => {
+    mark('P44');
+    const owner = checkOwner(scope);
+    const view = await perform(records, new CharterView(scope).load());
+    const last = view.charter?.id;
+    await perform(records, view.adopt());
+    if (view.charter !== null && (view.charter.id !== last || view.charter.swept !== pastNames))
+      throw new CollectionError('COLLECTION_BUSY', 'another charter has just been written');
+    const write = async (all: readonly (readonly [string, string | Uint8Array])[]) => {
+      const wishes = all.map(([key, value]) => keepWish(key, value));
+      const { added, refusals } = await perform(records, writeEntries(scope, wishes));
+      const refusal = refusals.find((one) => one !== null);
+      if (refusal) throw new CollectionError(refusal.code, refusal.reason);
+      return added;
+    };
+    const before = view.charter?.terms ?? noTerms;
+    const held = await perform(records, listEntries(scope, replicator.memory));
+    const known = new Set<string>();
+    for (let page = 0; page < before.keyPages; page++)
+      for (const print of await perform(records, view.items('k', page))) known.add(print);
+    const amendment = await change({ scope, records, terms: before, prints: known, held });
+    const { prints = known } = amendment;
+    const keyPages = printPages(prints);
+    const time = Math.max(
+      scope.nowMs * stampsPerMs,
+      Number.parseInt(last?.slice(0, 16) ?? '0', 16) + 1,
+    );
+    const id = hex(concatBytes(uint64(time), randomBytes(8)));
+    const base = amendment.base && pagesOf(id, 'b', amendment.base);
+    const terms = { ...before, ...amendment.terms, keyPages: keyPages.length };
+    if (base !== undefined) Object.assign(terms, { base: id, basePages: base.length });
+    // Otherwise a writer would grant itself new keys, each with a quota.
+    if (terms.quota !== null || terms.revoked.length > 0) terms.granted ??= grantees(held);
+    if (
+      [terms.revoked, terms.granted ?? [], terms.horizons].some(
+        (one) => one.length > charterListMax,
+      )
+    )
+      throw new CollectionError(
+        'COLLECTION_FULL',
+        `a charter names at most ${charterListMax} keys or stores`,
+      );
+    const names = [...held, ...(await write(amendment.written ?? []))]
+      .filter(({ key }) => !isCharterKey(key))
+      .filter((one) => coverOf(terms, owner, one, prints.has(keyPrint(one.key))) !== null)
+      .map(({ name }) => name)
+      .filter((name) => !amendment.dropped?.has(name))
+      .sort();
+    const lists = Array.from({ length: Math.ceil(names.length / pageNameCount) }, (_, page) =>
+      names.slice(page * pageNameCount, (page + 1) * pageNameCount),
+    );
+    terms.firsts = lists.map(([first]) => first!);
+    const listPage = (kind: 'k' | 'n') => (list: readonly string[], page: number) =>
+      [charterPageKey(id, kind, page), unhex(list.join(''))!] as const;
+    await write([
+      ...(base ?? []),
+      ...keyPages.map(listPage('k')),
+      ...lists.map(listPage('n')),
+      ...pagesOf(id, 't', charterCodec.encode(terms)),
+      [charterHeadKey, JSON.stringify(id)],
+    ]);
+  });
+  await swept(replicator);
+}
+
+/**
+ * Has all peers delete the removals up to a cut, and what those cuts keep of replaced entries.
+ * @returns The number of that cut.
+ * @throws CollectionError COLLECTION_NOT_OWNER, COLLECTION_CUT_INVALID, COLLECTION_BUSY
+ */
+export async function forget(collection: Collection, options: ForgetOptions = {}): Promise<number> {
+  await collection.replicator.transact(async (scope) => checkOwner(scope));
+  await swept(collection.replicator);
+  const plan = await planForgetting(collection, options);
+  let number = 0;
+  await amend(collection, async (context) => {
+    const amendment = await plan(context);
+    number = amendment.terms.cut!;
+    return amendment;
+  });
+  return number;
+}
+
+/**
+ * From now on and for good, only those entries of a key count that this peer holds.
+ * @throws CollectionError COLLECTION_NOT_OWNER, COLLECTION_ENTRY_INVALID
+ */
+export async function revoke(collection: Collection, publicKey: string): Promise<void> {
+  checkPublicKey(publicKey);
+  if (publicKey === ownerOf(collection.definition))
+    throw new CollectionError('COLLECTION_ENTRY_INVALID', "the owner's key cannot be revoked");
+  await amend(collection, ({ terms }) => ({
+    terms: { revoked: [...new Set([...terms.revoked, publicKey])] },
+  }));
+}
+
+/**
+ * Sets the bytes that each key but the owner's may use.
+ * @throws CollectionError COLLECTION_NOT_OWNER, COLLECTION_ENTRY_INVALID, COLLECTION_FULL
+ */
+export async function setQuota(collection: Collection, bytes: number): Promise<void> {
+  if (!Number.isInteger(bytes) || bytes < quotaBytesMin || bytes > 2 ** 50)
+    throw new CollectionError(
+      'COLLECTION_ENTRY_INVALID',
+      `a quota is a whole number of bytes from ${quotaBytesMin} to 2^50`,
+    );
+  await amend(collection, ({ held, terms }) => {
+    const isStricter = bytes < (terms.quota ?? Infinity);
+    for (const [key, used] of usageOf(held))
+      if (isStricter && used > bytes && key !== ownerOf(collection.definition))
+        throw new CollectionError('COLLECTION_FULL', `the key ${key} uses ${used} bytes already`);
+    return { terms: { quota: bytes } };
+  });
+}

@@ -1,0 +1,100 @@
+/** The difference of two JSON values as a JSON Patch (RFC 6902), which needs no common ancestor. */
+import { canonicalJson, valueDepthMax } from './algebras.ts';
+import { CollectionError } from './error.ts';
+import { exactJson } from './json.ts';
+
+export type PatchStep =
+  | { readonly op: 'test' | 'add' | 'replace'; readonly path: string; readonly value: unknown }
+  | { readonly op: 'remove'; readonly path: string };
+
+type JsonParts = Record<string, unknown>;
+const isObject = (value: unknown): value is JsonParts =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
+const isEqual = (a: unknown, b: unknown): boolean => canonicalJson(a) === canonicalJson(b);
+const copyOf = (value: unknown): unknown => JSON.parse(exactJson(value, valueDepthMax));
+
+/**
+ * The steps from one value to another. Each tests what it replaces or removes.
+ * @throws CollectionError COLLECTION_ENTRY_INVALID if one is no JSON
+ */
+export function diffValues(from: unknown, to: unknown): PatchStep[] {
+  return [...stepsOf(copyOf(from), copyOf(to), '')];
+}
+
+function* stepsOf(from: unknown, to: unknown, path: string): Generator<PatchStep> {
+  const below = (name: string | number): string =>
+    `${path}/${`${name}`.replaceAll('~', '~0').replaceAll('/', '~1')}`;
+  const removal = (name: string | number, value: unknown): PatchStep[] => [
+    { op: 'test', path: below(name), value },
+    { op: 'remove', path: below(name) },
+  ];
+  if (isObject(from) && isObject(to)) {
+    for (const [name, value] of Object.entries(from))
+      yield* Object.hasOwn(to, name) ? stepsOf(value, to[name], below(name)) : removal(name, value);
+    for (const [name, value] of Object.entries(to))
+      if (!Object.hasOwn(from, name)) yield { op: 'add', path: below(name), value };
+  } else if (Array.isArray(from) && Array.isArray(to)) {
+    // With their common end set aside, one insertion or removal is one step.
+    let [fromEnd, toEnd] = [from.length, to.length];
+    while (fromEnd > 0 && toEnd > 0 && isEqual(from[fromEnd - 1], to[toEnd - 1]))
+      [fromEnd, toEnd] = [fromEnd - 1, toEnd - 1];
+    for (let at = 0; at < Math.min(fromEnd, toEnd); at++)
+      yield* stepsOf(from[at], to[at], below(at));
+    for (let at = fromEnd - 1; at >= toEnd; at--) yield* removal(at, from[at]);
+    for (let at = fromEnd; at < toEnd; at++) yield { op: 'add', path: below(at), value: to[at] };
+  } else if (!isEqual(from, to)) {
+    yield { op: 'test', path, value: from };
+    yield { op: 'replace', path, value: to };
+  }
+}
+
+/**
+ * A new value; all steps apply, or none.
+ * @param patch - Unchecked.
+ * @throws CollectionError COLLECTION_PATCH, COLLECTION_ENTRY_INVALID
+ */
+export function applyPatch(value: unknown, patch: unknown): unknown {
+  if (!Array.isArray(patch))
+    throw new CollectionError('COLLECTION_PATCH', 'a patch is a list of steps');
+  const top: JsonParts = { '': copyOf(value) };
+  for (const [at, step] of patch.entries()) {
+    const fault = applyStep(top, Object(step));
+    if (fault !== null) throw new CollectionError('COLLECTION_PATCH', `step ${at + 1}: ${fault}`);
+  }
+  return top[''];
+}
+
+function applyStep(top: JsonParts, { op, path, value }: JsonParts): string | null {
+  if (typeof op !== 'string' || !['test', 'add', 'remove', 'replace'].includes(op))
+    return 'expected the "op" test, add, remove or replace';
+  if (typeof path !== 'string' || !/^(\/|$)/.test(path) || (op === 'remove' && path === ''))
+    return 'expected a "path" like /items/0';
+  if (op !== 'remove' && value === undefined) return 'expected a "value"';
+  const has = (parent: unknown, name: string): parent is JsonParts =>
+    (isObject(parent) || (Array.isArray(parent) && name !== 'length')) &&
+    Object.hasOwn(parent, name);
+  const names = path.split('/').map((name) => name.replaceAll('~1', '/').replaceAll('~0', '~'));
+  const last = names.pop()!;
+  const parent = names.reduce<unknown>((one, name) => (has(one, name) ? one[name] : null), top);
+  const isEnd = Array.isArray(parent) && (last === '-' || last === `${parent.length}`);
+  if (!has(parent, last) && !(op === 'add' && (isEnd || isObject(parent))))
+    return `there is nothing at ${path}`;
+  const parts = parent as JsonParts;
+  if (op === 'test')
+    return isEqual(parts[last], copyOf(value))
+      ? null
+      : `there is another value at ${path || 'the top'}`;
+  const put = op === 'remove' ? [] : [copyOf(value)];
+  if (Array.isArray(parent))
+    parent.splice(isEnd ? parent.length : Number(last), op === 'add' ? 0 : 1, ...put);
+  else if (op === 'remove') delete parts[last];
+  // An assignment to __proto__ would make no field.
+  else
+    Object.defineProperty(parts, last, {
+      value: put[0],
+      enumerable: true,
+      writable: true,
+      configurable: true,
+    });
+  return null;
+}

@@ -1,0 +1,262 @@
+// Goal: what the owner forgets, revokes or limits has one outcome on all peers, and costs no other value.
+// Method: real peers in memory, whose entries are handed over in seeded orders and parts.
+import { expect, onTestFinished, test, vi } from 'vitest';
+import {
+  type Collection,
+  getBlob,
+  latest,
+  memoryStore,
+  type PeerOptions,
+  putBlob,
+  removeWins,
+} from '../../../node/replicate/index.ts';
+import { forget, readCharter, revoke, setQuota } from '../../../node/replicate/owner.ts';
+import { makeCut, reactor, readCuts, rules } from '../../../node/replicate/react.ts';
+import { sha256, uint64 } from '../../../protocol/crypto/hash.ts';
+import { valuesAfter } from '../../../protocol/replication/cut.ts';
+import { keepWish } from '../../../protocol/replication/verbs.ts';
+import { chance } from '../../simulation/random.ts';
+import { hand, heldBy, testPeer, valuesIn } from '../../support/peers.ts';
+
+/** A store for each number, with the key of that number. Key 0 owns; it has granted 1 and 2. */
+async function stores(numbers: readonly number[], algebra = latest, options: PeerOptions = {}) {
+  const peers = numbers.map((n) => testPeer({ ...options, store: memoryStore(sha256(uint64(n))) }));
+  const keys = await Promise.all(peers.map((peer) => peer.publicKey()));
+  const terms = { order: keys[0]!, writers: [keys[0]!] };
+  const all: Collection[] = peers.map((peer) => peer.collection('c', algebra, terms));
+  for (const n of [1, 2]) if (numbers.includes(n)) await all[0]!.grant(keys[numbers.indexOf(n)]!);
+  for (const one of all.slice(1)) await hand(all[0]!, one);
+  return { all: all as [Collection, Collection, Collection, Collection, Collection], keys };
+}
+
+async function settle(all: readonly Collection[]): Promise<void> {
+  for (let round = 0; round < 12; round++) {
+    const roots = await Promise.all(all.map(async (one) => (await one.status()).root));
+    if (new Set(roots).size === 1) return;
+    for (const [at, one] of all.entries()) await hand(one, all[(at + 1) % all.length]!);
+  }
+  expect.unreachable('the roots stay different');
+}
+
+const code = (name: string) => ({ code: `COLLECTION_${name}` });
+const removalsIn = async (one: Collection) =>
+  (await heldBy(one)).filter(({ value }) => value === null).length;
+const valuesAtCut = async (one: Collection, cut: number) =>
+  valuesAfter(
+    one.algebra,
+    (await readCuts(one)).slice(0, cut).flatMap(({ entries }) => entries),
+  );
+
+function clock(): { ms: number } {
+  const time = { ms: 1_800_000_000_000 };
+  const now = vi.spyOn(Date, 'now').mockImplementation(() => time.ms++);
+  onTestFinished(() => now.mockRestore());
+  return time;
+}
+
+test.each([0, 1])('forgetting changes no value, on any peer (seed %i)', async (seed) => {
+  clock();
+  const run = async (forgets: boolean) => {
+    const { below, percent } = chance(seed, 'forget');
+    const { all } = await stores([0, 1, 2, 3]);
+    const [owner] = all;
+    for (let step = 1; step <= 60; step++) {
+      const [one, key] = [all[below(3)]!, `k${below(8)}`];
+      // A removal writes nothing where there is no value.
+      await one.put(key, step);
+      if (percent(50)) await one.remove(key);
+      if (percent(30)) await hand(all[below(3)]!, all[below(3)]!);
+      if (step % 10 !== 0) continue;
+      const cuts = (await makeCut(owner)).length;
+      const [cut, before] = [Math.max(1, cuts - below(2)), await valuesAtCut(owner, cuts)];
+      if (forgets && step % 20 === 0) await forget(owner, { cut });
+      expect(await valuesAtCut(owner, cuts)).toEqual(before);
+    }
+    await settle(all);
+    if (forgets) await forget(owner);
+    else await makeCut(owner);
+    await settle(all);
+    const atCut = await valuesAtCut(all[3], Infinity);
+    return { values: await valuesIn(all[3]), atCut, removals: await removalsIn(all[3]) };
+  };
+  const [kept, forgot] = [await run(false), await run(true)];
+  expect(forgot.values).toEqual(kept.values);
+  expect(forgot.atCut).toEqual(Object.values(forgot.values));
+  expect(forgot.removals).toBeLessThan(kept.removals);
+});
+
+test('a peer that was apart keeps its new writes, and brings nothing back', async () => {
+  const [owner, apart, fresh] = (await stores([0, 1, 3])).all;
+  for (const key of ['gone', 'stays']) await apart.put(key, 1);
+  await hand(apart, owner);
+  await apart.put('unseen', 2);
+  await owner.remove('gone');
+  expect(await forget(owner)).toBe(1);
+  expect(await removalsIn(owner)).toBe(0);
+  expect(await hand(apart, owner)).toMatchObject([{ reason: expect.stringMatching(/forgotten/) }]);
+  await hand(apart, fresh);
+  await settle([owner, apart, fresh]);
+  for (const one of [owner, apart, fresh])
+    expect(await valuesIn(one)).toEqual({ stays: 1, unseen: 2 });
+  await apart.put('gone', 3);
+  await hand(apart, owner);
+  expect((await makeCut(owner)).map(({ entries }) => entries.length)).toEqual([1, 2]);
+});
+
+test('what a full owner has refused is not forgotten with a later removal', async () => {
+  const [owner, writer] = (await stores([0, 1])).all;
+  for (const key of ['gone', 'refused']) await writer.put(key, 1);
+  await writer.remove('gone');
+  await hand(writer, owner, (held) => held.filter(({ key }) => key === 'gone'));
+  await forget(owner);
+  await hand(owner, writer);
+  await settle([owner, writer]);
+  expect([await valuesIn(owner), await removalsIn(writer)]).toEqual([{ refused: 1 }, 0]);
+});
+
+test('a removal that hides a concurrent value is not forgotten', async () => {
+  const [owner, other] = (await stores([0, 1], removeWins)).all;
+  await owner.put('k', 1).then(() => owner.remove('k'));
+  await other.put('k', 2);
+  await hand(other, owner);
+  await forget(owner);
+  expect([await valuesIn(owner), await valuesAtCut(owner, 1)]).toEqual([{}, []]);
+});
+
+test('blobs go only on request, and not if a value names them, even one written apart', async () => {
+  const { all, keys } = await stores([0, 1]);
+  const [owner, apart] = all;
+  const contents = [1, 2, 3].map((n) => new Uint8Array(40_000).fill(n));
+  const ids = await Promise.all(contents.map((bytes) => putBlob(owner, bytes)));
+  await owner.put('named', { blob: ids[0] });
+  await hand(owner, apart);
+  await apart.put('again', { blob: await putBlob(apart, contents[1]!) });
+  const has = (one: Collection) => Promise.all(ids.map(async (id) => !!(await getBlob(one, id))));
+  await forget(owner);
+  expect(await has(owner)).toEqual([true, true, true]);
+  await forget(owner, { blobs: true });
+  expect(await has(owner)).toEqual([true, false, false]);
+  await settle([owner, apart]);
+  expect(await has(owner)).toEqual([true, true, false]);
+  await putBlob(apart, contents[2]!).then(() => hand(apart, owner));
+  await forget(owner, { blobs: true });
+  expect(await has(owner)).toEqual([true, true, true]);
+  await revoke(owner, keys[1]!).then(() => forget(owner, { blobs: true }));
+  expect(await has(owner)).toEqual([true, true, false]);
+});
+
+test('what rules have settled stays, or forgetting is refused', async () => {
+  const [owner, fresh] = (await stores([0, 3])).all;
+  const ship = rules({ ship: { takes: ['order', 'stock'], gives: (to) => [['shipment', to]] } });
+  for (const fact of [
+    ['order', 'ada'],
+    ['order', 'bo'],
+    ['stock', 7],
+  ])
+    await owner.put(`${fact[1]}`, fact).then(() => makeCut(owner));
+  const before = await reactor(owner, ship).settled();
+  await forget(owner);
+  await hand(owner, fresh);
+  expect(await reactor(fresh, ship).settled()).toEqual(before);
+  await owner.remove('ada');
+  await expect(forget(owner)).rejects.toMatchObject(code('NOT_FORGOTTEN'));
+  await forget(owner, { facts: true });
+  expect((await reactor(owner, ship).settled()).given).toMatchObject([{ body: 'bo' }]);
+});
+
+test('a full collection gets room by forgetting', async () => {
+  const [owner] = (await stores([0], latest, { bytesMax: 10_000 })).all;
+  const cycle = (n: number) => owner.put(`${n}`, n).then(() => owner.remove(`${n}`));
+  const fill = async () => {
+    for (let n = 0; n < 100; n++) await cycle(n);
+  };
+  await expect(fill()).rejects.toMatchObject(code('FULL'));
+  await expect(makeCut(owner)).rejects.toMatchObject(code('FULL'));
+  await forget(owner);
+  await cycle(-1);
+  expect((await owner.status()).bytes).toBeLessThan(3_000);
+});
+
+test.each([0, 1, 2])(
+  'a revoked key has what the owner saw, in any order (seed %i)',
+  async (seed) => {
+    const time = clock();
+    const { below, percent } = chance(seed, 'revoke');
+    const { all, keys } = await stores([0, 1, 2, 3, 1]);
+    const [owner, revoked, honest, puppet, backdater] = all;
+    await honest.put('theirs', 'honest');
+    await revoked.put('early', 1);
+    await settle(all);
+    await revoked.put('early', 2);
+    await revoked.remove('theirs');
+    await revoked.grant(keys[3]!);
+    await hand(revoked, puppet);
+    await puppet.put('puppet', 1).then(() => puppet.grant(keys[3]!));
+    await revoke(owner, keys[1]!);
+    time.ms -= 10 ** 9;
+    await backdater.put('backdated', 1);
+    time.ms += 10 ** 9;
+    await hand(puppet, honest);
+    expect(await valuesIn(honest)).toEqual({ early: 2, puppet: 1 });
+    for (let step = 0; step < 20; step++)
+      await hand(all[below(5)]!, all[below(5)]!, (held) =>
+        held.filter(() => percent(50)).reverse(),
+      );
+    await settle(all);
+    for (const one of all) expect(await valuesIn(one)).toEqual({ early: 1, theirs: 'honest' });
+    await expect(revoked.put('late', 1)).rejects.toMatchObject(code('NOT_WRITER'));
+    await expect(owner.grant(keys[1]!)).rejects.toMatchObject(code('NOT_WRITER'));
+    await expect(honest.grant(keys[3]!)).rejects.toMatchObject(code('NOT_WRITER'));
+    await owner.grant(keys[3]!).then(() => hand(owner, puppet));
+    await puppet.put('welcome', 1);
+  },
+);
+
+test.each([0, 1])('peers keep the same part of a flood (seed %i)', async (seed) => {
+  const { below, percent } = chance(seed, 'quota');
+  const { all, keys } = await stores([0, 2, 3, 1, 1]);
+  const [owner, honest, reader, ...floods] = all;
+  await setQuota(owner, 2_000);
+  await hand(owner, honest);
+  const some = [owner, honest, reader];
+  for (let step = 0; step < 50; step++) {
+    // These stores never hear of the quota.
+    await floods[below(2)]!.put(`f${below(30)}`, 'x'.repeat(below(400)));
+    if (percent(10)) await owner.remove(`f${below(30)}`);
+    if (step % 10 === 0) await honest.put(`h${step}`, step);
+    const from = percent(70) ? floods[below(2)]! : some[below(3)]!;
+    await hand(from, some[below(3)]!, (held) => held.filter(() => percent(20)).reverse());
+  }
+  const used = async (one: Collection) => (await readCharter(one)).writers[keys[3]!]!;
+  expect(await used(floods[0]!)).toBeGreaterThan(4_000);
+  await settle(some);
+  expect(await used(reader)).toBeLessThanOrEqual(4_000);
+  expect(await used(reader)).toBeGreaterThan(2_000);
+  expect(Object.keys(await valuesIn(reader, 'h'))).toHaveLength(5);
+  await settle(all);
+  await expect(honest.put('long', 'x'.repeat(900))).rejects.toMatchObject(code('FULL'));
+  await honest.remove('h0');
+  await expect(setQuota(owner, 1_024)).rejects.toMatchObject(code('FULL'));
+  await setQuota(owner, 3_000).then(() => hand(owner, honest));
+  await honest.put('long', 'x'.repeat(900));
+});
+
+test('only the owner says anything, and only what makes sense', async () => {
+  const { all, keys } = await stores([0, 1]);
+  const [owner, other] = all;
+  const ownerless = testPeer().collection('c', latest);
+  for (const one of [other, ownerless])
+    for (const call of [() => forget(one), () => revoke(one, keys[1]!), () => setQuota(one, 9_999)])
+      await expect(call()).rejects.toMatchObject(code('NOT_OWNER'));
+  const forged = other.replicator.write(keepWish('$owner/head', `"${'f'.repeat(32)}"`));
+  await expect(forged).rejects.toMatchObject(code('NOT_WRITER'));
+  for (const call of [
+    () => revoke(owner, keys[0]!),
+    () => revoke(owner, 'x'),
+    () => setQuota(owner, 1.5),
+  ])
+    await expect(call()).rejects.toMatchObject(code('ENTRY_INVALID'));
+  await expect(forget(owner, { cut: 1 })).rejects.toMatchObject(code('NOT_FORGOTTEN'));
+  for (const n of [1, 2]) await owner.put('k', n).then(() => forget(owner));
+  await expect(forget(owner, { cut: 1 })).rejects.toThrow('up to cut 2 already');
+});
