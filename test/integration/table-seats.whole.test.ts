@@ -1,10 +1,11 @@
 // Goal: real seats compute the transitions of a table rightly and keep its pages, whatever K of them do.
-// Method: nodes with real disks and sandboxes, of which some lie, stop, lose their disks or leave; each root
+// Method: nodes with real disks and sandboxes, of which some lie, stop, are cut off, lose their disks or leave; each root
 // is compared with that of the same transitions in memory, and each twin goes one seat beyond what holds.
 
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
+import { wait } from '../../node/async.ts';
 import { loadProgram } from '../../node/authoring/load-program.ts';
 import { nativeKeys } from '../../node/crypto.ts';
 import type { Executor } from '../../node/ports.ts';
@@ -59,7 +60,10 @@ async function seatsOf(count: number, changes: Partial<Genesis> = {}) {
     changes: { ...dev, parameters: quick, ...changes },
   });
   const { genesis, executor, directoryOf } = machines;
-  const networks = createMemoryNetworks();
+  /** Seats that reach only one another. */
+  const apart = new Set<number>();
+  const isApart = (name: string): boolean => apart.has(Number.parseInt(name, 10));
+  const networks = createMemoryNetworks({ linked: (a, b) => isApart(a) === isApart(b) });
   const nodes: AnwansiNode[] = [];
   const up = new Set<number>();
   const failures: unknown[] = [];
@@ -98,7 +102,7 @@ async function seatsOf(count: number, changes: Partial<Genesis> = {}) {
     Promise.all(
       seats.map((seat) => rm(join(directoryOf(seat), 'tables'), { recursive: true, force: true })),
     );
-  return { nodes, start, stop, rootInMemory, losePages };
+  return { nodes, start, stop, rootInMemory, losePages, apart };
 }
 
 const range = (count: number): number[] => [...Array(count).keys()];
@@ -154,6 +158,37 @@ test(
     expect(node.tables.list()).toEqual([]);
   },
   patienceMs,
+);
+
+test(
+  'among seven with two liars, a partition in each stage of a transition changes no root',
+  async () => {
+    const { nodes, start, rootInMemory, apart } = await seatsOf(7);
+    await Promise.all([start(range(5)), start([5, 6], lying)]);
+    const node = nodes[0]!;
+    const table = await createTableAt(node, 'bank', bank);
+    const edit = await applyAt(node, table, { batch: accounts, isEdit: true }, patienceMs);
+    expect(rootOf(edit)).toBe(await rootInMemory(table, edit, accounts));
+    const cuts: string[] = [];
+    let healed = Promise.resolve();
+    node.watch(({ kind }) => {
+      const run = tablesAt(node).run(table).get();
+      const stage = `${run?.stage.kind} ${run?.round}`;
+      if (kind !== 'final' || run === null || cuts.includes(stage)) return;
+      // In turns no side has a quorum, and one goes on without two honest seats.
+      apart.clear();
+      for (const seat of cuts.push(stage) % 2 === 0 ? [1, 3, 5] : [2, 4]) apart.add(seat);
+      const count = cuts.length;
+      healed = wait(2_500).then(() => void (cuts.length === count && apart.clear()));
+    });
+    const record = await applyAt(node, table, { batch: transfers }, patienceMs);
+    await healed;
+    expect(cuts).toEqual(['computing 0', 'computing 1', 'computing 2', 'storing 2']);
+    expect(rootOf(record)).toBe(await rootInMemory(table, record, transfers));
+    await untilHeld(nodes, table);
+    expect(await lostPages(nodes[2]!, table)).toEqual([]);
+  },
+  2 * patienceMs,
 );
 
 test(
