@@ -17,7 +17,6 @@ import { Unexpected } from '../../protocol/machine/json.ts';
 import { emptyUpdate, jsonValue } from '../../protocol/machine/value.ts';
 import { blobCid, formatCid } from '../../protocol/merkle/blob.ts';
 import { devGenesis } from '../../protocol/receipt/dev.ts';
-import { usualRules } from '../../protocol/versions.ts';
 import { nativeSuite } from '../crypto.ts';
 import {
   dataOf,
@@ -97,7 +96,8 @@ function linesOf(bytes: Uint8Array): readonly string[] | null {
 /** A world at time 0 with one account, which holds `machine`, `machine.admin` and the endpoint `me`. */
 async function openWorld(sandboxed: SandboxedProgram) {
   const nonce = hash('dev', 'machine test');
-  const genesis = devGenesis({ seats: 4, nonce, timeMs: 0, version: usualRules });
+  // The last rules whose turns run without blocks. A step sees the same under later ones.
+  const genesis = devGenesis({ seats: 4, nonce, timeMs: 0, version: 3 });
   const rules = ledgerRules(genesis, nativeSuite, fees);
   let ledger = machineLedger(
     new StateCursor(genesisChain(rules).map),
