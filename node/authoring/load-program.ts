@@ -49,14 +49,19 @@ export async function loadProgram(
   return { name, bundled: file === bundledProgram(name), ...parts };
 }
 
+/** Builds an example that comes as a source. */
+export async function buildExample(name: string): Promise<Uint8Array> {
+  const { openProject } = await import('./project.ts');
+  const { buildProgram } = await import('./build.ts');
+  return buildProgram((await openProject(join(programsFolder, name))).recipe);
+}
+
 let bank: Promise<Program> | undefined;
 
 /** The example of a table. It comes as a source, since its module holds a JavaScript engine. */
 function loadBank(): Promise<Program> {
   bank ??= (async () => {
-    const { openProject } = await import('./project.ts');
-    const { buildProgram } = await import('./build.ts');
-    const bytes = await buildProgram((await openProject(join(programsFolder, 'bank'))).recipe);
+    const bytes = await buildExample('bank');
     const parts = admittedParts(bytes, (detail) => rejected('bank', detail));
     return { name: 'bank', bundled: true, ...parts };
   })();

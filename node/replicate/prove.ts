@@ -38,6 +38,7 @@ import { claimedBlob, putBlob } from './blobs.ts';
 import type { Collection } from './collection.ts';
 import { entriesSince, makeCut, readCuts, type Sequencer } from './cuts.ts';
 
+export { type CutInputOptions, cutInput, type NamedCut } from './cut-input.ts';
 export { machineOrder } from './machine-order.ts';
 
 /** What is computed over a collection. Without `params`, a program that takes a column gets the first. */

@@ -131,7 +131,7 @@ test('each further command prints what its comment says', async () => {
   expect(running.get('watch')!.out).toMatch(/^milk {2}"buy milk"\nmilk {2}removed$/m);
 }, 600_000);
 
-test('the demonstration has three guesses, then one exact value, then the proved one', async () => {
+test('the demonstration has three guesses, then one exact value, then the proved one, which is paid', async () => {
   const shell = start(`${/`(anwansi collection demo)`/.exec(page)![1]} --json`);
   expect((await once(shell.child, 'close'))[0], shell.err).toBe(0);
   expect(
@@ -146,6 +146,7 @@ test('the demonstration has three guesses, then one exact value, then the proved
     { S: 193, N: 9 },
     { S: 282, N: 12, final: false },
     { mean: 23.5, count: 12, since: 1, final: true },
+    { mean: 23.5, count: 12, paid: 12, repeated: 'refused', balances: new Array(12).fill(100) },
     { success: true },
   ]);
 }, 300_000);

@@ -5,6 +5,9 @@ import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { openAccount } from '../../node/client/index.ts';
+import { makeCut } from '../../node/replicate/cuts.ts';
+import { latest, openPeer } from '../../node/replicate/index.ts';
+import { cutInput } from '../../node/replicate/prove.ts';
 import { formatCid } from '../../protocol/merkle/cid.ts';
 import { devAccount } from '../../protocol/receipt/dev.ts';
 import { anwansi, newPlace, packageRoot, startAnwansi } from '../support/anwansi-process.ts';
@@ -86,14 +89,19 @@ test(
     const account = await openAccount({ node, keys: devAccount(2) });
     const program = formatCid(await node.putBlob(await example('sensor-mean')));
     await account.create('sensors', await example('sensors'));
-    await account.send(
-      'sensors',
-      'setup',
-      { compute: { $capability: 'compute' }, program },
-      { capabilities: ['compute'] },
-    );
-    await Promise.all([20, 22, 27].map((reading) => account.send('sensors', 'reading', reading)));
-    expect(await account.send('sensors', 'close')).toBe(23);
+    const peer = openPeer();
+    const order = await peer.publicKey();
+    const readings = peer.collection('readings', latest, { order });
+    for (const reading of [20, 22, 27]) await readings.put(`${reading}`, reading);
+    await makeCut(readings);
+    const cut = await cutInput(readings, { node });
+    await peer.close();
+    const terms = { program, collection: readings.id, pay: 5, budget: 5_000, witnesses: 1 };
+    const setup = { ...terms, compute: { $capability: 'compute' } };
+    await account.send('sensors', 'setup', setup, { capabilities: 'any', keep: ['witness'] });
+    const sensors = { [order]: { $capability: order } };
+    await account.send('sensors', 'enrol', sensors, { capabilities: 'any' });
+    expect(await account.send('witness', 'cut', cut)).toMatchObject({ mean: 23, paid: 1 });
     await account.sweep();
     expect((await node.entries(account.address, { prefix: 'inbox/' })).data).toEqual([]);
   },

@@ -1,4 +1,4 @@
-/** The command `collection demo`: sensors average their readings through a partition. */
+/** The command `collection demo`: sensors average their readings through a partition, and are paid. */
 import { wait } from '../../async.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { nodeFor } from './collection-prove.ts';
@@ -12,7 +12,7 @@ type SensorSum = { readonly S: number; readonly N: number; readonly T: number };
 
 export const collectionDemo = defineCommand({
   name: 'collection demo',
-  summary: 'Watch twelve sensors guess apart, agree when they meet, and have their mean proved.',
+  summary: 'Watch twelve sensors guess apart, agree, have their mean proved, and get paid.',
   examples: [['anwansi collection demo', 'All in this process; nothing is kept.']],
   run: async (context) => {
     await demonstrate(context);
@@ -94,4 +94,9 @@ async function demonstrate(context: Context): Promise<void> {
     `${'  sensor 12'.padEnd(20)}proved ${mean}, of ${count} readings; ${since} came since`,
   );
   output.note(proved!.sentence);
+
+  const { paySensors } = await import('../shared/sensor-pay.ts');
+  const keys = await Promise.all(peers.map((peer) => peer.publicKey()));
+  const witnesses = sides.slice(0, -1).map((first) => sensors[first]!);
+  await paySensors(node, keys, witnesses, context);
 }

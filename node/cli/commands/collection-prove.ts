@@ -1,4 +1,4 @@
-/** The commands `collection cut` and `collection prove`. */
+/** The commands `collection cut`, `collection input` and `collection prove`. */
 import type { Trust } from '../../../protocol/receipt/trust.ts';
 import type { Client } from '../../client/http.ts';
 import type { Sequencer } from '../../replicate/cuts.ts';
@@ -74,6 +74,39 @@ export const collectionCut = defineCommand({
     const { number, id, entries } = cuts.at(-1)!;
     const line = `cut ${number} has ${entriesText(entries.length)}`;
     return printLines(context, { number, id, entries: entries.length }, [line]);
+  },
+});
+
+export const collectionInput = defineCommand({
+  name: 'collection input',
+  summary: 'Upload a cut as the input of a job, and print how a machine names it.',
+  examples: [['anwansi collection input readings', 'The latest cut, as JSON for `machine send`.']],
+  arguments: { name },
+  options: {
+    ...local,
+    ...nodeOptions,
+    trust: trustOption,
+    cut: {
+      kind: 'integer',
+      placeholder: 'N',
+      describe: 'The number of the cut (default: the latest).',
+      min: 1,
+      max: Number.MAX_SAFE_INTEGER,
+    },
+  },
+  run: async (context, values) => {
+    const collection = await openNamed(context, values);
+    const [{ cutInput, machineOrder }, { chosenTrust }] = await Promise.all([
+      import('../../replicate/prove.ts'),
+      import('../shared/remote-job.ts'),
+    ]);
+    const named = await askNode(values, context, async (node) => {
+      const sequencer = collection.definition.order?.startsWith('machine:')
+        ? machineOrder(await chosenTrust(node, values.trust, context))
+        : undefined;
+      return cutInput(collection, { cut: values.cut, node, sequencer, signal: context.signal });
+    });
+    return printLines(context, named, [JSON.stringify(named)]);
   },
 });
 

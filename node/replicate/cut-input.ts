@@ -1,0 +1,76 @@
+/** A cut as the input of a job that a machine starts: a list of items that every peer computes alike. */
+import { mark } from '../../protocol/assert.ts';
+import { joinBytes, utf8 } from '../../protocol/brand.ts';
+import { blobCid, formatCid, listBlob } from '../../protocol/merkle/blob.ts';
+import type { CollectionCut } from '../../protocol/replication/cut.ts';
+import { keyOfAuthor } from '../../protocol/replication/entry.ts';
+import { CollectionError } from '../../protocol/replication/error.ts';
+import type { Client } from '../client/http.ts';
+import type { Collection } from './collection.ts';
+import { readBase, readCuts, type Sequencer } from './cuts.ts';
+
+/** An item ends with the line that reaches this: a program in JavaScript then needs less than 2^26 units of fuel. */
+const itemBytes = 16_384;
+
+/** `input` and `items` are as the built-in machine `compute` takes them. */
+export type NamedCut = {
+  readonly collection: string;
+  readonly cut: number;
+  readonly input: string;
+  readonly items: number;
+};
+
+export type CutInputOptions = {
+  /** Default: the latest. */
+  readonly cut?: number | undefined;
+  /** Gets the items and their list, so that validators find them. Without it nothing is sent. */
+  readonly node?: Pick<Client, 'putBlob' | 'putList'> | undefined;
+  readonly sequencer?: Sequencer | undefined;
+  readonly signal?: AbortSignal;
+};
+
+/** Lines of JSON. Each item begins with one that names its cut, so no list can pass for another cut's. */
+export function cutItems(collection: string, { number, id, entries }: CollectionCut): Uint8Array[] {
+  mark('P20');
+  const line = (fields: object): Uint8Array => utf8(`${JSON.stringify(fields)}\n`);
+  const head = line({ collection, cut: number, id });
+  const items = [[head]];
+  let bytes = 0;
+  for (const { author, key, value } of entries) {
+    if (bytes >= itemBytes) {
+      items.push([head]);
+      bytes = 0;
+    }
+    const json = typeof value === 'string' ? value : null;
+    const next = line({ author: keyOfAuthor(author), key, json });
+    items.at(-1)!.push(next);
+    bytes += next.length;
+  }
+  return items.map((lines) => joinBytes(lines));
+}
+
+/**
+ * Names the entries that one cut has added, after their signatures were checked here.
+ * @throws CollectionError COLLECTION_CUT_MISSING, COLLECTION_CUT_INVALID; as the node's client does
+ */
+export async function cutInput(
+  collection: Collection,
+  { cut: wished, node, sequencer, signal = new AbortController().signal }: CutInputOptions = {},
+): Promise<NamedCut> {
+  const cuts = await readCuts(collection, sequencer);
+  const cut = wished === undefined ? cuts.at(-1) : cuts.find(({ number }) => number === wished);
+  if (cut === undefined)
+    throw new CollectionError(
+      'COLLECTION_CUT_MISSING',
+      `this peer has no cut ${wished ?? 1} of ${collection.definition.name}`,
+    );
+  // What stays of it is only a part.
+  if (cut.number <= (await readBase(collection)).batches.length)
+    throw new CollectionError('COLLECTION_CUT_MISSING', `cut ${cut.number} was forgotten`);
+  const items = cutItems(collection.id, cut);
+  const ids = items.map(blobCid);
+  for (const item of items) await node?.putBlob(item, { signal });
+  await node?.putList(ids, { signal });
+  const input = formatCid(listBlob(ids).cid);
+  return { collection: collection.id, cut: cut.number, input, items: items.length };
+}
