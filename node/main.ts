@@ -7,7 +7,11 @@ import { collectionCommands } from './cli/commands/collection.ts';
 import { collectionDemo } from './cli/commands/collection-demo.ts';
 import { collectionHistoryCommands } from './cli/commands/collection-history.ts';
 import { collectionOwnerCommands } from './cli/commands/collection-owner.ts';
-import { collectionCut, collectionProve } from './cli/commands/collection-prove.ts';
+import {
+  collectionCut,
+  collectionInput,
+  collectionProve,
+} from './cli/commands/collection-prove.ts';
 import { dataGet, dataPut } from './cli/commands/data.ts';
 import { dataSetCommands } from './cli/commands/data-set.ts';
 import { demo } from './cli/commands/demo.ts';
@@ -27,6 +31,7 @@ import {
 } from './cli/commands/job.ts';
 import { machineCommands } from './cli/commands/machine.ts';
 import { nodeDoctor, nodeDuties, nodeInit, nodePeers, nodeStatus } from './cli/commands/node.ts';
+import { nodeCompare } from './cli/commands/node-compare.ts';
 import { nodeRules } from './cli/commands/node-rules.ts';
 import {
   nodeAccuse,
@@ -76,6 +81,7 @@ const commands = [
   ...collectionHistoryCommands,
   ...collectionOwnerCommands,
   collectionCut,
+  collectionInput,
   collectionProve,
   collectionDemo,
   ...folderCommands,
@@ -99,6 +105,7 @@ const commands = [
   nodePeers,
   nodeDuties,
   nodeDoctor,
+  nodeCompare,
   nodeOffer,
   nodeJoin,
   nodeLeave,

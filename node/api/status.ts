@@ -1,5 +1,6 @@
 /** The routes for the node itself: health, status, peers, and the duties of its seat. */
 import { z } from '@hono/zod-openapi';
+import { dissentSchema } from '../api-schema/dissent-view.ts';
 import {
   dutySchema,
   dutySummarySchema,
@@ -53,6 +54,22 @@ export function statusRoutes(parts: ApiParts, backlog: Backlog): readonly Route[
       },
       problems: [],
       handle: () => json(epochOf(node)),
+    }),
+    route({
+      method: 'get',
+      path: '/v1/dissent',
+      summary: 'How often each seat and each program has dissented from accepted results',
+      query: z.strictObject({
+        program: z
+          .string()
+          .regex(/^b[a-z2-7]{58}$/)
+          .optional(),
+      }),
+      answers: {
+        200: { description: 'The counts.', content: { 'application/json': dissentSchema } },
+      },
+      problems: [],
+      handle: ({ query: { program } }) => json(node.dissent(program)),
     }),
     ...healthRoutes(async () => healthOf(status(), await parts.findings())),
     ...pageRoutes(parts),

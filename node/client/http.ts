@@ -12,6 +12,7 @@ import { blobBytesMax, smallBlobBytesMax, valueBytesMax } from '../../protocol/p
 import { receiptBytesMax } from '../../protocol/receipt/receipt.ts';
 import { trustTextLengthMax } from '../../protocol/receipt/trust.ts';
 import { joinBlobs } from '../api-schema/blob-set.ts';
+import { type DissentView, dissentSchema } from '../api-schema/dissent-view.ts';
 import type { DutySummaryView, DutyView } from '../api-schema/duty-view.ts';
 import {
   type AcceptedJob,
@@ -107,6 +108,7 @@ export {
   type BlockView,
   ClientError,
   type ClientErrorDetail,
+  type DissentView,
   type DutySummaryView,
   type DutyView,
   type EntryView,
@@ -231,6 +233,8 @@ export type Client = StoreQuestions & {
   readonly stateProof: (key: Uint8Array, asking?: Asking) => Promise<Uint8Array>;
   readonly duties: (options?: PageOptions) => Promise<Page<DutyView>>;
   readonly dutySummary: (asking?: Asking) => Promise<DutySummaryView>;
+  /** How often seats and programs have dissented, on the node's word. `program` is a content id. */
+  readonly dissent: (asking?: Asking & { readonly program?: string }) => Promise<DissentView>;
 };
 
 const proofBytesMax = 16 * 1024 * 1024;
@@ -260,7 +264,7 @@ function chainQuestions(
 ): Part<
   'status' | 'epoch' | 'health' | 'genesis' | 'trust' | 'peers' | 'block' | 'blocks' | 'header'
 > &
-  Part<'state' | 'stateProof' | 'duties' | 'dutySummary'> {
+  Part<'state' | 'stateProof' | 'duties' | 'dutySummary' | 'dissent'> {
   return {
     status: async (asking) => {
       const value = await json(transport, { path: 'v1/status' }, asking);
@@ -290,6 +294,10 @@ function chainQuestions(
     peers: (options) => page(transport, 'v1/peers', peerSchema, options),
     duties: (options) => page(transport, 'v1/duties', dutySchema, options),
     dutySummary: (asking) => get(transport, 'v1/duties/summary', dutySummarySchema, asking),
+    dissent: ({ program, ...asking } = {}) => {
+      const query = program === undefined ? '' : `?${new URLSearchParams({ program })}`;
+      return get(transport, `v1/dissent${query}`, dissentSchema, asking);
+    },
     block: (name, asking) => get(transport, `v1/blocks/${blockPath(name)}`, blockSchema, asking),
     blocks: ({ cursor: from, ...options } = {}) =>
       page(transport, 'v1/blocks', blockSchema, options, { from }),

@@ -4,6 +4,12 @@ export { type Adapter, type Delivery, MachineError } from '../program/machine.ts
 export { SqlError } from '../sql/error.ts';
 export { formatResult } from '../sql/format.ts';
 export type { SqlResult } from '../sql/result.ts';
+export {
+  type CompareOptions,
+  compareNodes,
+  type NodeComparison,
+  type NodeVerdict,
+} from './compare.ts';
 export * from './http.ts';
 export { type MachineAccount, openAccount } from './machines.ts';
 export { type JobOutcome, type JobRequest, type RunEvent, type RunOptions, runJob } from './run.ts';

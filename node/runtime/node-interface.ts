@@ -10,6 +10,7 @@ import type { EndedJob } from '../../protocol/ledger/jobs/end.ts';
 import type { JobRecord } from '../../protocol/ledger/jobs/record.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
 import type { SealedBlock } from '../../protocol/replica/wire.ts';
+import type { DissentView } from '../api-schema/dissent-view.ts';
 import type { DutySummaryView, DutyView } from '../api-schema/duty-view.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import type { JobPage, Submission } from '../storage/jobs.ts';
@@ -124,6 +125,8 @@ export type AnwansiNode = {
   readonly duties: (cursor: string | null, limit: number) => Promise<DutyPage>;
   /** What the draws of the latest jobs brought the own seat, and how likely it was to be passed. */
   readonly dutySummary: () => Promise<DutySummaryView>;
+  /** How often seats and programs have dissented; of the programs only one, if its content id is given. */
+  readonly dissent: (program?: string) => DissentView;
   /** Seats whose votes came in since a time of this machine's clock, the own seat included. */
   readonly seatsHeardSince: (ms: number) => ReadonlySet<number>;
   /** Milliseconds by which the clocks of seats that were heard lately are ahead of this one. */

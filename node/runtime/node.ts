@@ -12,6 +12,7 @@
  * - `supply.ts` gets a lane's items: from the disk, from an object store (`lane-places.ts`,
  *   `job-places.ts`), or from peers.
  * - `tables.ts` computes, keeps and serves the pages of tables.
+ * - `dissent.ts` counts how often seats and programs have dissented.
  * - `order-check.ts` notices programs whose result depends on the order of values.
  * - `sync.ts` asks peers for blocks, `receipts.ts` gathers receipts, `queries.ts` answers the API.
  *
@@ -150,6 +151,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   await parts.outputs.prune();
   if (hasMachines(parts, final)) await parts.machines.restore(store, final);
   parts.tables.restore(final);
+  await parts.dissent.restore(store, final);
   await blobs.trim();
   const certified = kept.finalCertificate?.block ?? null;
   if (kept.final !== null && certified !== null && sameBytes(certified, kept.final.hash))
@@ -266,7 +268,7 @@ function bootKept({ options, rules: ledger }: Parts, kept: Kept): Stepped {
 type Finalize = Extract<Effect, { kind: 'finalize' }>;
 type Ask = (question: Extract<Effect, { kind: 'request' }>) => void;
 
-/** What a new final chain adds to the store besides itself: lists of jobs and machines, the own duties. */
+/** What a new final chain adds to the store besides itself: lists of jobs and machines, dissent, the own duties. */
 function derive(
   parts: Parts,
   before: ChainState,
@@ -282,6 +284,7 @@ function derive(
   ];
   const stretch = { before, ended, chain };
   try {
+    lists.push(...parts.dissent.count(stretch, blocks));
     if (!hasEpochs(rules))
       return seat === null ? lists : [...lists, ...dutyChanges(stretch, rules, seat)];
     const cursor = new StateCursor(chain.map);

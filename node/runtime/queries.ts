@@ -66,6 +66,7 @@ export function faceOf(parts: Parts, driver: Driver, stop: () => Promise<void>):
     },
     storeFailures: parts.places.failures,
     storeTrouble: parts.places.lastTrouble,
+    dissent: (program) => parts.dissent.view(driver.state().rules.ledger.seats, program),
     machines: parts.machines,
     tables: parts.tables.face,
     outputs: nodeOutputs(parts),

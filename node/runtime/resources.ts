@@ -25,6 +25,7 @@ import { openLevelStore } from '../storage/level.ts';
 import { type JobPins, jobPins } from '../storage/retention.ts';
 import type { StoreAccess } from '../stores/stores.ts';
 import { createSeatClocks, type SeatClocks } from './clocks.ts';
+import { createDissentCounter, type DissentCounter } from './dissent.ts';
 import type { LaneParts } from './execute.ts';
 import { type FaultName, faultyNetwork } from './faults.ts';
 import { type JobPlaces, jobPlaces } from './job-places.ts';
@@ -109,6 +110,7 @@ export type Parts = {
   readonly pending: Map<string, SignedJob>;
   readonly transactions: TransactionTracker;
   readonly machines: MachineIndex;
+  readonly dissent: DissentCounter;
   readonly programs: KeptPrograms;
   readonly tables: TableKeeping;
   readonly places: JobPlaces;
@@ -180,6 +182,7 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
     programs,
     places: jobPlaces(store, network, failed),
     machines: createMachineIndex(programs.replace),
+    dissent: createDissentCounter(rules),
     pins: jobPins(blobs),
     stored: null,
     failure: null,

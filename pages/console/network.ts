@@ -6,6 +6,7 @@ import {
   type BlockView,
   type Client,
   createClient,
+  type DissentView,
   type EpochView,
   type JobView,
   type Status,
@@ -17,6 +18,7 @@ import { failureText } from './words.ts';
 export type NetworkChange =
   | { readonly kind: 'status'; readonly status: Status }
   | { readonly kind: 'epoch'; readonly epoch: EpochView }
+  | { readonly kind: 'dissent'; readonly dissent: DissentView }
   /** The latest final blocks, highest first. */
   | { readonly kind: 'blocks'; readonly blocks: readonly BlockView[] }
   /** The latest jobs, newest first. */
@@ -94,6 +96,7 @@ async function follow(
         }
       }
       if (hasNews) tell({ kind: 'jobs', jobs: (await node.jobs({ limit: jobCount })).data });
+      if (hasNews) tell({ kind: 'dissent', dissent: await node.dissent() });
       looks += 1;
     } catch (error) {
       const isRefused = error instanceof ApiError && error.code === 'API_UNAUTHORIZED';

@@ -1,5 +1,6 @@
 /** Shows the state of the network, its seats, and its latest blocks. */
-import type { BlockView, Status } from '../../node/client/http.ts';
+import { dissentTexts } from '../../node/api-schema/dissent-view.ts';
+import type { BlockView, DissentView, Status } from '../../node/client/http.ts';
 import { seatsText } from '../../node/text.ts';
 import { arrange, byId, count, element, visible } from '../elements.ts';
 import { clockText } from './words.ts';
@@ -44,6 +45,17 @@ function showSeats({ seats, seat: own, heard, quorum }: Status): void {
   list.classList.toggle('many', seats > seatsNumberedMax);
   const present = missing.length === 0 ? 'All take part.' : `Missing: ${seatsText(missing)}.`;
   say(byId('seats-state'), `${present} A block needs ${quorum} of ${seats}.`);
+}
+
+export function showDissent(view: DissentView): void {
+  const [all, ...named] = dissentTexts(view).map((text) => visible(text));
+  say(
+    byId('dissent'),
+    `Dissent from accepted results: ${all}. No error bound rests on this count.`,
+  );
+  const list = byId('dissenters');
+  if (list.textContent !== named.join(''))
+    list.replaceChildren(...named.map((line) => element('li', {}, line)));
 }
 
 const itemWords: Readonly<Record<string, string>> = {

@@ -88,6 +88,7 @@ export function viewNode(wish: NodeWish): AnwansiNode {
     stateProof: notForViews,
     duties: notForViews,
     dutySummary: notForViews,
+    dissent: notForViews,
     watch: notForViews,
     stop: notForViews,
   };

@@ -1,6 +1,7 @@
 /** The commands `node init`, `node status`, `node peers`, `node duties` and `node doctor`. */
 import { hex } from '../../../protocol/brand.ts';
-import type { Client, DutyView, EpochView, Finding, Peer, Status } from '../../client/http.ts';
+import { dissentTexts } from '../../api-schema/dissent-view.ts';
+import type { Client, DutyView, Finding, Peer, Status } from '../../client/http.ts';
 import { ApiError } from '../../program/error.ts';
 import { plainText, shellWord } from '../../text.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
@@ -79,21 +80,25 @@ export const nodeStatus = defineCommand({
     askNode(values, context, async (client) => {
       const { output, signal } = context;
       const status = await client.status({ signal });
-      const epoch = await epochOf(client, signal);
+      const epoch = await unlessOlder(client.epoch({ signal }));
+      const dissent = await unlessOlder(client.dissent({ signal }));
       const lines = [
         ...statusLines(status, client.url),
         ...(epoch === null ? [] : epochLines(epoch)),
+        ...(dissent === null ? [] : dissentTexts(dissent)).map(
+          (text, at) => `${(at === 0 ? 'dissent' : '').padEnd(10)}${plainText(text, 160)}`,
+        ),
       ];
       const now = epoch === null ? {} : { epoch: { ...epoch, state: ownState(epoch).state } };
-      output.result({ api: client.url, ...status, ...now }, lines.join('\n'));
+      output.result({ api: client.url, ...status, ...now, dissent }, lines.join('\n'));
       return undefined;
     }),
 });
 
-/** Null for a node that is older than epochs. */
-async function epochOf(client: Client, signal: AbortSignal): Promise<EpochView | null> {
+/** Null for a node that is older than the route. */
+async function unlessOlder<T>(answer: Promise<T>): Promise<T | null> {
   try {
-    return await client.epoch({ signal });
+    return await answer;
   } catch (error) {
     if (error instanceof ApiError && error.detail.status === 404) return null;
     throw error;

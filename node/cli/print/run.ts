@@ -8,6 +8,7 @@ import { CliError, exitCodes } from '../frame/error.ts';
 import { writeTarget } from '../frame/options.ts';
 import type { FinishedJob } from '../shared/run-job.ts';
 import { resultDocument, tellCertainty } from './audit.ts';
+import { tellDissent } from './dissent.ts';
 import type { NamedJob } from './forecast.ts';
 import {
   billOf,
@@ -45,8 +46,9 @@ type RunFiles = {
 export async function tellRun(
   job: FinishedJob,
   { networkMs, verifying, receiptFile, unkept, outFile, named, present }: RunFiles,
-  { output }: Context,
+  context: Context,
 ): Promise<number> {
+  const { output } = context;
   const { conclusion, audit, prepared } = job;
   const { job: terms } = prepared.signed;
   for (const finding of conclusion.findings.filter(({ check }) => check === 'lane'))
@@ -64,6 +66,10 @@ export async function tellRun(
     });
   }
   tellCertainty(audit, output);
+  const dissent =
+    audit.assurance === null || terms.tier === 'none'
+      ? null
+      : await tellDissent(job.node, terms, audit.assurance, context);
   const bill = billOf(audit, job.genesis);
   if (bill !== null) output.note(billText(bill));
   if (prepared.renewals > 0)
@@ -75,8 +81,10 @@ export async function tellRun(
         : `receipt ${receiptFile}, verified on this machine; ` +
             `verify it again, offline: ${verifying}`,
     );
-  const data = (result: Uint8Array | null, file: string | null = null) =>
-    document(job, networkMs, unkept === null ? receiptFile : null, file, result);
+  const data = (result: Uint8Array | null, file: string | null = null) => ({
+    ...document(job, networkMs, unkept === null ? receiptFile : null, file, result),
+    dissent,
+  });
   const result = conclusion.result;
   if (result === null && unkept !== null) output.warn(`${unkept.message}. ${unkept.detail.hint}`);
   if (conclusion.failure !== null) {
