@@ -1,5 +1,6 @@
 /** Algebras: how the entries under a key become one value. */
 import { mark } from '../assert.ts';
+import { parseJson } from '../json.ts';
 import type { EntryValue, NamedEntry } from './entry.ts';
 import { CollectionError } from './error.ts';
 import { exactJson } from './json.ts';
@@ -38,7 +39,7 @@ export const union = {
     throw new CollectionError('COLLECTION_ENTRY_INVALID', 'a union does not tell -0 from 0');
   },
   merge: <T>(a: T[], b: T[]): T[] =>
-    [...new Set([...a, ...b].map(canonicalJson))].sort().map((one) => JSON.parse(one)),
+    [...new Set([...a, ...b].map(canonicalJson))].sort().map((one) => parseJson(one) as T),
 };
 export const sum: Algebra<number, number> = {
   name: 'sum',
@@ -98,9 +99,9 @@ function isTooDeep(json: string): boolean {
 export function unpackValue<V>(algebra: Algebra<never, V>, packed: EntryValue): V | undefined {
   if (packed === null) return undefined;
   try {
-    const value = typeof packed === 'string' ? JSON.parse(packed) : new Uint8Array(packed);
+    const value = typeof packed === 'string' ? parseJson(packed) : new Uint8Array(packed);
     if (typeof packed === 'string' && isTooDeep(packed)) return undefined;
-    return algebra.accepts?.(value) === false ? undefined : value;
+    return algebra.accepts?.(value) === false ? undefined : (value as V);
   } catch {
     return undefined;
   }

@@ -1,4 +1,6 @@
 /** Finds out by examples whether the outcome of rules depends on the order of their firings, or on later facts. */
+
+import { parseJson } from '../json.ts';
 import { canonicalJson, valueDepthMax } from './algebras.ts';
 import { CollectionError } from './error.ts';
 import { exactJson } from './json.ts';
@@ -119,7 +121,7 @@ export function checkRules(all: readonly NamedRule[], examples: readonly StatedF
       const ends = new Map<string, StatedFact[]>();
       for (const text of states) {
         if (text === null) return { verdict: 'undecided', firings };
-        const state: StateFact[] = JSON.parse(text);
+        const state = parseJson(text) as StateFact[];
         const before = firings;
         for (const [taken, given] of firingsOf(takers, state)) {
           const rest = state.flatMap((fact): StateFact[] => {

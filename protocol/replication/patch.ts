@@ -1,4 +1,5 @@
 /** The difference of two JSON values as a JSON Patch (RFC 6902), which needs no common ancestor. */
+import { parseJson } from '../json.ts';
 import { canonicalJson, valueDepthMax } from './algebras.ts';
 import { CollectionError } from './error.ts';
 import { exactJson } from './json.ts';
@@ -11,7 +12,7 @@ type JsonParts = Record<string, unknown>;
 const isObject = (value: unknown): value is JsonParts =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 const isEqual = (a: unknown, b: unknown): boolean => canonicalJson(a) === canonicalJson(b);
-const copyOf = (value: unknown): unknown => JSON.parse(exactJson(value, valueDepthMax));
+const copyOf = (value: unknown): unknown => parseJson(exactJson(value, valueDepthMax));
 
 /**
  * The steps from one value to another. Each tests what it replaces or removes.
@@ -81,7 +82,7 @@ function applyStep(top: JsonParts, { op, path, value }: JsonParts): string | nul
     return `there is nothing at ${path}`;
   const parts = parent as JsonParts;
   if (op === 'test')
-    return isEqual(parts[last], copyOf(value))
+    return isEqual(copyOf(parts[last]), copyOf(value))
       ? null
       : `there is another value at ${path || 'the top'}`;
   const put = op === 'remove' ? [] : [copyOf(value)];

@@ -1,5 +1,6 @@
 /** The commands under `collection` that need no validator. */
 import { hex } from '../../../protocol/brand.ts';
+import { parseJson } from '../../../protocol/json.ts';
 import { suppliedAlgebras } from '../../../protocol/replication/algebras.ts';
 import { fired } from '../../async.ts';
 import type { Collection } from '../../replicate/collection.ts';
@@ -183,16 +184,13 @@ const collectionShow = defineCommand({
 
 /** JSON, or else text. What begins like JSON and is none is more likely a mistake than a text. */
 export function parseValue(text: string): unknown {
-  const rounded: string[] = [];
-  // The whole value counts as a field.
-  let fieldCount = -1;
+  const bare = (json: string): string => json.replace(/"(?:[^"\\]|\\.)*"/g, '');
+  const fieldCountOf = (json: string): number => bare(json).split(':').length - 1;
   let value: unknown;
+  let fieldCount: number;
   try {
-    value = JSON.parse(text, function (_name, one, { source = '' }: { source?: string } = {}) {
-      if (!Array.isArray(this)) fieldCount++;
-      if (typeof one === 'number' && !isKept(source, one)) rounded.push(source);
-      return one;
-    });
+    value = parseJson(text);
+    fieldCount = fieldCountOf(JSON.stringify(value));
   } catch (error) {
     if (!/^\s*[[{"]/.test(text)) return text;
     throw usageError(
@@ -200,12 +198,11 @@ export function parseValue(text: string): unknown {
       `Quote JSON for the shell. Write a text that begins like JSON as '"[x] text"'.`,
     );
   }
-  if (rounded.length > 0)
-    throw usageError(
-      `${rounded[0]} would be rounded`,
-      `Write it as a text: "${rounded[0]}" in JSON.`,
-    );
-  if (text.replace(/"(?:[^"\\]|\\.)*"|[^:]/g, '').length > fieldCount)
+  const numbers = bare(text).match(/-?\d[\d.eE+-]*/g);
+  const rounded = numbers?.find((source) => !isKept(source, Number(source)));
+  if (rounded !== undefined)
+    throw usageError(`${rounded} would be rounded`, `Write it as a text: "${rounded}" in JSON.`);
+  if (fieldCountOf(text) > fieldCount)
     throw usageError('an object in the value has one field twice', 'Leave one of them out.');
   return value;
 }

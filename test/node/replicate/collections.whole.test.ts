@@ -377,13 +377,13 @@ test('a cut of a stranger is passed over; a forged entry in one, or two for a nu
   await expect(readCuts(a!)).rejects.toThrow(/made twice/);
 });
 
-test('a page that replicates needs less than 45 KiB gzipped, and nothing of Node', () => {
+test('a page that replicates needs less than 46 KiB gzipped, and nothing of Node', () => {
   const bundle = (entry: string): string =>
     buildSync({
       stdin: { contents: `export * from '${entry}';`, resolveDir: packageRoot },
       ...{ bundle: true, minify: true, format: 'esm', write: false, logLevel: 'silent' },
     }).outputFiles![0]!.text;
-  expect(gzipSync(bundle('anwansi/replicate')).length).toBeLessThan(45 * 1024);
+  expect(gzipSync(bundle('anwansi/replicate')).length).toBeLessThan(46 * 1024);
   for (const entry of [
     'react',
     'replicate/gossip',

@@ -2,6 +2,7 @@
 // other; updates obey their laws; only the missing nodes of a DAG travel.
 // Method: seeded traces and values against independent models; a tap on a real connection.
 import { expect, test } from 'vitest';
+import { parseValue } from '../../../node/cli/commands/collection.ts';
 import {
   applyPatch,
   type CausalOrder,
@@ -11,7 +12,7 @@ import {
   keyLog,
   patchValue,
 } from '../../../node/replicate/history.ts';
-import { duplexPair, latest, putBlob, sum } from '../../../node/replicate/index.ts';
+import { duplexPair, latest, putBlob, sum, union } from '../../../node/replicate/index.ts';
 import { PeerLink } from '../../../node/replicate/link.ts';
 import { editDocument, readDocument } from '../../../node/replicate/merge.ts';
 import { makeCut } from '../../../node/replicate/react.ts';
@@ -110,6 +111,32 @@ test.each([
   expect(() => applyPatch({ a: [1] }, patch)).toThrow(
     expect.objectContaining({ code: 'COLLECTION_PATCH' }),
   );
+});
+
+test('a name with an escape is not taken for one that was read before', async () => {
+  const [plain, sets] = [testPeer().collection('c', latest), testPeer().collection('c', union)];
+  for (const name of ['\\', '\n', '"', '\0']) {
+    const value = Object.fromEntries([
+      ['first', 1],
+      [name, 2],
+    ]);
+    await plain.put('k', value);
+    for (const _ of [1, 2]) await sets.add(name, value);
+    expect((await plain.get('k'))?.value).toEqual(value);
+    expect((await sets.get(name))?.value).toEqual([value]);
+    expect(applyPatch(null, diffValues(null, value))).toEqual(value);
+    expect(parseValue(JSON.stringify(value))).toEqual(value);
+  }
+});
+
+test('a patch that builds a very deep value is refused with a code', () => {
+  const value = JSON.parse(`${'['.repeat(100)}0${']'.repeat(100)}`);
+  const patch = Array.from({ length: 100 }, (_, at) => ({
+    op: 'replace',
+    path: '/0'.repeat(100 * at),
+    value,
+  }));
+  expect(() => applyPatch(0, [...patch, { op: 'test', path: '', value: 0 }])).toThrow('128 levels');
 });
 
 test('the log has what cuts kept, and a difference applies where there is no common history', async () => {
