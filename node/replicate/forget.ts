@@ -4,7 +4,12 @@ import { latest, unpackValue } from '../../protocol/replication/algebras.ts';
 import { type CharterTerms, keyPrint } from '../../protocol/replication/charter.ts';
 import { type CollectionScope, sealedOf } from '../../protocol/replication/collection.ts';
 import { baseCodec, cutCodec, placesAfter, uncut } from '../../protocol/replication/cut.ts';
-import { keyOfAuthor, type NamedEntry, stampsPerMs } from '../../protocol/replication/entry.ts';
+import {
+  isPermanent,
+  keyOfAuthor,
+  type NamedEntry,
+  stampsPerMs,
+} from '../../protocol/replication/entry.ts';
 import { CollectionError } from '../../protocol/replication/error.ts';
 import { entriesOf } from '../../protocol/replication/regions.ts';
 import { isStatedFact } from '../../protocol/replication/rules.ts';
@@ -22,8 +27,8 @@ export type Amendment = {
   readonly terms: Partial<CharterTerms>;
   /** Names of held entries that are to go. */
   readonly dropped?: ReadonlySet<string>;
-  /** Of all forgotten keys from now on. */
-  readonly prints?: ReadonlySet<string>;
+  /** All from now on, with their stamps. */
+  readonly prints?: ReadonlyMap<string, number>;
   readonly base?: Uint8Array;
   /** Permanent entries that are written with the charter. */
   readonly written?: readonly (readonly [key: string, value: string])[];
@@ -33,7 +38,7 @@ export type AmendmentContext = {
   readonly scope: CollectionScope;
   readonly records: Records;
   readonly terms: CharterTerms;
-  readonly prints: ReadonlySet<string>;
+  readonly prints: ReadonlyMap<string, number>;
   readonly held: readonly ListedEntry[];
 };
 
@@ -44,23 +49,27 @@ export type ForgetOptions = {
   readonly blobs?: boolean | undefined;
   /** Also replaced and removed facts, although that can change what rules have settled. */
   readonly facts?: boolean | undefined;
+  /** Also the list of the keys that were forgotten before, although that can lose writes that are not here yet. */
+  readonly keys?: boolean | undefined;
 };
 
 /** A removal that claims a later time would cover what its author has yet to write. */
 const aheadMsMax = 60_000;
-/**
- * Forgotten keys beyond which the next forgetting covers all older entries in place of naming these.
- * Until then, an entry that has not reached the owner is safe; each costs 8 bytes.
- */
-const printCountMax = 8_192;
 
 const refused = (reason: string): CollectionError =>
   new CollectionError('COLLECTION_NOT_FORGOTTEN', reason);
 
-/** Raises the stamp of each author to those of some entries, and to what they have seen. */
-function raise(stamps: Map<string, number>, entries: readonly NamedEntry[]): Map<string, number> {
-  for (const { author, stamp } of entries.flatMap((entry) => [entry, ...entry.seen]))
-    stamps.set(author, Math.max(stamps.get(author) ?? 0, stamp));
+/** Raises the stamp of each author, or print, to those of some entries, and to what they have seen. */
+function raise(
+  stamps: Map<string, number>,
+  entries: readonly NamedEntry[],
+  idOf: typeof keyPrint = (_key, author) => author,
+): Map<string, number> {
+  for (const entry of entries)
+    for (const { author, stamp } of [entry, ...entry.seen]) {
+      const id = idOf(entry.key, author);
+      stamps.set(id, Math.max(stamps.get(id) ?? 0, stamp));
+    }
   return stamps;
 }
 
@@ -157,15 +166,23 @@ export async function planForgetting(
     const needed = new Set<string>();
     for (const { value } of [...held.filter((one) => !isSpent(one)), ...kept, ...later])
       for await (const _ of piecesNamed(read, value, needed));
-    const unneeded = new Set(needed);
-    for (const { value } of spent) for await (const _ of piecesNamed(read, value, unneeded));
+    // Any writer can name any blob as a cut or a receipt, so only its own pieces go with these.
+    const unneeded = new Set<string>();
+    for (const [writer, entries] of Map.groupBy(spent, ({ author }) => keyOfAuthor(author))) {
+      const readOwn = async (key: string): Promise<NamedEntry[]> =>
+        (await read(key)).filter(({ author }) => keyOfAuthor(author) === writer);
+      const visited = new Set<string>();
+      for (const { value } of entries)
+        for await (const copies of piecesNamed(readOwn, value, visited))
+          for (const copy of copies) unneeded.add(copy.name);
+    }
     const reached = raise(new Map(), history);
     const pieces = held.filter((one) => {
       const { key, author, stamp } = one;
       const piece = key.slice('$blob/'.length);
       if (!key.startsWith('$blob/') || needed.has(piece)) return false;
       return (
-        unneeded.has(piece) ||
+        unneeded.has(one.name) ||
         (options.blobs && (isRevoked(one) || stamp <= (reached.get(author) ?? -1)))
       );
     });
@@ -173,10 +190,15 @@ export async function planForgetting(
     const dropped = [...removals, ...pieces, ...results].filter(
       (one) => isPast(one) || isRevoked(one),
     );
-    const isMerged = prints.size > printCountMax;
-    const all = new Map(terms.horizons.map((one) => [one.author, isMerged ? one.recent : one.all]));
+    const all = new Map(
+      terms.horizons.map((one) => [one.author, one[options.keys ? 'recent' : 'all']]),
+    );
     const recent = new Map(terms.horizons.map((one) => [one.author, one.recent]));
-    raise(recent, dropped.filter(isPast));
+    // Nothing under a permanent key is replaced, whatever its `seen` says.
+    const gone = dropped
+      .filter(isPast)
+      .map((one) => (isPermanent(one.key) ? { ...one, seen: [] } : one));
+    raise(recent, gone);
     return {
       terms: {
         cut: batches.length,
@@ -186,7 +208,7 @@ export async function planForgetting(
           recent: stamp,
         })),
       },
-      prints: new Set([...(isMerged ? [] : prints), ...dropped.map(({ key }) => keyPrint(key))]),
+      prints: raise(new Map(options.keys ? [] : prints), gone, keyPrint),
       dropped: new Set(dropped.map((one) => one.name)),
       base: baseCodec.encode({
         cut: batches.length,

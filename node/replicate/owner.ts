@@ -1,6 +1,6 @@
 /** Entry of the package `anwansi/replicate/owner`: forgetting history, revoking a key, and quotas. */
 import { mark } from '../../protocol/assert.ts';
-import { concatBytes, hex, unhex } from '../../protocol/brand.ts';
+import { hex, unhex } from '../../protocol/brand.ts';
 import { uint64 } from '../../protocol/crypto/hash.ts';
 import {
   type CharterTerms,
@@ -21,7 +21,7 @@ import {
   entryWeight,
   isGrant,
   keyOfAuthor,
-  stampsPerMs,
+  type NamedEntry,
 } from '../../protocol/replication/entry.ts';
 import { CollectionError } from '../../protocol/replication/error.ts';
 import { namesAfter } from '../../protocol/replication/quota.ts';
@@ -111,13 +111,25 @@ function pagesOf(id: string, kind: 't' | 'b', bytes: Uint8Array): [string, Uint8
   ]);
 }
 
-function printPages(prints: ReadonlySet<string>): string[][] {
-  const countMax = entryValueBytesMax / 8;
+function printPages(prints: ReadonlyMap<string, number>): string[][] {
+  const countMax = entryValueBytesMax / 16;
   for (let count = Math.ceil((2 * prints.size) / countMax); ; count++) {
     const pages = Array.from({ length: count }, (): string[] => []);
-    for (const print of prints) pages[pageOfPrint(print, count)]!.push(print);
+    for (const [print, stamp] of prints)
+      pages[pageOfPrint(print, count)]!.push(print + hex(uint64(stamp)));
     if (pages.every(({ length }) => length <= countMax)) return pages;
   }
+}
+
+/**
+ * Each half is a count and random bytes; the first changes only with the base. So of two charters that
+ * were written apart, one that forgets wins, since that cannot be undone. And the base of the winner
+ * is that of the other or has a greater id, so no peer refuses its pages.
+ */
+function idAfter(last: string, hasBase: boolean): string {
+  const next = (half: string): string =>
+    hex(uint64(Number.parseInt(half.slice(0, 8), 16) + 1)).slice(8) + hex(randomBytes(4));
+  return (hasBase ? next(last) : last.slice(0, 16)) + next(last.slice(16));
 }
 
 function checkOwner({ definition, signer }: CollectionScope): string {
@@ -153,17 +165,14 @@ async function amend(
     };
     const before = view.charter?.terms ?? noTerms;
     const held = await perform(records, listEntries(scope, replicator.memory));
-    const known = new Set<string>();
+    const known = new Map<string, number>();
     for (let page = 0; page < before.keyPages; page++)
-      for (const print of await perform(records, view.items('k', page))) known.add(print);
+      for (const [print, stamp] of await perform(records, view.items('k', page)))
+        known.set(print, stamp);
     const amendment = await change({ scope, records, terms: before, prints: known, held });
     const { prints = known } = amendment;
     const keyPages = printPages(prints);
-    const time = Math.max(
-      scope.nowMs * stampsPerMs,
-      Number.parseInt(last?.slice(0, 16) ?? '0', 16) + 1,
-    );
-    const id = hex(concatBytes(uint64(time), randomBytes(8)));
+    const id = idAfter(last ?? '0'.repeat(32), amendment.base !== undefined);
     const base = amendment.base && pagesOf(id, 'b', amendment.base);
     const terms = { ...before, ...amendment.terms, keyPages: keyPages.length };
     if (base !== undefined) Object.assign(terms, { base: id, basePages: base.length });
@@ -178,9 +187,11 @@ async function amend(
         'COLLECTION_FULL',
         `a charter names at most ${charterListMax} keys or stores`,
       );
+    const isPrinted = ({ key, author, stamp }: NamedEntry): boolean =>
+      stamp <= (prints.get(keyPrint(key, author)) ?? -1);
     const names = [...held, ...(await write(amendment.written ?? []))]
       .filter(({ key }) => !isCharterKey(key))
-      .filter((one) => coverOf(terms, owner, one, prints.has(keyPrint(one.key))) !== null)
+      .filter((one) => coverOf(terms, owner, one, isPrinted(one)) !== null)
       .map(({ name }) => name)
       .filter((name) => !amendment.dropped?.has(name))
       .sort();
@@ -197,6 +208,8 @@ async function amend(
       ...pagesOf(id, 't', charterCodec.encode(terms)),
       [charterHeadKey, JSON.stringify(id)],
     ]);
+    // At once, or the next message of a revoked key could replace what the charter lists.
+    await perform(records, view.adopt());
   });
   await swept(replicator);
 }

@@ -1,6 +1,7 @@
 /** Makes a store obey the owner's charter, in short transactions that go on after a crash. */
 import { hex } from '../../protocol/brand.ts';
 import {
+  type CharterTerms,
   CharterView,
   isCharterKey,
   ownerOf,
@@ -46,12 +47,17 @@ function sweepAfterOthers(replicator: Replicator, begin?: () => void): Promise<v
 }
 
 async function sweep(replicator: Replicator): Promise<void> {
-  const charter = await replicator.transact(function* (scope) {
+  const [last, charter] = await replicator.transact(function* (scope) {
     const view = yield* new CharterView(scope).load();
+    const last = view.charter;
     yield* view.adopt();
-    return view.charter;
+    return [last, view.charter] as const;
   });
   if (charter === null || charter.swept === pastNames) return;
+  if (last !== null && undoes(charter.terms, last.terms))
+    replicator.warn(
+      `${replicator.definition.name}: the owner wrote charters from two stores; a revocation or quota is undone`,
+    );
   if (charter.swept === '') await keepNamedBlobs(replicator);
   for (let isDone = false; !isDone; )
     isDone = await replicator.transact(async (scope, records) => {
@@ -63,6 +69,13 @@ async function sweep(replicator: Replicator): Promise<void> {
       return true;
     });
   replicator.tellChange();
+}
+
+function undoes(next: CharterTerms, last: CharterTerms): boolean {
+  const revoked = new Set(next.revoked);
+  return (
+    last.revoked.some((key) => !revoked.has(key)) || (last.quota !== null && next.quota === null)
+  );
 }
 
 /** A value that the owner has not seen can name pieces that are about to go: its writer writes them again. */

@@ -1,7 +1,7 @@
 /**
  * The charter: what the owner of a collection says of its history, its writers and their quota.
  *
- * It *covers* some entries: the old ones under forgotten keys, all of a revoked key, and the grants of
+ * It *covers* some entries: those that are forgotten, all of a revoked key, and the grants of
  * others than the owner. A covered entry counts only if the charter lists its name. So whether an
  * entry counts depends neither on when it arrives, nor on the time that it claims.
  */
@@ -49,8 +49,9 @@ export function horizonOf(terms: CharterTerms, author: string): Horizon | undefi
   return horizonsOf.get(terms)!.get(author);
 }
 
-/** What stands for a forgotten key, and the page that has it. */
-export const keyPrint = (key: string): string => hex(hash('entry', key).subarray(0, 8));
+/** What stands for an author's forgotten entries under a key, and the page that has their last stamp. */
+export const keyPrint = (key: string, author: string): string =>
+  hex(hash('entry', key, author).subarray(0, 8));
 export const pageOfPrint = (print: string, pages: number): number =>
   Number.parseInt(print.slice(0, 8), 16) % pages;
 
@@ -59,7 +60,7 @@ export function coverOf(
   terms: CharterTerms,
   owner: string,
   { author, key, stamp }: NamedEntry,
-  isKeyForgotten: boolean,
+  isPrinted: boolean,
 ): EntryRefusal | null {
   mark('P41');
   const writer = keyOfAuthor(author);
@@ -67,7 +68,7 @@ export function coverOf(
     return { code: 'COLLECTION_NOT_WRITER', reason: `the owner has revoked the key ${writer}` };
   if (terms.granted !== null && isGrant(key) && writer !== owner)
     return { code: 'COLLECTION_NOT_WRITER', reason: 'only the owner grants' };
-  const horizon = horizonOf(terms, author)?.[isKeyForgotten ? 'recent' : 'all'];
+  const horizon = horizonOf(terms, author)?.[isPrinted ? 'recent' : 'all'];
   return horizon !== undefined && stamp <= horizon ? forgotten : null;
 }
 
@@ -82,7 +83,7 @@ export class CharterView {
   readonly owner: string | null;
   charter: Charter | null = null;
   readonly #draft: RecordDraft;
-  readonly #lists = new Map<string, ReadonlySet<string>>();
+  readonly #lists = new Map<string, ReadonlyMap<string, number>>();
 
   constructor({ definition, draft }: { definition: Definition; draft: RecordDraft }) {
     this.owner = ownerOf(definition);
@@ -106,21 +107,25 @@ export class CharterView {
     const { terms } = charter;
     let cover = coverOf(terms, owner!, entry, false);
     if (cover === null && terms.keyPages > 0 && coverOf(terms, owner!, entry, true) !== null) {
-      const print = keyPrint(entry.key);
-      if ((yield* this.items('k', pageOfPrint(print, terms.keyPages))).has(print))
-        cover = forgotten;
+      const print = keyPrint(entry.key, entry.author);
+      const stamps = yield* this.items('k', pageOfPrint(print, terms.keyPages));
+      if (entry.stamp <= (stamps.get(print) ?? -1)) cover = forgotten;
     }
     if (cover === null) return null;
     const page = terms.firsts.findLastIndex((first) => first <= entry.name);
     return (yield* this.items('n', page)).has(entry.name) ? null : cover;
   }
 
-  /** The prints or the names in a page of the charter in force. */
-  *items(kind: 'k' | 'n', page: number): RecordWork<ReadonlySet<string>> {
+  /** The prints with their stamps, or the names, in a page of the charter in force. */
+  *items(kind: 'k' | 'n', page: number): RecordWork<ReadonlyMap<string, number>> {
     const key = charterPageKey(this.charter!.id, kind, page);
     if (!this.#lists.has(key)) {
       const digits = hex((yield* this.#page(key)) ?? new Uint8Array());
-      this.#lists.set(key, new Set(digits.match(kind === 'k' ? /.{16}/g : /.{80}/g)));
+      const items = [...digits.matchAll(kind === 'k' ? /(.{16})(.{16})/g : /(.{80})/g)];
+      this.#lists.set(
+        key,
+        new Map(items.map(([, one, stamp = 0]) => [one!, Number(`0x${stamp}`)])),
+      );
     }
     return this.#lists.get(key)!;
   }

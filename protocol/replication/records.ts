@@ -43,7 +43,7 @@ export const charterTermsShape = struct({
   revoked: list(hexShape(32), charterListMax),
   /** Who had a grant when only the owner could still give one; null before. */
   granted: nullable(list(hexShape(32), charterListMax)),
-  /** An author's entries are covered up to `all`, and under forgotten keys up to `recent`. */
+  /** An author's entries are covered up to `all`, and by prints at most up to `recent`. */
   horizons: list(
     struct({ author: authorShape, all: countShape, recent: countShape }),
     charterListMax,

@@ -34,6 +34,10 @@ const collectionForget = defineCommand({
       describe:
         'Also replaced and removed facts, although that can change what rules have settled.',
     },
+    keys: {
+      kind: 'flag',
+      describe: 'Also the list of keys forgotten before. Writes that are not here yet can be lost.',
+    },
   },
   run: async (context, values) => {
     const collection = await openNamed(context, values);

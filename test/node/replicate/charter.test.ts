@@ -13,6 +13,7 @@ import {
 import { forget, readCharter, revoke, setQuota } from '../../../node/replicate/owner.ts';
 import { makeCut, reactor, readCuts, rules } from '../../../node/replicate/react.ts';
 import { sha256, uint64 } from '../../../protocol/crypto/hash.ts';
+import { sealedOf, takeEntries } from '../../../protocol/replication/collection.ts';
 import { valuesAfter } from '../../../protocol/replication/cut.ts';
 import { keepWish } from '../../../protocol/replication/verbs.ts';
 import { chance } from '../../simulation/random.ts';
@@ -113,6 +114,69 @@ test('what a full owner has refused is not forgotten with a later removal', asyn
   await settle([owner, writer]);
   expect([await valuesIn(owner), await removalsIn(writer)]).toEqual([{ refused: 1 }, 0]);
 });
+
+test('a write that has not reached the owner outlives the forgetting of its key', async () => {
+  const [owner, writer] = (await stores([0, 1])).all;
+  for (const key of ['k', 'gone']) await writer.put(key, 1);
+  await hand(writer, owner);
+  await owner.remove('k');
+  await writer.put('k', 2);
+  await writer.remove('gone');
+  await hand(writer, owner, (held) => held.filter(({ key }) => key === 'gone'));
+  for (const _ of [1, 2]) await forget(owner);
+  await hand(owner, writer);
+  await settle([owner, writer]);
+  expect([await valuesIn(owner), await removalsIn(writer)]).toEqual([{ k: 2 }, 0]);
+});
+
+test("a blob does not go because a writer calls it a cut or a receipt; the writer's own does", async () => {
+  const [owner, writer] = (await stores([0, 1])).all;
+  const ids = [await putBlob(owner, Uint8Array.of(1)), await putBlob(writer, Uint8Array.of(2))];
+  for (const key of ['$cut/1', '$result/0'])
+    await writer.replicator.write(keepWish(key, JSON.stringify(ids)));
+  await hand(writer, owner);
+  await forget(owner);
+  expect(await Promise.all(ids.map((id) => getBlob(owner, id)))).toEqual([Uint8Array.of(1), null]);
+});
+
+test('an entry of a revoked key that comes right after the charter replaces nothing', async () => {
+  const { all, keys } = await stores([0, 1]);
+  const [owner, revoked] = all;
+  await owner.put('k', 'only copy');
+  await hand(owner, revoked);
+  await revoked.put('k', 'late');
+  const late = await revoked.replicator.read('k');
+  const sealed = await revoked.replicator.transact(({ draft }) => sealedOf(draft, late));
+  const { replicator } = owner;
+  const transact = replicator.transact.bind(replicator);
+  vi.spyOn(replicator, 'transact').mockImplementation(async (work) => {
+    await transact(function* (scope) {
+      if (yield* scope.draft.get('place', '$owner/head')) yield* takeEntries(scope, sealed);
+    });
+    return transact(work);
+  });
+  await revoke(owner, keys[1]!);
+  expect(await valuesIn(owner)).toEqual({ k: 'only copy' });
+});
+
+test.each([false, true])(
+  'of charters from two stores, the one that forgets stays, with a warning (amended: %s)',
+  async (isAmended) => {
+    clock();
+    const warn = vi.fn();
+    const { all, keys } = await stores([0, 0, 1], latest, { warn });
+    const [first, second] = all;
+    await first.put('gone', 1).then(() => hand(first, second));
+    await first.remove('gone').then(() => forget(first));
+    await revoke(second, keys[2]!);
+    if (isAmended) await setQuota(first, 9_999);
+    await settle(all);
+    expect(warn.mock.calls).toEqual([[expect.stringMatching(/two stores/)]]);
+    expect(await valuesIn(second)).toEqual({});
+    await second.put('k', 1);
+    expect(await makeCut(second)).toHaveLength(2);
+  },
+);
 
 test('a removal that hides a concurrent value is not forgotten', async () => {
   const [owner, other] = (await stores([0, 1], removeWins)).all;

@@ -121,23 +121,28 @@ test(
   },
 );
 
-test('the list of forgotten keys goes too, and still nothing comes back', patience, async () => {
-  const peers = [testPeer(), testPeer(), testPeer()];
-  const order = await peers[0]!.publicKey();
-  const [owner, apart, fresh] = peers.map((peer) => peer.collection('c', latest, { order }));
-  await Promise.all(range(20).map((n) => apart!.put(`${n}`, n)));
-  await hand(apart!, owner!);
-  await Promise.all(range(8_300).map((n) => n < 20 || owner!.put(`${n}`, n)));
-  await Promise.all(range(8_300).map((n) => n < 10 || owner!.remove(`${n}`)));
-  const bytes = () => forget(owner!).then(async () => (await owner!.status()).bytes);
-  expect(await bytes()).toBeGreaterThan(8 * 8_290);
-  expect(await bytes()).toBeLessThan(8_000);
-  await apart!.put('new', 1);
-  expect(await hand(apart!, owner!)).toHaveLength(10);
-  await hand(owner!, fresh!);
-  await hand(fresh!, apart!);
-  for (const one of [apart!, fresh!]) expect(Object.keys(await valuesIn(one))).toHaveLength(11);
-});
+test(
+  'the list of forgotten keys goes on request, and still nothing comes back',
+  patience,
+  async () => {
+    const peers = [testPeer(), testPeer(), testPeer()];
+    const order = await peers[0]!.publicKey();
+    const [owner, apart, fresh] = peers.map((peer) => peer.collection('c', latest, { order }));
+    await Promise.all(range(20).map((n) => apart!.put(`${n}`, n)));
+    await hand(apart!, owner!);
+    await Promise.all(range(1_000).map((n) => n < 20 || owner!.put(`${n}`, n)));
+    await Promise.all(range(1_000).map((n) => n < 10 || owner!.remove(`${n}`)));
+    const bytes = (keys: boolean) =>
+      forget(owner!, { keys }).then(async () => (await owner!.status()).bytes);
+    for (const _ of range(2)) expect(await bytes(false)).toBeGreaterThan(16 * 990);
+    expect(await bytes(true)).toBeLessThan(8_000);
+    await apart!.put('new', 1);
+    expect(await hand(apart!, owner!)).toHaveLength(10);
+    await hand(owner!, fresh!);
+    await hand(fresh!, apart!);
+    for (const one of [apart!, fresh!]) expect(Object.keys(await valuesIn(one))).toHaveLength(11);
+  },
+);
 
 test('the records of IndexedDB go', patience, async (context) => {
   if (chromiumPath === null) return context.skip('Chromium is not installed');
