@@ -30,6 +30,7 @@ import {
   jobWatch,
 } from './cli/commands/job.ts';
 import { machineCommands } from './cli/commands/machine.ts';
+import { machineSeal } from './cli/commands/machine-seal.ts';
 import { nodeDoctor, nodeDuties, nodeInit, nodePeers, nodeStatus } from './cli/commands/node.ts';
 import { nodeCompare } from './cli/commands/node-compare.ts';
 import { nodeRules } from './cli/commands/node-rules.ts';
@@ -76,6 +77,7 @@ const commands = [
   accountShow,
   accountSend,
   ...machineCommands,
+  machineSeal,
   ...tableCommands,
   ...collectionCommands,
   ...collectionHistoryCommands,

@@ -15,6 +15,7 @@ import {
 import { wait } from '../async.ts';
 import {
   type Adapter,
+  type Delivery,
   dataOf,
   MachineError,
   type ReadEntry,
@@ -27,6 +28,8 @@ import { outlast, type Retrier } from './retry.ts';
 /** Milliseconds that the node is asked to wait for a message, and between questions if it does not. */
 const waitMs = 5_000;
 const pauseMs = 200;
+/** Messages that are fetched at once after one that was for another endpoint. */
+const skippedCountMax = 64;
 /** Transactions for one answer: one can run out of time while the network stands still. */
 const tryCountMax = 5;
 /** What the account adds to the deposit of an answer, in prices: enough for about 1 KiB. */
@@ -61,7 +64,12 @@ export async function nextMessage(
   return found === undefined ? null : [found.key, ownedEntryCodec.decode(unhex(found.bytes)!)];
 }
 
+/** What an adapter returns to leave a message in the inbox, until `hasChanged` says so. */
+export const notYet = Symbol('not yet');
+
 export type ListenOptions = {
+  /** Is asked before each message, and at least every five seconds. See {@link notYet}. */
+  readonly hasChanged?: ((signal: AbortSignal) => Promise<boolean>) | undefined;
   /** Ends after so many messages. Default: only by the account's signal. */
   readonly count?: number | undefined;
   /** Hears of a message that failed, or that stays in the inbox. */
@@ -74,30 +82,45 @@ type ListenParts = InboxParts & {
   readonly update: (update: Update) => Promise<void>;
 };
 
+/** What a context adds to a delivery; null if it is not of this endpoint. */
+type OpenContext = (context: string) => Promise<Pick<Delivery, 'context'> | null>;
+
 /** A message is taken and answered exactly once. It is handled again if the process ends in between. */
 export async function listenTo(
   parts: ListenParts,
-  context: string,
+  open: OpenContext,
   adapter: Adapter,
-  { count = Number.POSITIVE_INFINITY, trouble }: ListenOptions = {},
+  { count = Number.POSITIVE_INFINITY, trouble, hasChanged }: ListenOptions = {},
 ): Promise<void> {
-  for (let [handled, least] = [0, 0]; handled < count; ) {
-    const found = await nextMessage(parts, { context, cursor: `${least}` });
+  const { signal } = parts.patience;
+  let [least, limit] = [0, 1];
+  /** The node cannot tell which sealed contexts are of this endpoint. */
+  const nextOwn = async () => {
+    for (const { key, bytes } of await nextMessages(parts, { cursor: `${least}`, limit })) {
+      const entry = ownedEntryCodec.decode(unhex(bytes)!);
+      const opened = await open(entry.envelope!.context);
+      [least, limit] = [serialOf(key) + 1, opened === null ? skippedCountMax : 1];
+      if (opened !== null) return { key, opened, ...entry };
+    }
+    return null;
+  };
+  for (let handled = 0; handled < count; ) {
+    if (await hasChanged?.(signal)) least = 0;
+    const found = await nextOwn();
     if (found === null) continue;
-    const [key, { value, envelope }] = found;
-    least = serialOf(key) + 1;
+    const { key, opened, value, envelope } = found;
     if (value.capabilities.some(({ use }) => use !== 'many')) {
       trouble?.(key, 'stays in the inbox: taking it would destroy a capability without copies');
       continue;
     }
     if (value.capabilities.length > 0) trouble?.(key, 'the capabilities in its value are not kept');
     const { method, reply, tokens } = envelope!;
-    const { signal } = parts.patience;
     const answer = await answerOf(
-      () => adapter({ id: serialOf(key), method, value: dataOf(value) }, signal),
+      () => adapter({ id: serialOf(key), method, value: dataOf(value), ...opened }, signal),
       signal,
       (reason) => trouble?.(key, reason),
     );
+    if (answer === null) continue;
     const sends =
       reply === null
         ? []
@@ -130,9 +153,11 @@ async function answerOf(
   handle: () => unknown,
   signal: AbortSignal,
   tell: (reason: string) => void,
-): Promise<Pick<Message, 'method' | 'value'>> {
+): Promise<Pick<Message, 'method' | 'value'> | null> {
   try {
-    const value = { text: sentJson(await handle()), capabilities: [] };
+    const data = await handle();
+    if (data === notYet) return null;
+    const value = { text: sentJson(data), capabilities: [] };
     if (utf8(value.text).length <= textBytesMax) return { method: 'answer', value };
     throw new MachineError('ADAPTER_FAILED', `the answer has more than ${textBytesMax} bytes`);
   } catch (error) {

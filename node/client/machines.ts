@@ -2,6 +2,9 @@
 
 import { hex, sameBytes, unhex } from '../../protocol/brand.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
+import { portableKeys, seedBytes } from '../../protocol/crypto/signature.ts';
+import type { SeatKeys } from '../../protocol/crypto/suite.ts';
+import { networkId } from '../../protocol/ledger/genesis.ts';
 import { machineKeys } from '../../protocol/ledger/machines/store.ts';
 import { machinePrice } from '../../protocol/ledger/pricing.ts';
 import { recent } from '../../protocol/lru.ts';
@@ -15,6 +18,7 @@ import {
 import { turnBatchCountMax } from '../../protocol/machine/turn.ts';
 import { isReserved, reserveOf } from '../../protocol/machine/update.ts';
 import {
+  type Capability,
   emptyUpdate,
   heldIn,
   jsonValue,
@@ -47,10 +51,12 @@ import { openAnswers, type ReceivedEntry } from './answers.ts';
 import { type AskedAnswer, askMachine } from './ask.ts';
 import { emptyMachine } from './empty-machine.ts';
 import { rulesOf } from './gateway.ts';
+import { formatInvitation, giftOf, invitationTo, parseInvitation } from './invitation.ts';
 import { freshNonce } from './job.ts';
 import { type ListenOptions, listenTo, nextMessage } from './listen.ts';
 import { isRefusal, openOutbox, sharing } from './outbox.ts';
 import type { RunOptions } from './run.ts';
+import { contextSealer } from './sealed-context.ts';
 import type { TransactionRequest } from './transaction.ts';
 
 /** The budget of a message and the tokens of a new machine, in the network's prices. */
@@ -134,17 +140,27 @@ export type MachineAccount = {
   ) => Promise<AskedAnswer>;
   /** Keeps under a name a capability to this account, unless the name has it already. */
   readonly endpoint: (name: string) => Promise<void>;
+  /** Keeps under a name a capability to an endpoint, with JSON that only its adapter gets to see. */
+  readonly seal: (endpoint: string, context: unknown, name: string) => Promise<void>;
   /** Handles and answers what comes by an endpoint, in order, also what came while nobody listened. */
   readonly listen: (name: string, adapter: Adapter, options?: ListenOptions) => Promise<void>;
   /** Sends another account a copy that can be revoked; or the capability itself, if it has no copies. */
   readonly give: (name: string, to: Uint8Array, options?: GiveOptions) => Promise<void>;
+  /**
+   * Gives to whoever first redeems the text that it returns, which is a secret. `before` gets the text
+   * before anything is sent: without it, a crash loses a capability that has no copies.
+   */
+  readonly invite: (
+    name: string,
+    options?: Omit<GiveOptions, 'isInvitation'> & { readonly before?: (text: string) => void },
+  ) => Promise<string>;
   /** Ends all copies of a name that were given to an account, and all copies of these. */
   readonly revoke: (name: string, from: Uint8Array) => Promise<void>;
   /** Keeps the capabilities of a received or returned entry under names, which it returns. */
   readonly accept: (key: string, names?: readonly string[]) => Promise<readonly string[]>;
-  /** Takes what was given to the keys of an invitation, once, and keeps it under a name. */
+  /** Takes what was given to the text or the keys of an invitation, once, and keeps it under a name. */
   readonly redeem: (
-    invitation: NonNullable<TransactionRequest['keys']>,
+    invitation: string | NonNullable<TransactionRequest['keys']>,
     name: string,
   ) => Promise<void>;
   /** Signs any update, and waits until it is final. */
@@ -155,14 +171,17 @@ export type MachineAccount = {
 
 /** @throws MachineError MACHINES_UNSUPPORTED */
 export async function openAccount(
-  request: Omit<TransactionRequest, 'actions'>,
+  request: Omit<TransactionRequest, 'actions'> & {
+    /** Sealed contexts need `keyedHash`. */
+    readonly keys?: Partial<SeatKeys> | undefined;
+  },
 ): Promise<MachineAccount> {
   const { node, signal = new AbortController().signal, patience } = request;
   const [genesis, status] = await Promise.all([node.genesis({ signal }), node.status({ signal })]);
   const rules = rulesOf(status, genesis);
   if (!featuresOf(rules).machines)
     throw new MachineError('MACHINES_UNSUPPORTED', `the network has rules of version ${rules}`);
-  const address = (request.keys ?? devAccount(0)).publicKey;
+  const { publicKey: address, keyedHash } = request.keys ?? devAccount(0);
   const price = machinePrice({ genesis });
   const inbox = { node, address, patience: { ...patience, signal } };
   const outbox = openOutbox({ ...request, signal }, genesis);
@@ -326,8 +345,9 @@ export async function openAccount(
       `this name was revoked from that account ${revocationCountMax} times`,
     );
   };
-  const endpoint = async (name: string): Promise<void> => {
-    const made = endpointOf(address, name);
+  const sealerOf = (name: string) =>
+    keyedHash === undefined ? null : contextSealer(keyedHash, networkId(genesis), name);
+  const keepOwn = async (name: string, made: Capability): Promise<void> => {
     await checkFree([name], [name]);
     if (heldIn(await entry(name)).some((one) => capabilityName(one) === capabilityName(made)))
       return;
@@ -337,19 +357,54 @@ export async function openAccount(
       writes: [{ key: name, value: jsonValue({ $capability: 0 }, [made]) }],
     });
   };
+  const endpoint = (name: string): Promise<void> => keepOwn(name, endpointOf(address, name));
+  const give = async (
+    name: string,
+    to: Uint8Array,
+    { methods, forMs, isInvitation }: GiveOptions = {},
+    before?: (given: Capability) => void,
+  ): Promise<void> => {
+    const draft = draftUpdate(entry);
+    const held = await draft.take(name);
+    const isCopy = held.use === 'many';
+    if (!isCopy && (methods ?? forMs) !== undefined)
+      throw new MachineError('MESSAGE_INVALID', `${name} has no copies, and cannot be narrowed`);
+    const key = givenKey(name, to);
+    const tag = await liveTag(key);
+    const expiresMs =
+      forMs === undefined ? null : (await node.status({ signal })).final.timeMs + forMs;
+    const given = isCopy
+      ? narrowed(held, address, { tag, methods: methods ?? null, expiresMs })
+      : held;
+    const message = plainMessage(publicCapability(to), 'give', jsonValue(name, [given]));
+    checkLimits(draft.sending([message]));
+    const tokens = isInvitation ? invitationPrices * price : 0n;
+    const sending = draft.sending([
+      { ...message, tokens, budget: 2n * reserveOf([message], price) },
+    ]);
+    before?.(given);
+    await update(
+      isCopy ? { ...sending, writes: [{ key, value: { text: tag, capabilities: [] } }] } : sending,
+    );
+  };
   const upload = async (program: Uint8Array): Promise<string> =>
     formatCid(await node.putBlob(program, { signal }));
 
   return {
-    ...{ address, entry, send, create, accept, update, endpoint },
+    ...{ address, entry, send, create, accept, update, endpoint, give },
     listen: async (name, adapter, options) => {
       await endpoint(name);
-      await listenTo(
-        { ...inbox, price, entry, update },
-        endpointOf(address, name).context,
-        adapter,
-        options,
-      );
+      const [plain, sealer] = [endpointOf(address, name).context, sealerOf(name)];
+      const opened = async (context: string) =>
+        context === plain ? {} : (sealer?.open(context) ?? null);
+      await listenTo({ ...inbox, price, entry, update }, opened, adapter, options);
+    },
+    seal: async (target, context, name) => {
+      const [plain, sealer] = [endpointOf(address, target), sealerOf(target)];
+      if (sealer === null) throw new TypeError('to seal a context, the keys need keyedHash');
+      if (capabilityName(await draftUpdate(entry).take(target)) !== capabilityName(plain))
+        throw new MachineError('MACHINE_NAME', `${target} is no endpoint of yours`);
+      await keepOwn(name, { ...plain, context: await sealer.seal(context) });
     },
     delete: async (name) => {
       const admin = `${name}.admin`;
@@ -389,36 +444,24 @@ export async function openAccount(
         program: await upload(program),
       });
     },
-    give: async (name, to, { methods, forMs, isInvitation } = {}) => {
-      const draft = draftUpdate(entry);
-      const held = await draft.take(name);
-      const isCopy = held.use === 'many';
-      if (!isCopy && (methods ?? forMs) !== undefined)
-        throw new MachineError('MESSAGE_INVALID', `${name} has no copies, and cannot be narrowed`);
-      const key = givenKey(name, to);
-      const tag = await liveTag(key);
-      const expiresMs =
-        forMs === undefined ? null : (await node.status({ signal })).final.timeMs + forMs;
-      const given = isCopy
-        ? narrowed(held, address, { tag, methods: methods ?? null, expiresMs })
-        : held;
-      const message = plainMessage(publicCapability(to), 'give', jsonValue(name, [given]));
-      checkLimits(draft.sending([message]));
-      const tokens = isInvitation ? invitationPrices * price : 0n;
-      const sending = draft.sending([
-        { ...message, tokens, budget: 2n * reserveOf([message], price) },
-      ]);
-      await update(
-        isCopy
-          ? { ...sending, writes: [{ key, value: { text: tag, capabilities: [] } }] }
-          : sending,
-      );
+    invite: async (name, { before, ...limits } = {}) => {
+      const seed = crypto.getRandomValues(new Uint8Array(seedBytes));
+      let text = '';
+      await give(name, portableKeys(seed).publicKey, { ...limits, isInvitation: true }, (given) => {
+        text = formatInvitation(invitationTo(given, seed));
+        before?.(text);
+      });
+      return text;
     },
-    redeem: async (keys, name) => {
+    redeem: async (secret, name) => {
+      const invitation = typeof secret === 'string' ? parseInvitation(secret) : undefined;
+      const keys = typeof secret === 'string' ? portableKeys(invitation!.seed) : secret;
       await checkFree([name]);
-      // The oldest is the gift, unless a stranger saw its transaction and overtook it.
-      const [first] = (await node.inbox(keys.publicKey, { limit: 1, signal })).data;
-      if (first === undefined)
+      // Without a text the oldest is the gift, unless a stranger saw its transaction and overtook it.
+      const first = await giftOf({ node, signal }, keys.publicKey, invitation);
+      if (invitation !== undefined && first?.capabilities[0]?.revoked)
+        throw new MachineError('CAPABILITY_REVOKED', 'the invitation was revoked');
+      if (first === null)
         throw new MachineError('MACHINE_NAME', 'the invitation was used, or is of another network');
       const { key, bytes } = first;
       const { value } = ownedEntryCodec.decode(unhex(bytes)!);

@@ -122,6 +122,15 @@ export async function fileAdapter(folder: string): Promise<Adapter> {
   };
 }
 
+/** An adapter for which a sealed context fixes the `method`, and the other fields of the value. */
+export function withFixedFields(adapter: Adapter): Adapter {
+  return (delivery, signal) => {
+    if (delivery.context === undefined) return adapter(delivery, signal);
+    const { method = delivery.method, ...fixed } = Object(delivery.context);
+    return adapter({ ...delivery, method, value: { ...Object(delivery.value), ...fixed } }, signal);
+  };
+}
+
 /** Appends each message as a line of JSON, which is on disk before the message is taken. */
 export async function logAdapter(file: string): Promise<Adapter> {
   await appendFile(file, '');

@@ -68,6 +68,9 @@ export function draftUpdate(read: ReadEntry): Draft {
   const take = async (name: string): Promise<Capability> => {
     const address = publicAddress(name);
     if (address !== null) return publicCapability(address);
+    // The node is not to see its secret.
+    if (name.startsWith('anwansi:'))
+      throw new MachineError('MACHINE_NAME', 'an invitation is no name: accept it first');
     const [capability, another] = heldIn(await read(name));
     if (capability === undefined)
       throw new MachineError('MACHINE_NAME', `you hold no capability named ${name}`);
@@ -184,6 +187,8 @@ export type Delivery = {
   readonly id: number;
   readonly method: string;
   readonly value: unknown;
+  /** What was sealed into the capability by which it came; absent if that is the endpoint itself. */
+  readonly context?: unknown;
 };
 
 /** Returns the answer, as JSON. If it throws, the sender gets `failed`. */

@@ -35,6 +35,8 @@ export type HashDomain =
   | 'transaction'
   | 'machine'
   | 'link'
+  | 'invitation'
+  | 'context-key'
   | 'random'
   | 'table'
   | 'table-key'

@@ -36,15 +36,19 @@ export async function bundle(source: string, entry: string, isTable = false): Pr
       `the program of a table exports a step: write "export function step(row, message, context) {…"`,
     );
   if (isTable || !plain.exports.includes('step') || plain.exports.includes('map')) return plain;
-  const contents = `${await readFile(machineLibrary, 'utf8')}
+  // Other programs do not change with the checks of kinds.
+  const hasKinds = plain.exports.includes('valueKinds');
+  const kinds = hasKinds ? await readFile(kindsLibrary, 'utf8') : '';
+  const contents = `${await readFile(machineLibrary, 'utf8')}${kinds}
     import * as program from './${entry}';
-    export const render = renderOf(program);
+    export const render = ${hasKinds ? 'checkedRenderOf' : 'renderOf'}(program);
     export function map() { throw new Error('this is a machine: use anwansi machine create'); }
     export { map as combine };`;
   return rebundle({ folder, start: startOf(contents, folder) });
 }
 
 const machineLibrary = new URL('../../../programs/javascript/machine.js', import.meta.url);
+const kindsLibrary = new URL('../../../programs/javascript/kinds.js', import.meta.url);
 
 function startOf(contents: string, folder: string): BundleStart {
   return { stdin: { contents, resolveDir: folder, sourcefile: 'anwansi' } };

@@ -17,14 +17,16 @@ import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { checkAbsent, checkTarget, durationMs, parseLoss, writeTarget } from '../frame/options.ts';
 import { toldAway } from '../print/job.ts';
+import { chosenAdapter } from '../shared/adapter.ts';
 import { askNode, everyPage, type NodeValues, nodeOptions, shortened } from '../shared/connect.ts';
+import { invited, pastedInvitation, shownInvitation } from '../shared/invitation.ts';
 import { catalogued, orderActions } from '../shared/transaction.ts';
 import { accountKey, keyFile, keyForms, ownKeys, parseTokens } from './account.ts';
 import { proved } from './state.ts';
 
 const text = (placeholder: string, describe: string) =>
   ({ kind: 'text', placeholder, describe }) as const;
-const common = {
+export const accountOptions = {
   ...nodeOptions,
   keyFile,
   account: text('devN', 'Act as dev0 to dev9 of a development network.'),
@@ -62,7 +64,7 @@ type Acting = {
 type Printed = readonly [data: unknown, ...lines: string[]] | undefined;
 
 /** Runs the work of a command with the account that its options name. */
-function acting(
+export function acting(
   context: Context,
   values: AccountValues,
   work: (acting: Acting) => Promise<Printed>,
@@ -104,7 +106,7 @@ export async function keysOf(
   return devAccount(Number(account.slice(3)));
 }
 
-function parseValue(value = 'null'): unknown {
+export function parseValue(value = 'null'): unknown {
   try {
     return typedValue(value);
   } catch (error) {
@@ -114,6 +116,12 @@ function parseValue(value = 'null'): unknown {
       `A text needs two kinds of quotes: '"text"'.`,
     );
   }
+}
+
+export function parseFor(given: string): number {
+  const ms = durationMs(given);
+  if (!Number.isNaN(ms)) return ms;
+  throw usageError(`--for ${given} is no length of time`, 'Write it like 90s, 30min, 12h or 7d.');
 }
 
 function tokensOr(given: string | undefined, option: string): bigint | undefined {
@@ -162,7 +170,7 @@ const create = defineCommand({
   examples: [['anwansi machine create counter', 'Keeps counter and counter.admin.']],
   arguments: { program },
   options: {
-    ...common,
+    ...accountOptions,
     as: text('NAME', 'Your name for it. Default: that of the program.'),
     loss: {
       ...text('P', 'Probability that a wrong state is accepted, over its whole life.'),
@@ -203,7 +211,7 @@ const send = defineCommand({
   ],
   arguments: message,
   options: {
-    ...common,
+    ...accountOptions,
     keep: {
       kind: 'texts',
       placeholder: 'NAME',
@@ -241,7 +249,7 @@ const ask = defineCommand({
   summary: 'Run a step on this computer, on proved state. It changes and costs nothing.',
   examples: [['anwansi machine ask counter tell', 'Prints the count.']],
   arguments: message,
-  options: { ...common, trust, proof },
+  options: { ...accountOptions, trust, proof },
   run: (context, values) =>
     acting(context, values, async ({ account, client }) => {
       const [{ sandboxFor }, { chosenTrust }] = await Promise.all([
@@ -270,7 +278,7 @@ const get = defineCommand({
   summary: 'Show an entry of a machine, and save a proof of it or of its absence.',
   examples: [['anwansi machine get counter count --proof count.proof', 'For `anwansi verify`.']],
   arguments: { name, key: { kind: 'text', describe: 'Key of the entry.' } },
-  options: { ...common, trust, proof },
+  options: { ...accountOptions, trust, proof },
   run: (context, values) =>
     acting(context, values, async ({ account, client }) => {
       const { key, proof } = values;
@@ -294,12 +302,18 @@ const show = defineCommand({
   summary: 'Show a machine: its program, inbox, turn, last failure and first entries.',
   examples: [
     ['anwansi machine show counter --holders', 'Also who can reach it, and through whom.'],
+    ['anwansi machine show - < invitation.txt', 'What the text of an invitation gives.'],
   ],
   arguments: { name },
-  options: { ...common, holders: { kind: 'flag', describe: 'List who holds capabilities to it.' } },
+  options: {
+    ...accountOptions,
+    holders: { kind: 'flag', describe: 'List who holds capabilities to it.' },
+  },
   run: (context, values) =>
     acting(context, values, async ({ account, client }) => {
       const { signal } = context;
+      const pasted = await pastedInvitation(values.name, context);
+      if (pasted !== null) return shownInvitation(client, pasted, signal);
       const address = await account.locate(values.name);
       const machine = await client.machine(address, { signal });
       const entries = await client.entries(address, { limit: 20, signal });
@@ -333,7 +347,7 @@ const remove = defineCommand({
   summary: 'End a machine for good, and take its tokens, deposits and capabilities without copies.',
   examples: [['anwansi machine delete counter', 'Needs counter.admin, and rules 4.']],
   arguments: { name },
-  options: common,
+  options: accountOptions,
   run: (context, values) =>
     acting(context, values, async ({ account }) => {
       const kept = await account.delete(values.name);
@@ -347,7 +361,7 @@ const list = defineCommand({
   examples: [
     ['anwansi machine list --account dev1', 'Of another account of a development network.'],
   ],
-  options: common,
+  options: accountOptions,
   run: (context, values) =>
     acting(context, values, async ({ account, client }) => {
       const held = await all((page) =>
@@ -378,7 +392,7 @@ const give = defineCommand({
   ],
   arguments: { name },
   options: {
-    ...common,
+    ...accountOptions,
     to: text('KEY', `Who gets it: ${keyForms}.`),
     methods: {
       kind: 'texts',
@@ -390,6 +404,7 @@ const give = defineCommand({
       placeholder: 'FILE',
       describe: 'Instead of --to: a new secret file, for whoever accepts it first.',
     },
+    text: { kind: 'flag', describe: 'Instead of --to: print an invitation as a secret to paste.' },
     for: text('TIME', 'How long it works: 90s, 30min, 12h, 7d. Default: until it is revoked.'),
   },
   run: (context, values) =>
@@ -397,14 +412,12 @@ const give = defineCommand({
       const { invite } = values;
       if (invite !== undefined && values.to !== undefined)
         throw usageError('--to and --invite exclude each other', 'Give one of them.');
-      const forMs = values.for === undefined ? undefined : durationMs(values.for);
-      if (Number.isNaN(forMs))
-        throw usageError(
-          `--for ${values.for} is no length of time`,
-          'Write it like 90s, 30min, 12h or 7d.',
-        );
+      if (values.text && (invite ?? values.to) !== undefined)
+        throw usageError('--text excludes --to and --invite', 'Give one of them.');
+      const forMs = values.for === undefined ? undefined : parseFor(values.for);
       const methods =
         values.methods.length === 0 ? undefined : values.methods.flatMap((some) => some.split(','));
+      if (values.text) return invited(account, values.name, { methods, forMs }, context);
       await account.locate(values.name);
       const to = await (invite === undefined
         ? otherAccount(values.to, '--to', genesis)
@@ -422,10 +435,14 @@ const accept = defineCommand({
     ['anwansi machine accept returned/17 --as note', 'An entry that `machine list` shows.'],
   ],
   arguments: {
-    what: { kind: 'text', describe: "The giver's name for it, or inbox/N or returned/N." },
+    what: {
+      kind: 'text',
+      describe:
+        "The giver's name for it, inbox/N, returned/N, or an invitation as text; - reads that.",
+    },
   },
   options: {
-    ...common,
+    ...accountOptions,
     invite: { kind: 'source', placeholder: 'FILE', describe: 'Instead of --from: an invitation.' },
     from: text('KEY', `Who gave it: ${keyForms}.`),
     as: { kind: 'texts', placeholder: 'NAME', describe: 'Your names for them.' },
@@ -433,6 +450,13 @@ const accept = defineCommand({
   run: (context, values) =>
     acting(context, values, async ({ account, client, genesis }) => {
       let { what: key, as: wished } = values;
+      const pasted = await pastedInvitation(key, context);
+      if (pasted !== null) {
+        const [kept] = wished;
+        if (kept === undefined) throw usageError('missing --as', 'Add --as NAME.');
+        await account.redeem(pasted, kept);
+        return [{ names: [kept] }, `you hold ${kept}`];
+      }
       if (values.invite !== undefined) {
         const [kept = key] = wished;
         await account.redeem(await ownKeys(genesis, values.invite, context), kept);
@@ -459,7 +483,7 @@ const revoke = defineCommand({
   summary: 'Take back a capability that you gave, with all copies that were made of it.',
   examples: [['anwansi machine revoke counter --from dev1', 'Messages that wait for it fail too.']],
   arguments: { name },
-  options: { ...common, from: text('KEY', `Who got it: ${keyForms}.`) },
+  options: { ...accountOptions, from: text('KEY', `Who got it: ${keyForms}.`) },
   run: (context, values) =>
     acting(context, values, async ({ account, genesis }) => {
       const from = await otherAccount(values.from, '--from', genesis);
@@ -473,7 +497,7 @@ const upgrade = defineCommand({
   summary: 'Replace the program of a machine. If its trial turn fails, the old one stays.',
   examples: [['anwansi machine upgrade counter counter', 'After you have built the folder again.']],
   arguments: { name, program },
-  options: common,
+  options: accountOptions,
   run: (context, values) =>
     acting(context, values, async ({ account }) => {
       await account.upgrade(
@@ -489,7 +513,7 @@ const fund = defineCommand({
   summary: 'Give a machine tokens for the deposits of its entries.',
   examples: [['anwansi machine fund counter --tokens 5000', 'No step is run.']],
   arguments: { name },
-  options: { ...common, tokens: text('N', 'How many, a whole number.') },
+  options: { ...accountOptions, tokens: text('N', 'How many, a whole number.') },
   run: (context, values) =>
     acting(context, values, async ({ account, client, genesis }) => {
       const [to, tokens] = [await account.locate(values.name), parseTokens(values.tokens)];
@@ -515,7 +539,7 @@ const listen = defineCommand({
     name: { kind: 'text', describe: 'Your name for the capability; it is made if it is new.' },
   },
   options: {
-    ...common,
+    ...accountOptions,
     http: text('URL', 'Answer get {path} and post {path, body} by requests below this URL.'),
     files: {
       kind: 'path',
@@ -527,6 +551,7 @@ const listen = defineCommand({
       placeholder: 'FILE',
       describe: 'Append each message to this file, as a line of JSON.',
     },
+    peers: { kind: 'flag', describe: 'Answer watch [PEER, …] when the node loses or finds one.' },
     count: {
       kind: 'integer',
       placeholder: 'N',
@@ -536,9 +561,9 @@ const listen = defineCommand({
     },
   },
   run: (context, values) =>
-    acting(context, values, async ({ account }) => {
+    acting(context, values, async ({ account, client }) => {
       const { output } = context;
-      const adapter = await chosenAdapter(values);
+      const { adapter, hasChanged } = await chosenAdapter(values, client);
       await account.endpoint(values.name);
       output.note(`${values.count === 0 ? 'you hold' : 'listening to'} ${values.name}`);
       const printing: Adapter = (delivery, signal) => {
@@ -547,34 +572,12 @@ const listen = defineCommand({
       };
       await account.listen(values.name, printing, {
         count: values.count,
+        hasChanged,
         trouble: (key, reason) => output.note(`${key}: ${plainText(reason, 200)}`),
       });
       return undefined;
     }),
 });
-
-async function chosenAdapter({
-  http,
-  files,
-  log,
-}: Readonly<Record<'http' | 'files' | 'log', string | undefined>>): Promise<Adapter | null> {
-  if ([http, files, log].filter((given) => given !== undefined).length > 1)
-    throw usageError(
-      '--http, --files and --log exclude each other',
-      'Listen under one name for each.',
-    );
-  const { fileAdapter, httpAdapter, logAdapter } = await import('../../operator/adapters.ts');
-  if (files !== undefined) return fileAdapter(files);
-  if (log !== undefined) return logAdapter(log);
-  if (http === undefined) return null;
-  const url = URL.parse(http);
-  if (url === null || !/^https?:$/.test(url.protocol) || url.href !== url.origin + url.pathname)
-    throw usageError(
-      '--http takes a URL without a user, query or fragment',
-      'Write it like https://example.org/api/.',
-    );
-  return httpAdapter(url);
-}
 
 export const machineCommands = [
   create,

@@ -47,3 +47,12 @@ interface Limits {
   methods?: string[];
   expiresMs?: number;
 }
+
+/** With `export const valueKinds: ValueKinds = {add: 'number'}`, other values never reach `step`. */
+type ValueKinds = Readonly<Record<string, Kind>>;
+
+/** A name, several as in `'string|null'`, a list of one kind, or an object with no other fields. */
+type Kind = KindName | `${KindName}|${string}` | readonly [Kind] | { readonly [field: string]: Kind };
+
+/** `data` has no capability in it, `copyable` only those of use `many`, `droppable` no linear one. */
+type KindName = 'null' | 'boolean' | 'number' | 'integer' | 'string' | 'data' | 'copyable' | 'droppable' | 'any' | 'capability' | Use;

@@ -1,0 +1,32 @@
+/** The command `machine seal`. */
+import { defineCommand } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
+import { accountOptions, acting, parseValue } from './machine.ts';
+
+export const machineSeal = defineCommand({
+  name: 'machine seal',
+  summary: 'Make a capability to an endpoint of yours, with a context that only its adapter reads.',
+  examples: [
+    [
+      `anwansi machine seal disk '{"method":"read","name":"a.txt"}' --as report`,
+      'Whoever you give report reads that file, and does not learn its name.',
+    ],
+  ],
+  arguments: {
+    endpoint: { kind: 'text', describe: 'The name under which you listen.' },
+    context: { kind: 'text', describe: 'A JSON object: the method and fields that it fixes.' },
+  },
+  options: {
+    ...accountOptions,
+    as: { kind: 'text', placeholder: 'NAME', describe: 'Your name for the new capability.' },
+  },
+  run: (context, values) =>
+    acting(context, values, async ({ account }) => {
+      const sealed = parseValue(values.context);
+      if (values.as === undefined) throw usageError('missing --as', 'Add --as NAME.');
+      if (typeof sealed !== 'object' || sealed === null || Array.isArray(sealed))
+        throw usageError('the context is no object', `Write it like '{"name":"a.txt"}'.`);
+      await account.seal(values.endpoint, sealed, values.as);
+      return [{ name: values.as }, `you hold ${values.as}`];
+    }),
+});

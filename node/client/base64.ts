@@ -1,0 +1,14 @@
+/** Bytes as Base64 for URLs, without padding, in Node and in pages. */
+import { byteText } from '../../protocol/brand.ts';
+
+export function base64Url(bytes: Uint8Array): string {
+  return btoa(byteText(bytes)).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
+}
+
+/** Null unless the text is the one spelling of so many bytes. */
+export function base64UrlBytes(text: string, length: number): Uint8Array<ArrayBuffer> | null {
+  if (text.length !== Math.ceil((4 * length) / 3) || !/^[\w-]*$/.test(text)) return null;
+  const letters = atob(text.replaceAll('-', '+').replaceAll('_', '/'));
+  const bytes = Uint8Array.from(letters, (letter) => letter.charCodeAt(0));
+  return base64Url(bytes) === text ? bytes : null;
+}

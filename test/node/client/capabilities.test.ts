@@ -1,0 +1,71 @@
+// Goal: an invitation has one spelling and tells each typing error; a sealed context opens only where it
+// was made.
+// Method: seeded invitations with each single edit; sealers that differ in one part.
+import { expect, test } from 'vitest';
+import {
+  formatInvitation,
+  invitationTo,
+  parseInvitation,
+} from '../../../node/client/invitation.ts';
+import { contextSealer } from '../../../node/client/sealed-context.ts';
+import { nativeKeys } from '../../../node/crypto.ts';
+import { withFixedFields } from '../../../node/operator/adapters.ts';
+import { hex, utf8 } from '../../../protocol/brand.ts';
+import { sha256 } from '../../../protocol/crypto/hash.ts';
+import { madeBy } from '../../../protocol/machine/capability.ts';
+import { capabilityUses } from '../../../protocol/machine/value.ts';
+
+const bytes = (word: string): Uint8Array => sha256(utf8(word));
+const [alice, bob] = [nativeKeys(bytes('alice')), nativeKeys(bytes('bob'))];
+
+test.each(capabilityUses)('an invitation of use %s round-trips, and no edit of it does', (use) => {
+  const invitation = invitationTo(
+    { ...madeBy(bytes(use), 'owner', ''), use },
+    bytes(`seed ${use}`),
+  );
+  const text = formatInvitation(invitation);
+  expect(text).toMatch(new RegExp(`^anwansi:${hex(bytes(use))}/[\\w-]{72}\\.${use}$`));
+  expect(parseInvitation(text)).toEqual(invitation);
+  const edits = [...text].flatMap((letter, at) => {
+    const [before, after] = [text.slice(0, at), text.slice(at + 1)];
+    const swapped = before + after.slice(0, 1) + letter + after.slice(1);
+    const others = ['', 'a', '0', letter.toUpperCase(), letter + letter];
+    return [before, swapped, ...others.map((other) => before + other + after)];
+  });
+  edits.push(...capabilityUses.map((other) => text.replace(/\w+$/, other)));
+  for (const edit of edits.filter((one) => one !== text))
+    expect(() => parseInvitation(edit), edit).toThrow('mistyped');
+});
+
+test('a sealed context opens by its key, network and endpoint alone, and whole', async () => {
+  const sealer = (keys = alice, network = 'net', name = 'disk') =>
+    contextSealer(keys.keyedHash, bytes(network), name);
+  const longest = 'é'.repeat(78);
+  const contexts = [null, { method: 'read', callback: 7 }, longest, longest];
+  const sealed = await Promise.all(contexts.map(sealer().seal));
+  expect(await Promise.all(sealed.map(sealer().open))).toEqual(
+    contexts.map((context) => ({ context })),
+  );
+  expect(new Set(sealed).size).toBe(4);
+  expect(sealed.map((one) => one.length)).toEqual([255, 255, 255, 255]);
+  await expect(sealer().seal(`${longest}.`)).rejects.toMatchObject({ code: 'MESSAGE_INVALID' });
+  const text = sealed[1]!;
+  expect(Buffer.from(text.slice(7), 'base64url').includes('read')).toBe(false);
+  for (const other of [sealer(bob), sealer(alice, 'other'), sealer(alice, 'net', 'web')])
+    expect(await other.open(text)).toBeNull();
+  for (let at = 0; at < text.length; at += 3)
+    expect(
+      await sealer().open(text.slice(0, at) + (text[at] === 'A' ? 'B' : 'A') + text.slice(at + 1)),
+    ).toBeNull();
+});
+
+test('what a context fixes, a sender cannot choose', () => {
+  const seen = withFixedFields(({ method, value }) => [method, value]);
+  const sent = { id: 1, method: 'delete', value: { name: 'b', text: 't' } };
+  const { signal } = new AbortController();
+  expect(seen(sent, signal)).toEqual(['delete', sent.value]);
+  expect(seen({ ...sent, context: { method: 'write', name: 'a' } }, signal)).toEqual([
+    'write',
+    { name: 'a', text: 't' },
+  ]);
+});
