@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { accountNew, accountPublicKey, accountSend, accountShow } from './cli/commands/account.ts';
+import { addressCommands } from './cli/commands/address.ts';
 import { collectionCommands } from './cli/commands/collection.ts';
 import { collectionDemo } from './cli/commands/collection-demo.ts';
 import { collectionHistoryCommands } from './cli/commands/collection-history.ts';
@@ -76,6 +77,7 @@ const commands = [
   accountPublicKey,
   accountShow,
   accountSend,
+  ...addressCommands,
   ...machineCommands,
   machineSeal,
   ...tableCommands,

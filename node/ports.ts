@@ -7,7 +7,7 @@ import type { Topic } from '../protocol/replica/input.ts';
 export type { FoldFuel, Topic };
 
 /** Request/response protocols over streams. */
-export type StreamProtocol = 'sync' | 'blob' | 'places';
+export type StreamProtocol = 'sync' | 'blob' | 'places' | 'address';
 
 /** What a network calls. `judge` is pure and quick; the others must not throw. */
 export type NetworkHandlers = {

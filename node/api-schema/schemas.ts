@@ -194,6 +194,11 @@ export const peerSchema = z
   .openapi('Peer');
 export type Peer = z.infer<typeof peerSchema>;
 
+/** How many peers have confirmed an address record. */
+export const publishedAddressSchema = z.object({ peers: z.number().int() });
+/** The signed record, in hexadecimal. */
+export const foundAddressSchema = z.object({ record: z.string().nullable() });
+
 /** The leading claim of a lane: a value, or that an item failed. */
 const leadingSchema = z.discriminatedUnion('claim', [
   z.object({ claim: z.literal('value'), cid: cidText }),

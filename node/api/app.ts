@@ -23,6 +23,7 @@ import type { Context } from 'hono';
 import { savedText } from '../saved-text.ts';
 import { systemReason } from '../system-error.ts';
 import { accountRoutes } from './accounts.ts';
+import { addressRoutes } from './addresses.ts';
 import { createBacklog } from './backlog.ts';
 import { blobRoutes } from './blobs.ts';
 import { chainRoutes } from './chain.ts';
@@ -61,6 +62,7 @@ export function createApi(parts: ApiParts, options: ApiOptions = {}): App {
     ...jobRoutes(parts, backlog, { ...streamLimits, ...options.streams }),
     ...outputRoutes(parts),
     ...accountRoutes(parts, backlog),
+    ...addressRoutes(parts),
     ...machineRoutes(parts),
     ...tableRoutes(parts),
     ...blobRoutes(parts),

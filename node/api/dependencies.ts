@@ -2,6 +2,7 @@
 
 import type { DutyView } from '../api-schema/duty-view.ts';
 import type { Finding, Peer } from '../api-schema/schemas.ts';
+import type { AddressDirectory } from '../network/directory.ts';
 import type { Executor } from '../ports.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 
@@ -44,6 +45,8 @@ export type ApiParts = {
   readonly peers: () => readonly Peer[];
   /** Multiaddrs on which peers reach this node. */
   readonly addresses: () => readonly string[];
+  /** Without it, there are no routes for address records. */
+  readonly directory?: AddressDirectory;
   readonly findings: () => Promise<readonly Finding[]>;
   readonly duties: PageOf<DutyView>;
   /** The bytes of a proof that the last final state holds a key, or does not. */

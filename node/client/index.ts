@@ -4,6 +4,7 @@ export { type Adapter, type Delivery, MachineError } from '../program/machine.ts
 export { SqlError } from '../sql/error.ts';
 export { formatResult } from '../sql/format.ts';
 export type { SqlResult } from '../sql/result.ts';
+export { type AddressWish, addressOfKey, findAddress, publishAddress } from './addresses.ts';
 export {
   type CompareOptions,
   compareNodes,

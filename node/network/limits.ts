@@ -139,7 +139,7 @@ assert(idleAskerMs < idleAnswererMs, 'the asker lets go first, so no request mee
 // mix.
 
 export const topics: readonly Topic[] = ['jobs', 'proposals', 'votes', 'statements', 'rules'];
-export const streamProtocols: readonly StreamProtocol[] = ['sync', 'blob', 'places'];
+export const streamProtocols: readonly StreamProtocol[] = ['sync', 'blob', 'places', 'address'];
 
 /** Number of bytes of the network id in names: 64 bits avoid accidental collisions. */
 const prefixBytes = 8;

@@ -10,6 +10,7 @@
  * - *Peers*: `peers.ts` dials known ones again with backoff, `discovery.ts` finds others,
  *   `watchdog.ts` bans those with a low score.
  * - *Blobs* (`blob-fetch.ts`) come from several peers at once; `peer-choice.ts` picks them.
+ * - `directory.ts` keeps and finds address records.
  * - `relay.ts` adds requests to nodes that cannot be dialled, through a peer that both have.
  *
  * Names of topics and protocols begin with the network's id, so that networks never mix; a peer of
@@ -25,6 +26,7 @@ import type { Multiaddr } from '@multiformats/multiaddr';
 import { assert, mark } from '../../protocol/assert.ts';
 import type { Network, NetworkHandlers, Topic } from '../ports.ts';
 import { type BanList, banList } from './bans.ts';
+import { type AddressDirectory, addressDirectory } from './directory.ts';
 import { type ReportedPeer, type Searches, startSearches } from './discovery.ts';
 import { NetworkError } from './error.ts';
 import { type Gossip, startGossip } from './gossip.ts';
@@ -83,6 +85,7 @@ export type KnownPeer = {
 };
 
 export type Libp2pNetwork = Network & {
+  readonly directory: AddressDirectory;
   /** Our multiaddrs, announced ones first, with our peer id; empty while stopped. */
   readonly addresses: () => readonly string[];
   /**
@@ -139,7 +142,9 @@ export async function createLibp2pNetwork(options: Libp2pNetworkOptions): Promis
   };
   const start = async (handlers: NetworkHandlers): Promise<void> => {
     assert(running === null, 'a network is started once until it is stopped');
-    running = await startAny(setup, [bound, listen], handlers);
+    const answer: NetworkHandlers['answer'] = (protocol, body, from) =>
+      protocol === 'address' ? directory.answer(body, from) : handlers.answer(protocol, body, from);
+    running = await startAny(setup, [bound, listen], { ...handlers, answer });
     bound = boundAgain(listen, listeningOf(running.host));
     redial.start();
     log({ kind: 'listening', addresses: addresses() });
@@ -153,8 +158,10 @@ export async function createLibp2pNetwork(options: Libp2pNetworkOptions): Promis
     if (running === null) throw new NetworkError({ code: 'NETWORK_STOPPED' });
     return running.asker.ask(peer, protocol, body, signal);
   };
+  const directory = addressDirectory({ self, peers: () => [...here], request }, options.network);
   return {
     self,
+    directory,
     start: (handlers) => inTurn(() => start(handlers)),
     stop: () => inTurn(stop),
     publish: (topic, bytes) => running?.gossip.publish(topic, bytes),

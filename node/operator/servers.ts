@@ -42,6 +42,7 @@ const apiServer: ServerStart = async (parts) => {
     software,
     peers,
     addresses: network.addresses,
+    directory: network.directory,
     findings: async () => [
       ...(await findingsOf({ node, peers, directory: paths.data })),
       ...(fleet?.findings() ?? []),

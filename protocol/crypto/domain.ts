@@ -37,6 +37,7 @@ export type HashDomain =
   | 'link'
   | 'invitation'
   | 'context-key'
+  | 'resource'
   | 'random'
   | 'table'
   | 'table-key'
@@ -66,6 +67,7 @@ export type SignatureDomain =
   | 'consent'
   | 'ready'
   | 'seat-peer'
+  | 'address'
   | 'entries';
 
 /**

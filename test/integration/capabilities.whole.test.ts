@@ -3,10 +3,16 @@
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { addressCommands } from '../../node/cli/commands/address.ts';
 import { machineCommands } from '../../node/cli/commands/machine.ts';
 import { machineSeal } from '../../node/cli/commands/machine-seal.ts';
 import { programBuild, programTest } from '../../node/cli/commands/program.ts';
-import { type Delivery, openAccount } from '../../node/client/index.ts';
+import {
+  type Delivery,
+  findAddress,
+  openAccount,
+  publishAddress,
+} from '../../node/client/index.ts';
 import { parseInvitation } from '../../node/client/invitation.ts';
 import { peerWatch } from '../../node/client/peer-watch.ts';
 import { nativeKeys } from '../../node/crypto.ts';
@@ -30,7 +36,7 @@ afterAll(async () => {
   await fleet?.remove();
   place.remove();
 });
-const commands = [...machineCommands, machineSeal, programBuild, programTest];
+const commands = [...addressCommands, ...machineCommands, machineSeal, programBuild, programTest];
 const run = (words: string[], input = '') =>
   runWords(commands, words, {
     directory: place.directory,
@@ -42,7 +48,7 @@ const accountOf = (index: number, signal?: AbortSignal) =>
 test('each command of the page prints what its comment says', slow, async () => {
   const page = readFileSync(join(packageRoot, 'docs/capabilities.md'), 'utf8');
   const lines = [...page.matchAll(/^(anwansi .*?)( [<>] \S+| &)?(?: +# (.*))?$/gm)];
-  expect(lines.length).toBeGreaterThan(15);
+  expect(lines.length).toBeGreaterThan(20);
   cpSync(join(packageRoot, 'programs/lookout'), join(place.directory, 'lookout'), {
     recursive: true,
   });
@@ -50,7 +56,8 @@ test('each command of the page prints what its comment says', slow, async () => 
   let saved = '';
   for (const [, text = '', redirect = '', told = ''] of lines) {
     const words = wordsOf({ text }, place.directory);
-    const { url } = fleet.client(0);
+    // Records are found at another node than they were published at.
+    const { url } = fleet.client(words[1] === 'find' ? 1 : 0);
     const running = run(words[0] === 'program' ? words : [...words, '--api', url], saved);
     if (redirect === ' &') {
       beside.push(running);
@@ -115,22 +122,29 @@ test(
   },
 );
 
-test('a machine hears of the loss and the return of a peer', slow, async () => {
-  const ending = new AbortController();
-  const [account, adapting] = await Promise.all([accountOf(0), accountOf(0, ending.signal)]);
-  const { adapter, hasChanged } = peerWatch(fleet.client(0));
-  const listening = adapting.listen('peers', adapter, { hasChanged }).catch(() => undefined);
-  const told = async () => (await account.ask('lookout', 'tell')).answer;
-  const polling = { timeout: 120_000, interval: 1_000 };
-  try {
-    await expect.poll(told, polling).toEqual({ connected: 3, losses: 0 });
-    await expect(account.send('peers', 'watch', [7])).rejects.toThrow('expected watch');
-    await fleet.kill(3);
-    await expect.poll(told, polling).toEqual({ connected: 2, losses: 1 });
-    await fleet.start(3);
-    await expect.poll(told, polling).toEqual({ connected: 3, losses: 1 });
-  } finally {
-    ending.abort();
-    await listening;
-  }
-});
+test(
+  'a machine hears of the loss and the return of a peer, which finds records again',
+  slow,
+  async () => {
+    const ending = new AbortController();
+    const [account, adapting] = await Promise.all([accountOf(0), accountOf(0, ending.signal)]);
+    const { adapter, hasChanged } = peerWatch(fleet.client(0));
+    const listening = adapting.listen('peers', adapter, { hasChanged }).catch(() => undefined);
+    const told = async () => (await account.ask('lookout', 'tell')).answer;
+    const polling = { timeout: 120_000, interval: 1_000 };
+    try {
+      await expect.poll(told, polling).toEqual({ connected: 3, losses: 0 });
+      await expect(account.send('peers', 'watch', [7])).rejects.toThrow('expected watch');
+      await fleet.kill(3);
+      const wish = { keys: devAccount(9), places: ['wss://example.org/'] };
+      const { address } = await publishAddress(fleet.client(1), wish);
+      await expect.poll(told, polling).toEqual({ connected: 2, losses: 1 });
+      await fleet.start(3);
+      await expect.poll(told, polling).toEqual({ connected: 3, losses: 1 });
+      expect(await findAddress(fleet.client(3), address)).toMatchObject({ places: wish.places });
+    } finally {
+      ending.abort();
+      await listening;
+    }
+  },
+);

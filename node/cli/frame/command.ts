@@ -198,6 +198,7 @@ export function defineCommand<const A extends Arguments, const O extends Options
 
 /** The summaries of groups of commands. */
 const nounSummaries: Readonly<Record<string, string>> = {
+  address: 'Publish and find where the owner of a key can be reached.',
   job: 'List, show, watch and cancel jobs; fetch results and receipts.',
   data: 'Name data sets for jobs; store files on a node, and fetch them.',
   account: 'Make keys of accounts, show their tokens and bonds, and send tokens.',

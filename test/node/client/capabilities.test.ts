@@ -1,7 +1,9 @@
 // Goal: an invitation has one spelling and tells each typing error; a sealed context opens only where it
-// was made.
-// Method: seeded invitations with each single edit; sealers that differ in one part.
+// was made; a client believes no node about an address.
+// Method: seeded invitations with each single edit; sealers that differ in one part; a lying node.
 import { expect, test } from 'vitest';
+import { addressOfKey, findAddress } from '../../../node/client/addresses.ts';
+import { createClient } from '../../../node/client/http.ts';
 import {
   formatInvitation,
   invitationTo,
@@ -10,10 +12,13 @@ import {
 import { contextSealer } from '../../../node/client/sealed-context.ts';
 import { nativeKeys } from '../../../node/crypto.ts';
 import { withFixedFields } from '../../../node/operator/adapters.ts';
+import { addressMessage, signedAddressCodec } from '../../../protocol/account/address-record.ts';
 import { hex, utf8 } from '../../../protocol/brand.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
+import { networkId } from '../../../protocol/ledger/genesis.ts';
 import { madeBy } from '../../../protocol/machine/capability.ts';
 import { capabilityUses } from '../../../protocol/machine/value.ts';
+import { devGenesis } from '../../../protocol/receipt/dev.ts';
 
 const bytes = (word: string): Uint8Array => sha256(utf8(word));
 const [alice, bob] = [nativeKeys(bytes('alice')), nativeKeys(bytes('bob'))];
@@ -68,4 +73,23 @@ test('what a context fixes, a sender cannot choose', () => {
     'write',
     { name: 'a', text: 't' },
   ]);
+});
+
+test('a record that a node forges, swaps or keeps too long is not believed', async () => {
+  const genesis = devGenesis({ seats: 4, nonce: bytes('nonce'), timeMs: 0 });
+  const find = (named = alice, signer = named, seenMs = Date.now()) => {
+    const resource = { key: named.publicKey, metadata: [] };
+    const record = { resource, places: [], replicas: [], seenMs, expiresMs: seenMs + 600_000 };
+    const signature = signer.sign(addressMessage(networkId(genesis), record));
+    const answer = { record: hex(signedAddressCodec.encode({ record, signature })) };
+    const node = createClient({
+      url: 'http://localhost',
+      fetch: async () => Response.json(answer),
+    });
+    return findAddress({ ...node, genesis: async () => genesis }, addressOfKey(alice.publicKey));
+  };
+  expect(await find()).toMatchObject({ resource: { key: alice.publicKey } });
+  expect(await find(alice, alice, Date.now() - 600_001)).toBeNull();
+  await expect(find(alice, bob)).rejects.toThrow('not signed');
+  await expect(find(bob)).rejects.toThrow('no record of this address');
 });

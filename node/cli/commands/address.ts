@@ -1,0 +1,110 @@
+/** The commands under `address`. */
+import { hex, unhex } from '../../../protocol/brand.ts';
+import { plainText, withoutControls } from '../../text.ts';
+import { defineCommand } from '../frame/command.ts';
+import { usageError } from '../frame/error.ts';
+import { askNode, nodeOptions } from '../shared/connect.ts';
+import { catalogued } from '../shared/transaction.ts';
+import { accountKey, keyForms } from './account.ts';
+import { accountOptions, keysOf, parseFor } from './machine.ts';
+
+const repeated = (placeholder: string, describe: string) =>
+  ({ kind: 'repeated', placeholder, describe }) as const;
+const meta = repeated('NAME=TEXT', 'Metadata, which is a part of the address.');
+
+function parseMetadata(given: readonly string[]): Record<string, string> {
+  const pairs = given.map((one) => /^([\w.-]+)=(.*)$/.exec(one)?.slice(1) ?? []);
+  const metadata = Object.fromEntries(pairs.filter((pair) => pair.length > 0));
+  if (Object.keys(metadata).length === given.length) return metadata;
+  throw usageError('--meta takes NAME=TEXT, each name once', 'Write it like --meta service=shop.');
+}
+
+function parseAddress(text: string): Uint8Array {
+  if (/^[0-9a-f]{64}$/i.test(text)) return unhex(text.toLowerCase())!;
+  throw usageError(`${plainText(text, 80)} is no address`, 'Give its 64 hexadecimal digits.');
+}
+
+const publish = defineCommand({
+  name: 'address publish',
+  summary: 'Tell the network where the owner of your key can be reached, for a while.',
+  examples: [
+    ['anwansi address publish', 'The multiaddrs of your node, for an hour.'],
+    ['anwansi address publish --meta service=shop --at https://example.org/', 'A service.'],
+  ],
+  options: {
+    ...accountOptions,
+    meta,
+    at: repeated('PLACE', 'A multiaddr or URL. Default: the multiaddrs of the node.'),
+    replica: repeated('ADDRESS', 'Another address that serves the same.'),
+    for: { kind: 'text', placeholder: 'TIME', describe: 'At most 1d.', default: '1h' },
+  },
+  run: (context, values) =>
+    askNode(values, context, async (client) => {
+      const { output, signal } = context;
+      const { publishAddress } = await import('../../client/addresses.ts');
+      const { address, expiresMs, peers } = await publishAddress(client, {
+        metadata: parseMetadata(values.meta),
+        replicas: values.replica.map(parseAddress),
+        forMs: parseFor(values.for),
+        keys: await keysOf(values, await client.genesis({ signal }), context),
+        places:
+          values.at.length > 0
+            ? values.at
+            : (await client.status({ signal })).addresses.slice(0, 8),
+        signal,
+      });
+      output.note(
+        `your node and ${peers} peers have it, until ${new Date(expiresMs).toISOString()}`,
+      );
+      output.result({ address: hex(address), expiresMs, peers }, hex(address));
+      return undefined;
+    }),
+});
+
+const find = defineCommand({
+  name: 'address find',
+  summary: 'Find where the owner of an address or key can be reached, and check its signature.',
+  examples: [['anwansi address find --key dev0 --meta service=shop', 'Its places and replicas.']],
+  arguments: { address: { kind: 'text', optional: true, describe: 'As `publish` printed it.' } },
+  options: {
+    ...nodeOptions,
+    key: { kind: 'text', placeholder: 'KEY', describe: `Instead of an address: ${keyForms}.` },
+    meta,
+  },
+  run: (context, values) =>
+    askNode(values, context, async (client) => {
+      const { output, signal } = context;
+      const { addressOfKey, findAddress } = await import('../../client/addresses.ts');
+      const { key, address: given } = values;
+      if ((key === undefined) === (given === undefined) || (given && values.meta.length > 0))
+        throw usageError('expected an address, or --key with its --meta', 'Give one of them.');
+      const address =
+        key === undefined
+          ? parseAddress(given!)
+          : addressOfKey(
+              await accountKey(key, await client.genesis({ signal })),
+              parseMetadata(values.meta),
+            );
+      const record = await findAddress(client, address, { signal });
+      if (record === null)
+        throw catalogued('ADDRESS_UNKNOWN', `no record of ${hex(address)} was found`);
+      const { resource, places, seenMs, expiresMs } = record;
+      const metadata = Object.fromEntries(resource.metadata.map(({ name, text }) => [name, text]));
+      const named = { address: hex(address), key: hex(resource.key), metadata };
+      const replicas = record.replicas.map(hex);
+      const lines = [
+        `address  ${named.address}`,
+        `key      ${named.key}`,
+        ...resource.metadata.map(({ name, text }) => `meta     ${name}=${text}`),
+        ...places.map((place) => `at       ${place}`),
+        ...replicas.map((replica) => `replica  ${replica}`),
+        `seen     ${new Date(seenMs).toISOString()}`,
+        `expires  ${new Date(expiresMs).toISOString()}`,
+      ];
+      const document = { ...named, places, replicas, seenMs, expiresMs };
+      output.result(document, lines.map(withoutControls).join('\n'));
+      return undefined;
+    }),
+});
+
+export const addressCommands = [publish, find];

@@ -1,0 +1,96 @@
+/**
+ * Address records: where the owner of a key can be reached, on its signed word and outside the ledger.
+ *
+ * A *resource* is a public key with metadata, and its hash is an *address*. A *record* adds what
+ * changes: places, replicas, and when the owner was last seen.
+ */
+import { mark } from '../assert.ts';
+import { compareBytes } from '../brand.ts';
+import { type Codec, codec } from '../codec/codec.ts';
+import { fixedBytes, list, type ShapeOf, struct, text, uint } from '../codec/schema.ts';
+import { type Digest, hash } from '../crypto/hash.ts';
+import { signedMessage } from '../crypto/signature.ts';
+import type { CryptoSuite } from '../crypto/suite.ts';
+import { digestBytes, publicKeyBytes, signatureBytes, timeMsMax } from '../params.ts';
+
+/** Milliseconds for which a record holds at most, and by which its owner's clock may be ahead. */
+export const recordLifeMsMax = 86_400_000;
+const aheadMsMax = 60_000;
+const recordBytesMax = 2_048;
+
+const resourceShape = struct({
+  key: fixedBytes(publicKeyBytes),
+  metadata: list(struct({ name: text(32), text: text(128) }), 8),
+});
+export type KeyResource = ShapeOf<typeof resourceShape>;
+const resourceCodec = codec('resource', recordBytesMax, resourceShape);
+
+const recordShape = struct({
+  resource: resourceShape,
+  places: list(text(200), 8),
+  /** Addresses of resources that serve the same. */
+  replicas: list(fixedBytes(digestBytes), 8),
+  seenMs: uint(timeMsMax),
+  expiresMs: uint(timeMsMax),
+});
+export type AddressRecord = ShapeOf<typeof recordShape>;
+const recordCodec = codec('address record', recordBytesMax, recordShape);
+
+const signedAddressShape = struct({
+  record: recordShape,
+  signature: fixedBytes(signatureBytes),
+});
+export type SignedAddress = ShapeOf<typeof signedAddressShape>;
+export const signedAddressCodec: Codec<SignedAddress> = codec(
+  'signed address record',
+  recordBytesMax,
+  signedAddressShape,
+);
+
+/** @see spec/protocol/network.md W76 */
+export function resourceAddress(resource: KeyResource): Digest {
+  mark('W76');
+  return hash('resource', resourceCodec.encode(resource));
+}
+
+/** What the owner signs. @throws CodecError beyond the limits */
+export function addressMessage(network: Uint8Array, record: AddressRecord): Uint8Array {
+  return signedMessage('address', network, recordCodec.encode(record));
+}
+
+/** Why a record does not count, or null. One that has expired counts against older ones. @see spec/protocol/network.md W77 */
+export function addressFault(
+  { record, signature }: SignedAddress,
+  rules: { readonly network: Uint8Array; readonly verify: CryptoSuite['verify'] },
+  nowMs: number,
+): string | null {
+  mark('W77');
+  const { resource, places, seenMs, expiresMs } = record;
+  const { key, metadata } = resource;
+  if (
+    !metadata.every(
+      ({ name }, at) => /^[\w.-]+$/.test(name) && name > (metadata[at - 1]?.name ?? ''),
+    )
+  )
+    return 'names of metadata have letters, digits, . and -, and come in order, each once';
+  if (metadata.some((one) => /\p{Cc}/u.test(one.text))) return 'metadata is plain text';
+  if (!places.every((place) => /^((https?|wss?):\/\/|\/(ip[46]|dns[46]?)\/)[!-~]+$/.test(place)))
+    return 'a place is a multiaddr, or a URL of http, https, ws or wss';
+  if (expiresMs <= seenMs || expiresMs > seenMs + recordLifeMsMax)
+    return 'a record holds for at most a day';
+  if (seenMs > nowMs + aheadMsMax || isForgotten(record, nowMs))
+    return 'its time is ahead of the clock, or more than a day ago';
+  const isSigned = rules.verify(key, addressMessage(rules.network, record), signature);
+  return isSigned ? null : 'its key has not signed it for this network';
+}
+
+/** Whether all records that it has replaced have expired too. */
+export function isForgotten({ seenMs }: AddressRecord, nowMs: number): boolean {
+  return seenMs + recordLifeMsMax <= nowMs;
+}
+
+export function replaces(one: SignedAddress, other: SignedAddress | undefined): boolean {
+  if (other === undefined) return true;
+  const later = one.record.seenMs - other.record.seenMs;
+  return (later || compareBytes(one.signature, other.signature)) > 0;
+}

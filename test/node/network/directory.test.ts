@@ -1,0 +1,170 @@
+// Goal: a record is found from anywhere, changed only by its key, holds no code, and expires for good.
+// Method: directories in memory on a seeded graph, with a clock in our hands; then real hosts.
+import { expect, test } from 'vitest';
+import { addressOfKey } from '../../../node/client/addresses.ts';
+import { nativeKeys } from '../../../node/crypto.ts';
+import { addressCheckCountMax, addressDirectory } from '../../../node/network/directory.ts';
+import {
+  type AddressRecord,
+  addressMessage,
+  recordLifeMsMax,
+  resourceAddress,
+  type SignedAddress,
+  signedAddressCodec,
+} from '../../../protocol/account/address-record.ts';
+import { hex, utf8 } from '../../../protocol/brand.ts';
+import { sha256 } from '../../../protocol/crypto/hash.ts';
+import { eventually } from '../../ports/network.ts';
+import { reachEveryLine, specLines } from '../../support/lines.ts';
+import { addressOf, bare, networkId, ours, quiet } from './hosts.ts';
+
+const others = specLines('network').filter((line) => !/^W7[6-9]$/.test(line));
+reachEveryLine('network', Object.fromEntries(others.map((line) => [line, 'other files'])));
+
+const [owner, thief] = [nativeKeys(sha256(utf8('owner'))), nativeKeys(sha256(utf8('thief')))];
+const startMs = 1_700_000_000_000;
+const address = addressOfKey(owner.publicKey);
+const named = (text: string, name = 'service') => ({
+  resource: { key: owner.publicKey, metadata: [{ name, text }] },
+});
+
+function signed(more: Partial<AddressRecord> = {}, by = owner, network = networkId): SignedAddress {
+  const { seenMs = startMs } = more;
+  const record = {
+    ...{ resource: { key: owner.publicKey, metadata: [] }, places: ['/ip4/127.0.0.1/tcp/1'] },
+    ...{ replicas: [], seenMs, expiresMs: seenMs + 60_000, ...more },
+  };
+  return { record, signature: by.sign(addressMessage(network, record)) };
+}
+
+/** Each node dials some others. Those for which `instead` gives a function answer by that. */
+function world(
+  count: number,
+  dialled: number,
+  instead: (at: number) => (() => Uint8Array) | null = () => null,
+  options: { countMax?: number; verify?: () => boolean } = {},
+) {
+  const seen = { nowMs: startMs, requests: 0 };
+  const links = Array.from({ length: count }, () => new Set<string>());
+  for (let at = 0; at < count; at++)
+    for (let turn = 0; turn < dialled; turn++) {
+      const other =
+        (at + 1 + (Buffer.from(sha256(utf8(`${at} ${turn}`))).readUInt32BE() % (count - 1))) %
+        count;
+      links[at]!.add(`${other}`);
+      links[other]!.add(`${at}`);
+    }
+  const nodes: ReturnType<typeof addressDirectory>[] = links.map((peers, at) =>
+    addressDirectory(
+      {
+        self: `${at}`,
+        peers: () => [...peers],
+        request: async (peer, _protocol, body) => {
+          seen.requests += 1;
+          return instead(Number(peer))?.() ?? nodes[Number(peer)]!.answer(body, `${at}`);
+        },
+      },
+      networkId,
+      { now: () => seen.nowMs, ...options },
+    ),
+  );
+  return { nodes, seen };
+}
+
+test('among 256 nodes, a quarter of them old, each record is found by a few requests', async () => {
+  const refuse = (): never => {
+    throw new Error('no such protocol');
+  };
+  const { nodes, seen } = world(256, 16, (at) => (at % 4 === 3 ? refuse : null), {
+    verify: () => true,
+  });
+  const trials = 30;
+  for (let at = 0; at < trials; at++) {
+    const one = signed(named(`${at}`));
+    const wanted = resourceAddress(one.record.resource);
+    expect(await nodes[4 * at]!.publish(one)).toBe(8);
+    expect(await nodes[253 - 4 * at]!.find(wanted)).toEqual(one);
+  }
+  expect(seen.requests / (2 * trials)).toBeLessThan(32);
+  expect(await nodes[0]!.find(address)).toBeNull();
+});
+
+test('an address changes with each byte of the key and the metadata, and not with their order', () => {
+  const all = [...owner.publicKey.keys()].map((at) =>
+    addressOfKey(owner.publicKey.with(at, owner.publicKey[at]! ^ 1)),
+  );
+  const metadata: Record<string, string>[] = [{}, { a: '' }, { a: 'b' }, { ab: '' }, { a: 'c' }];
+  all.push(...metadata.map((one) => addressOfKey(owner.publicKey, one)));
+  expect(new Set(all.map(hex)).size).toBe(37);
+  expect(addressOfKey(owner.publicKey, { a: '1', b: '2' })).toEqual(
+    addressOfKey(owner.publicKey, { b: '2', a: '1' }),
+  );
+});
+
+test('code is refused, and so is what another has signed', async () => {
+  for (const code of [() => 1, Uint8Array.of(0, 97, 115, 109), { $capability: 0 }])
+    expect(() => addressOfKey(owner.publicKey, { run: code as never })).toThrow('plain text');
+  const [node] = world(2, 1).nodes;
+  for (const [one, why] of [
+    [signed(named('\0asm')), 'plain text'],
+    [signed(named('1', '$run')), 'names'],
+    [signed({ places: ['javascript:alert(1)'] }), 'a place'],
+    [signed({ expiresMs: startMs + recordLifeMsMax + 1 }), 'a day'],
+    [signed({ seenMs: startMs + 60_001 }), 'ahead'],
+    [signed({}, thief), 'not signed'],
+    [signed({}, owner, sha256(utf8('elsewhere'))), 'not signed'],
+    [{ ...signed(), record: signed({ replicas: [address] }).record }, 'not signed'],
+  ] as const)
+    expect(await node!.publish(one)).toContain(why);
+  expect(await node!.publish(signed())).toBe(1);
+});
+
+test('false answers of peers are not kept', async () => {
+  const [forged, other] = [signed({}, thief), signed(named('other'))];
+  const find = (bytes: Uint8Array) => world(2, 1, () => () => bytes).nodes[0]!.find(address);
+  for (const one of [forged, other]) expect(await find(signedAddressCodec.encode(one))).toBeNull();
+  expect(await find(utf8('nonsense'))).toBeNull();
+  expect(await find(signedAddressCodec.encode(signed()))).toEqual(signed());
+});
+
+test('the latest record counts, keeps earlier ones out when it has expired, and is forgotten', async () => {
+  const { nodes, seen } = world(4, 3);
+  const lasting = signed({ expiresMs: startMs + recordLifeMsMax });
+  const brief = signed({ seenMs: startMs + 1, places: [], replicas: [address] });
+  await nodes[0]!.publish(lasting);
+  await nodes[1]!.publish(brief);
+  seen.nowMs += 120_000;
+  expect(await nodes[2]!.publish(lasting)).toBe('a later record exists');
+  expect(await nodes[0]!.find(address)).toEqual(brief);
+  seen.nowMs += recordLifeMsMax;
+  expect(await nodes[0]!.find(address)).toBeNull();
+  expect(await nodes[2]!.publish(lasting)).toContain('a day ago');
+});
+
+test('a flood is bounded in checks and in room', async () => {
+  const flood = Array.from({ length: 40 }, (_, at) => signed(named(`${at}`)));
+  const options = { countMax: 5, verify: () => true };
+  const [pair, alone] = [world(2, 1, undefined, options), world(1, 0, undefined, options)];
+  const confirmed = [];
+  for (const one of flood) {
+    confirmed.push(await pair.nodes[0]!.publish(one));
+    await alone.nodes[0]!.publish(one);
+  }
+  expect(confirmed.slice(0, addressCheckCountMax)).not.toContain(0);
+  expect(confirmed.filter((count) => count === 0).length).toBeGreaterThan(0);
+  const kept = flood.map(({ record }) => alone.nodes[0]!.find(resourceAddress(record.resource)));
+  expect((await Promise.all(kept)).filter(Boolean)).toHaveLength(5);
+});
+
+test('real hosts pass a record on, beside a peer without the protocol', async () => {
+  const [a, hub, b] = [await ours('a'), await ours('middle'), await ours('b')];
+  for (const one of [a, hub, b]) await one.start(quiet);
+  for (const one of [a, b]) await one.dial(hub.addresses()[0]!);
+  const old = await bare();
+  await old.dial(addressOf(a));
+  await eventually('all are connected', () => a.peers().length + b.peers().length === 3);
+  const one = signed({ seenMs: Date.now() });
+  expect(await a.directory.publish(one)).toBe(1);
+  expect(await b.directory.find(address)).toEqual(one);
+  expect(a.peers()).toContain(`${old.peerId}`);
+});
