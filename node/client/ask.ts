@@ -4,8 +4,9 @@ import { tryDecode } from '../../protocol/codec/codec.ts';
 import { accessFailure } from '../../protocol/ledger/machines/delivery.ts';
 import { machineCodec, machineKeys, machineStore } from '../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
+import type { Recent } from '../../protocol/lru.ts';
 import { capabilityName } from '../../protocol/machine/capability.ts';
-import { type Capability, heldIn, type Message } from '../../protocol/machine/value.ts';
+import { type Capability, carriedBy, heldIn, type Message } from '../../protocol/machine/value.ts';
 import { blobCid, type Cid } from '../../protocol/merkle/blob.ts';
 import { emptyMap, mapUpdate } from '../../protocol/merkle/map.ts';
 import {
@@ -29,6 +30,8 @@ export type AskParts = {
   readonly trust: Trust | null;
   readonly executor: FiledExecutor;
   readonly signal: AbortSignal;
+  /** Programs that need not be fetched again, by their content ids. */
+  readonly programs?: Recent<Uint8Array>;
 };
 
 type StepAnswer = {
@@ -43,6 +46,18 @@ type StepAnswer = {
 /** `proof` is a file for `anwansi verify`. */
 export type AskedAnswer = StepAnswer & { readonly proof: Uint8Array };
 
+type StepRun = {
+  readonly told: StepAnswer;
+  /** Whether a turn would do nothing but give this answer, which has no capability to keep. */
+  readonly isRead: boolean;
+};
+
+export type AskOutcome = Pick<StepRun, 'isRead'> & {
+  readonly asked: AskedAnswer;
+  /** Of the oldest proof. */
+  readonly leastHeight: number;
+};
+
 /** A proof that is neither right nor wrong for this reader. */
 class Untold extends MachineError {}
 
@@ -53,16 +68,14 @@ export async function askMachine(
   node: Client,
   message: Message,
   parts: AskParts,
-): Promise<AskedAnswer> {
-  const { signal } = parts;
+): Promise<AskOutcome> {
+  const { signal, programs } = parts;
   const prove = async (key: Uint8Array): Promise<HeldProof> =>
     audited(await node.stateProof(key, { signal }), parts);
   const record = machineKeys.machine(message.to.to);
   let first = await prove(record);
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of node.getBlob(machineIn(first, message).program as Cid, { signal }))
-    chunks.push(chunk);
-  const program = concatBytes(...chunks);
+  const cid = machineIn(first, message).program as Cid;
+  const program = programs?.get(hex(cid)) ?? (await fetchProgram(node, cid, signal));
   let read: readonly HeldProof[] = [];
   let missing: readonly Uint8Array[] = [];
   for (let run = 0; run < runCountMax; run++) {
@@ -76,14 +89,23 @@ export async function askMachine(
     }
     const held = [first, ...read, last];
     const ran = await runOn(held, program, message, parts);
-    if ('answer' in ran) {
+    // The run has compared it with its content id.
+    programs?.set(hex(cid), program);
+    if ('told' in ran) {
       const proofs = held.map(({ bytes }) => bytes);
       const front = { magic: answerProofMagic, version: answerProofVersion };
-      return { ...ran, proof: answerProofCodec.encode({ ...front, message, program, proofs }) };
+      const proof = answerProofCodec.encode({ ...front, message, program, proofs });
+      return { asked: { ...ran.told, proof }, isRead: ran.isRead, leastHeight: first.height };
     }
     ({ missing } = ran);
   }
   throw new MachineError('MACHINE_NO_ANSWER', 'the machine changes faster than it can be read');
+}
+
+async function fetchProgram(node: Client, cid: Cid, signal: AbortSignal): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of node.getBlob(cid, { signal })) chunks.push(chunk);
+  return concatBytes(...chunks);
 }
 
 export type AnswerAudit =
@@ -112,7 +134,7 @@ export async function auditAnswer(bytes: Uint8Array, parts: AskParts): Promise<A
     const ran = await runOn(held, program, message, parts);
     if ('missing' in ran) return refute('the step reads state that is not proved');
     const loss = `1e-${machineIn(held[0]!, message).lossExponent}`;
-    return { verdict: 'verified', code: null, message, loss, ...ran };
+    return { verdict: 'verified', code: null, message, loss, ...ran.told };
   } catch (error) {
     if (!(error instanceof MachineError)) throw error;
     return {
@@ -158,7 +180,7 @@ async function runOn(
   program: Uint8Array,
   message: Message,
   { executor, signal }: AskParts,
-): Promise<StepAnswer | { readonly missing: readonly Uint8Array[] }> {
+): Promise<StepRun | { readonly missing: readonly Uint8Array[] }> {
   checkOneState(held, program, message);
   const { height, timeMs } = held.at(-1)!;
   const store = machineStore(new StateCursor(mapUpdate(emptyMap, held)));
@@ -221,7 +243,7 @@ async function runOn(
         'MESSAGE_INVALID',
         'the step does not answer at once: send the message',
       );
-    return {
+    const told = {
       answer: dataOf(
         answer.value,
         answer.value.capabilities.map(({ to, context }) => `${hex(to)} as ${context}`),
@@ -230,6 +252,8 @@ async function runOn(
       timeMs,
       changes: writes.length + sends.length + revokes.length > 1 || answer.tokens > 0n,
     };
+    const isPlain = answer.budget === 0n && carriedBy(answer).length === 0;
+    return { told, isRead: isPlain && !told.changes };
   } finally {
     await executor.files.remove(programPath);
   }

@@ -48,13 +48,14 @@ import {
   unpacking,
 } from '../program/machine.ts';
 import { openAnswers, type ReceivedEntry } from './answers.ts';
-import { type AskedAnswer, askMachine } from './ask.ts';
+import { type AskedAnswer, type AskParts, askMachine } from './ask.ts';
 import { emptyMachine } from './empty-machine.ts';
 import { rulesOf } from './gateway.ts';
 import { formatInvitation, giftOf, invitationTo, parseInvitation } from './invitation.ts';
 import { freshNonce } from './job.ts';
 import { type ListenOptions, listenTo, nextMessage } from './listen.ts';
 import { isRefusal, openOutbox, sharing } from './outbox.ts';
+import { openReader } from './reading.ts';
 import type { RunOptions } from './run.ts';
 import { contextSealer } from './sealed-context.ts';
 import type { TransactionRequest } from './transaction.ts';
@@ -72,12 +73,14 @@ const sharedUnansweredMax = 512;
 const unansweredMsMax = 10_000;
 /** Names whose capabilities are remembered. */
 const rememberedCountMax = 4_096;
+/** Programs that are kept for `ask`, of at most 4 MiB each. */
+const programCountMax = 8;
 /** Refusals of an update that uses a name which has changed. */
 const staleCodes: readonly string[] = ['UPDATE_ENTRY_MISSING', 'CAPABILITY_NOT_HELD'];
 /** Of one name from one account. */
 const revocationCountMax = 10_000;
 
-export type SendOptions = {
+export type SendOptions = Pick<RunOptions, 'trust' | 'executor'> & {
   /** For the receiver. */
   readonly tokens?: bigint | undefined;
   /** The most that the message and all that follows may cost. The rest comes back. */
@@ -86,9 +89,16 @@ export type SendOptions = {
   readonly capabilities?: readonly string[] | 'any' | undefined;
   /** Names for the capabilities in the answer; those without one get a number. */
   readonly keep?: readonly string[] | undefined;
+  /**
+   * A message that only reads may be answered as by `ask`, with `trust` and `executor`, and without a
+   * turn. The state then has all that this account was answered before, but may lack others' writes.
+   */
+  readonly mayAsk?: boolean | undefined;
+  /** Hears of an answer that had no turn, with its height and its proof. */
+  readonly asked?: ((answer: AskedAnswer) => void) | undefined;
 };
 
-export type AskOptions = Pick<RunOptions, 'trust' | 'executor'> & Pick<SendOptions, 'capabilities'>;
+export type AskOptions = Pick<SendOptions, 'trust' | 'executor' | 'capabilities'>;
 
 export type GiveOptions = {
   readonly methods?: readonly string[] | undefined;
@@ -189,6 +199,8 @@ export async function openAccount(
   const awaitAnswer = openAnswers(inbox);
   const remembered = recent<OwnedEntry | null>(rememberedCountMax);
   const unanswered = new Map<string, Semaphore>();
+  const reader = openReader(node, signal);
+  const [programs, ownExecutor] = [recent<Uint8Array>(programCountMax), threadExecutor()];
 
   const entry: ReadEntry = sharing(async (key) => {
     const { value } = await node.state(machineKeys.entry(address, key), { signal });
@@ -267,6 +279,7 @@ export async function openAccount(
   };
   /** What an answer says, once its capabilities are kept. */
   const open = async (key: string, answer: OwnedEntry, keep: readonly string[]) => {
+    reader.saw(key);
     const names = heldIn(answer).length > 0 ? await accept(key, keep) : [];
     if (names.length === 0) read.push(key);
     return answer.envelope?.method === 'failed'
@@ -312,7 +325,31 @@ export async function openAccount(
     const back = returned === null ? '' : `; its capabilities are back in ${returned}`;
     throw new MachineError(code, `${method} to ${name} failed${detail && `: ${detail}`}${back}`);
   };
-  const send: MachineAccount['send'] = (...message) => call('', ...message);
+  const askParts = async ({ trust, executor = ownExecutor }: AskOptions): Promise<AskParts> => ({
+    ...{ executor, signal, programs },
+    trust: trust ?? parseTrust(await node.trust({ signal })),
+  });
+  /** A message as `ask` runs it, and whether sending it would use up a capability. */
+  const question = async (name: string, method: string, data: unknown, options: AskOptions) => {
+    const draft = draftUpdate(entry);
+    const to = await draft.take(name);
+    const plain = plainMessage(to, method, await draft.value(data, options.capabilities ?? []));
+    const sending = draft.sending([plain]);
+    checkLimits(sending);
+    const message = { ...plain, reply: replyTo(address, `${freshNonce()}`) };
+    return { message, moves: sending.writes.length > 0 };
+  };
+  const send: MachineAccount['send'] = async (name, method, data, options = {}) => {
+    if (options.mayAsk && !options.tokens && !options.keep?.length) {
+      const { message, moves } = await question(name, method, data, options);
+      const found = moves ? null : await reader.attempt(message, () => askParts(options));
+      if (found !== null) {
+        options.asked?.(found);
+        return found.answer;
+      }
+    }
+    return call('', name, method, data, options);
+  };
   const create: MachineAccount['create'] = async (
     name,
     program,
@@ -415,28 +452,9 @@ export async function openAccount(
       await update({ ...emptyUpdate, writes: [name, admin].map((key) => ({ key, value: null })) });
       return kept;
     },
-    ask: async (
-      name,
-      method,
-      data,
-      { trust, executor = threadExecutor(), capabilities = [] } = {},
-    ) => {
-      const draft = draftUpdate(entry);
-      const message = plainMessage(
-        await draft.take(name),
-        method,
-        await draft.value(data, capabilities),
-      );
-      checkLimits(draft.sending([message]));
-      return askMachine(
-        node,
-        { ...message, reply: replyTo(address, `${freshNonce()}`) },
-        {
-          executor,
-          signal,
-          trust: trust ?? parseTrust(await node.trust({ signal })),
-        },
-      );
+    ask: async (name, method, data, options = {}) => {
+      const { message } = await question(name, method, data, options);
+      return (await askMachine(node, message, await askParts(options))).asked;
     },
     locate: async (name) => machineOf(await draftUpdate(entry).take(name)),
     upgrade: async (name, program) => {

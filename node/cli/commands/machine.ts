@@ -201,12 +201,23 @@ const create = defineCommand({
     }),
 });
 
+/** What runs a step on this computer. */
+async function askOptions(client: Client, trusted: string | undefined, context: Context) {
+  const [{ sandboxFor }, { chosenTrust }] = await Promise.all([
+    import('../shared/machine-answer.ts'),
+    import('../shared/remote-job.ts'),
+  ]);
+  const trust = await chosenTrust(client, trusted, context);
+  return { trust, executor: await sandboxFor(context) };
+}
+
 const send = defineCommand({
   name: 'machine send',
   summary: 'Send a message, and print the answer once it is final.',
   examples: [
     ['anwansi machine send counter add 5', 'Prints the new count.'],
     ['anwansi machine send purse issue 10 --keep ten', 'Names the capability in the answer.'],
+    ['anwansi machine send counter tell --may-ask', 'Without a turn, since it only reads.'],
     ['anwansi machine send counter.admin suspend', 'As its administrator.'],
   ],
   arguments: message,
@@ -222,9 +233,13 @@ const send = defineCommand({
       'N',
       'The most that it may cost, with all that follows. Default: 10000 least fees.',
     ),
+    mayAsk: { kind: 'flag', describe: 'If it only reads, answer as `machine ask` does.' },
+    trust,
   },
   run: (context, values) =>
     acting(context, values, async ({ account, client }) => {
+      if (values.trust !== undefined && !values.mayAsk)
+        throw usageError('--trust is for an answer without a turn', 'Add --may-ask.');
       // What is sent to a mistyped address would be lost.
       if (/^[0-9a-f]{64}$/i.test(values.name))
         await client.machine(await account.locate(values.name), context);
@@ -234,13 +249,17 @@ const send = defineCommand({
         tokens: tokensOr(values.tokens, '--tokens'),
         budget: tokensOr(values.budget, '--budget'),
       };
-      const answer = await account.send(
-        values.name,
-        values.method,
-        parseValue(values.value),
-        options,
-      );
-      return [{ answer }, sentJson(answer)];
+      let askedAt: number | null = null;
+      const answer = await account.send(values.name, values.method, parseValue(values.value), {
+        ...options,
+        ...(values.mayAsk && (await askOptions(client, values.trust, context))),
+        mayAsk: values.mayAsk,
+        asked: ({ height }) => {
+          askedAt = height;
+          context.output.note(`answered without a turn, at height ${height}`);
+        },
+      });
+      return [{ answer, ...(values.mayAsk && { askedAt }) }, sentJson(answer)];
     }),
 });
 
@@ -252,20 +271,12 @@ const ask = defineCommand({
   options: { ...accountOptions, trust, proof },
   run: (context, values) =>
     acting(context, values, async ({ account, client }) => {
-      const [{ sandboxFor }, { chosenTrust }] = await Promise.all([
-        import('../shared/machine-answer.ts'),
-        import('../shared/remote-job.ts'),
-      ]);
       if (values.proof !== undefined) await checkTarget(values.proof);
       const { proof: bytes, ...told } = await account.ask(
         values.name,
         values.method,
         parseValue(values.value),
-        {
-          capabilities: 'any',
-          trust: await chosenTrust(client, values.trust, context),
-          executor: await sandboxFor(context),
-        },
+        { capabilities: 'any', ...(await askOptions(client, values.trust, context)) },
       );
       if (values.proof !== undefined) await writeTarget(values.proof, bytes);
       if (told.changes) context.output.warn('nothing was changed: use machine send for that');
