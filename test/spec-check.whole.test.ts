@@ -4,13 +4,15 @@
 // many files in one run of Python. Needs Python 3.11.
 
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import * as dagCbor from '@ipld/dag-cbor';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { auditAnswer } from '../node/client/ask.ts';
 import { nativeSha256, nativeSuite } from '../node/crypto.ts';
+import { threadExecutor } from '../node/executor/thread.ts';
 import type { Wire } from '../protocol/codec/schema.ts';
 import { hash, installSha256 } from '../protocol/crypto/hash.ts';
 import { stream } from '../protocol/crypto/stream.ts';
@@ -31,6 +33,7 @@ import {
   parseTrust,
   type Trust,
 } from '../protocol/receipt/trust.ts';
+import { answerScene } from './support/answer-scene.ts';
 import {
   acts,
   changingGenesis,
@@ -39,11 +42,14 @@ import {
   nextEpoch,
   order,
 } from './support/changing-world.ts';
+import { furtherCases } from './support/conservation-cases.ts';
 import { devWorld, smallProgram } from './support/ledger-world.ts';
+import { buildMachine } from './support/machine-programs.ts';
 import { forge, mutations } from './support/receipt-forger.ts';
 import { lateLies, lies } from './support/receipt-lies.ts';
 import { redrawnScene, rendered, scene } from './support/receipt-scene.ts';
 import { renewalScene } from './support/renewal-scene.ts';
+import { machineVectors } from './support/spec-vectors.ts';
 import { proofOf, resigned } from './support/state-proof-scene.ts';
 import { finishJob, switchable, switchRules } from './support/switching.ts';
 import { tableScene } from './support/table-scene.ts';
@@ -411,6 +417,43 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     }
   });
 
+  test('answers of a machine, as far as no step has to be run', async () => {
+    const program = await buildMachine('programs/template-machine/source');
+    const { honest, forged, beyond } = answerScene(program);
+    const { signal } = new AbortController();
+    const parts = { trust: devTrust, executor: threadExecutor(), signal };
+    const agree = async (files: Record<string, Uint8Array>, theirs: string, ours: object) => {
+      const cases = Object.entries(files);
+      for (const [at, verdict] of checked(cases, 'dev').entries()) {
+        const [name, bytes] = cases[at]!;
+        expect(verdict, name).toBe(theirs);
+        expect(await auditAnswer(bytes, parts), name).toMatchObject(ours);
+      }
+    };
+    for (const [check, files] of Object.entries(forged))
+      await agree(files, `REFUTED ${check}`, { verdict: 'refuted' });
+    await agree(beyond, 'CANNOT TELL', { verdict: 'refuted' });
+    await agree(honest, 'CANNOT TELL', { verdict: 'verified', answer: 7 });
+    const told = (...words: readonly string[]): string =>
+      spawnSync('python3', [checker, join(folder, '0'), ...words], { encoding: 'utf8' }).stdout;
+    expect(told('--trust', 'dev')).toMatch(
+      /^(\w+ +ok .*\n){5}entries +ok +'count' is '7'\nstep +unknown +no program is run.*\nCANNOT TELL\n$/,
+    );
+    expect(told()).not.toContain("'count'");
+  });
+
+  test('the conservation rules, on updates that break several or none', () => {
+    const [copy, made] = [join(folder, 'vectors'), machineVectors(furtherCases(400))];
+    const codes = made.conservation!.cases.map(({ gives }) =>
+      typeof gives === 'string' ? gives : '',
+    );
+    expect(new Set(codes).size).toBe(8);
+    cpSync(vectors, copy, { recursive: true });
+    writeFileSync(join(copy, 'machine.json'), JSON.stringify(made));
+    const { stdout } = spawnSync('python3', [checker, '--vectors', copy], { encoding: 'utf8' });
+    expect(stdout).toMatch(/^(\d+) of \1 vectors are met\n$/);
+  });
+
   test('lies that a quorum signed', () => {
     const quiet = scene({ seats: 7, network: devWorld });
     const disturbed = scene({ seats: 7, network: devWorld, roles: { 1: 'lie', 3: 'silent' } });
@@ -431,7 +474,16 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     const { status, stdout } = run();
     expect(stdout).toMatch(/^(\d+) of \1 vectors are met\n$/);
     expect(status).toBe(0);
-    const names = ['types', 'crypto', 'merkle', 'sampling', 'algebra', 'receipt', 'table'];
+    const names = [
+      'types',
+      'crypto',
+      'merkle',
+      'sampling',
+      'algebra',
+      'receipt',
+      'table',
+      'machine',
+    ];
     for (const name of names) {
       const text = readFileSync(join(vectors, `${name}.json`), 'utf8');
       // The last digest of a file belongs to what its last function gives.

@@ -88,6 +88,20 @@ test('every line of the specification is marked in the code, and every mark has 
   expect(differences(pages, code)).toEqual([]);
 });
 
+test('the core is within the budget that spec/README.md states', () => {
+  const readme = readFileSync(join(root, 'spec/README.md'), 'utf8');
+  const stated = /all pages but (.*?)\. Its budget is (\d+) printed pages of (\d+) words/.exec(
+    readme,
+  );
+  const [, others = '', pageCount, pageWords] = stated!;
+  const outside = others.split(/, | and /);
+  expect([...pages.keys()]).toEqual(expect.arrayContaining(outside));
+  const core = [...pages].flatMap(([name, text]) => (outside.includes(name) ? [] : [text]));
+  // The bars of tables and the dashes of lists are no words.
+  const words = core.join('\n').match(/\S*\w\S*/g)!;
+  expect(words.length / Number(pageWords)).toBeLessThanOrEqual(Number(pageCount));
+});
+
 /** Files that a page names, from the root, spec/, spec/vectors/ or its own folder, and that are not there. */
 function strangers(folder: string, text: string): string[] {
   const named = text.matchAll(/(?<![\w*./-])[\w./-]*\w\.(?:md|m?[jt]s|json|py|txt)\b/g);

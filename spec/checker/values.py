@@ -400,6 +400,29 @@ table_proof = struct(
                 transition=struct()))
 
 
+method, entry_key, context = utf8(32, 1), utf8(80, 1), utf8(256)
+capability = struct(
+    to=key, context=context, use=word('many', 'once', 'linear'), methods=maybe(many(method, 16)),
+    expiresMs=maybe(time), priority=uint(3), links=many(struct(maker=key, tag=utf8(64)), 8, 1))
+carried_value = struct(text=utf8(16_384), capabilities=many(capability, 32))
+machine_message = struct(to=capability, method=method, value=carried_value, tokens=tokens,
+                         budget=tokens, reply=maybe(capability))
+machine_update = struct(
+    writes=many(struct(key=entry_key, value=maybe(carried_value)), 64), uses=many(entry_key, 64),
+    sends=many(machine_message, 64), revokes=many(utf8(64), 64))
+owned_entry = struct(value=carried_value, deposit=tokens, envelope=maybe(struct(
+    from_=key, method=method, context=context, tokens=tokens, reply=maybe(capability))))
+machine = extended(dict(
+    program=cid, suspended=flag, published=many(method, 16), lossExponent=uint(15, 1),
+    adversary=adversary, createdHeight=height, deposit=tokens, revision=uint(2**52),
+    inbox=many(struct(batch=uint(2**52), from_=key, priority=uint(3), isUpgrade=flag), 256),
+    turn=maybe(digest), lastFailure=maybe(struct(code=text(64), detail=utf8(600), at=uint(63)))),
+    dict(waiting=uint(2_048), hints=many(entry_key, 4), isProven=flag, isAlone=flag,
+         isDeleted=flag))
+answer_proof = struct(magic=text(23), version=uint(1, 1), message=machine_message,
+                      program=data(2**22, 0), proofs=many(data(2**28, 0), 512, 2))
+
+
 def blob_manifest(wire):
     read = struct(version=uint(1, 1), size=uint(2**30, 2**18 + 1), blocks=many(cid, 4_096, 2))(wire)
     need(all(one[:4] == b'\x01\x55\x12\x20' for one in read.blocks), 'a block id that is not raw')
@@ -440,6 +463,12 @@ types = {
     'table': Type(table, 4_096),
     'transition': Type(transition, 8_192),
     'table proof': Type(table_proof, 9 * 2**20 + 2**18 + 2**17),
+    'capability': Type(capability, 4_096),
+    'message': Type(machine_message, 131_072),
+    'update': Type(machine_update, 131_072),
+    'entry': Type(owned_entry, 131_072),
+    'machine': Type(machine, 16_384),
+    'answer proof': Type(answer_proof, 2**28),
     'signed transaction': Type(signed_transaction, 4_224),
     'epoch': Type(an_epoch, 256),
     'members': Type(many(member, 4_096), 2**21, 2**20),

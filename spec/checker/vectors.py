@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 from .audit import audited, id_of
 from .lanes import Table, adversarial, lane_size, noise_plan, permutation
+from .machine import account_for
 from .proofs import (Stream, blob_cid, dev_seat, expanded, in_list, in_map, list_root, map_leaf,
                      map_path, map_root, message, secret, sha256, signed_by, tagged, uint64,
                      vrf_output, vrf_prove)
@@ -105,6 +106,19 @@ def table_pages(rows, letters):
     return {'pages': pages, 'root': b'\x01\x78\x12\x20' + root}
 
 
+def conservation(name, owner, received, update):
+    entries = {key: types['entry'].read(raw(one)) for key, one in owner['entries'].items()}
+    messages = [types['message'].read(raw(one)) for one in received['messages']]
+    try:
+        return account_for(
+            SimpleNamespace(**{**owner, 'address': raw(owner['address']), 'entries': entries}),
+            SimpleNamespace(messages=messages, payer=raw(received['payer']),
+                            budget=received['budget']),
+            types['update'].read(raw(update)))
+    except Refused as code:
+        return str(code)
+
+
 FUNCTIONS = {
     'crypto': {
         'hash': lambda domain, parts: tagged(domain, *(
@@ -144,6 +158,7 @@ FUNCTIONS = {
         'holders': lambda table, prefix, seats, adversarial: holders(
             raw(table), prefix, [dev_seat(index)[0] for index in range(seats)], adversarial),
     },
+    'machine': {'conservation': conservation},
 }
 
 

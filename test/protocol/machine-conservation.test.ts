@@ -10,6 +10,7 @@ import {
   jsonValue,
   type Update,
 } from '../../protocol/machine/value.ts';
+import { conservationCases, conservationVector } from '../support/conservation-cases.ts';
 
 const address = hash('dev', 'owner');
 const foreign = madeBy(hash('dev', 'maker'), 'note', 'note');
@@ -33,6 +34,13 @@ test.each(['once', 'linear'] as const)('a capability of use %s moves, and has no
   expect(write(held)).toBeTypeOf('bigint');
   expect(write(held, held)).toBe('CAPABILITY_NOT_HELD');
   expect(write(held, { ...held, use: 'many' })).toBe('CAPABILITY_NOT_HELD');
+});
+
+test.each(Object.entries(conservationCases))('the vectors that are to be %s', (code, cases) => {
+  for (const [name, setting] of Object.entries(cases)) {
+    const { gives } = conservationVector(name, setting);
+    expect(typeof gives === 'string' ? gives : 'allowed', name).toBe(code);
+  }
 });
 
 test('each revocation takes its deposit from the balance', () => {

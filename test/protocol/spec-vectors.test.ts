@@ -19,7 +19,7 @@ beforeAll(() => {
       writeFileSync(fileOf(name), `${JSON.stringify(vectors, null, 2)}\n`);
 });
 
-test.each(['types', 'crypto', 'merkle', 'sampling', 'algebra', 'receipt', 'table'])(
+test.each(['types', 'crypto', 'merkle', 'sampling', 'algebra', 'receipt', 'table', 'machine'])(
   '%s',
   (name) => {
     expect(JSON.parse(readFileSync(fileOf(name), 'utf8'))).toEqual(found[name]);

@@ -46,6 +46,7 @@ import { bucketOf, holdersOf } from '../../protocol/table/holders.ts';
 import { emptyTableList } from '../../protocol/table/page.ts';
 import { parseJsonText, valueText } from '../../protocol/table/row.ts';
 import { runTransition, type TransitionResult } from '../../protocol/table/table.ts';
+import { conservationCases, conservationVector } from './conservation-cases.ts';
 import { devWorld } from './ledger-world.ts';
 import { scene } from './receipt-scene.ts';
 import { provedTableTypes } from './table-cases.ts';
@@ -447,6 +448,15 @@ function tableVectors(): Readonly<Record<string, Vectors>> {
   };
 }
 
+export function machineVectors(
+  settings = Object.values(conservationCases).flatMap((some) => Object.entries(some)),
+): Readonly<Record<string, Vectors>> {
+  const cases = settings
+    .map((one) => conservationVector(...one))
+    .map(({ given, gives }) => ({ given: plain(given), gives: plain(gives) }));
+  return { conservation: { lines: 'U1 to U9', cases } };
+}
+
 /** The files of spec/vectors that are made here, by name. */
 export function makeSpecVectors(): Readonly<Record<string, unknown>> {
   return {
@@ -457,5 +467,6 @@ export function makeSpecVectors(): Readonly<Record<string, unknown>> {
     algebra: algebraVectors(),
     receipt: receiptVectors(),
     table: tableVectors(),
+    machine: machineVectors(),
   };
 }
