@@ -35,6 +35,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   rules: async () => (await import('./rules.ts')).rulesUnderStress,
   machines: async () => (await import('./machines.ts')).machines,
   messages: async () => (await import('./messages.ts')).messages,
+  reads: async () => (await import('./reads.ts')).reads,
   scale: async () => (await import('./scale.ts')).scale,
   tables: async () => (await import('./tables.ts')).tables,
   tableSize: async () => (await import('./table-size.ts')).tableSize,

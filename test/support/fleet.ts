@@ -42,6 +42,7 @@ export type Fleet = {
   /** kill -9, and waits until it is gone. */
   readonly kill: (seat: number) => Promise<void>;
   readonly running: () => readonly number[];
+  readonly pid: (seat: number) => number;
   /** Memory of a seat's process, in bytes. */
   readonly memory: (seat: number) => Promise<number>;
   /** Signs and submits a small job at a seat. Its id, once the node has acknowledged it. */
@@ -160,6 +161,7 @@ export async function startFleet(seats: number, wish: FleetWish = {}): Promise<F
     start,
     kill: (seat) => end(seat, 'SIGKILL'),
     running: () => [...children.keys()],
+    pid: (seat) => children.get(seat)!.pid!,
     memory: async (seat) => {
       const text = await readFile(`/proc/${children.get(seat)!.pid}/status`, 'utf8');
       return Number(/VmRSS:\s+(\d+)/.exec(text)![1]) * 1024;
