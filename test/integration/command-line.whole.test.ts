@@ -74,6 +74,7 @@ describe('run', () => {
       const file = join(counted.directory, `primes-${data.job.slice(0, 8)}.receipt`);
       const count = expect.any(Number);
       const units = expect.stringMatching(/^[1-9][0-9]*$/);
+      const dissent = { answers: count, dissents: 0, low: 0, high: count };
       expect(data).toEqual({
         job: expect.stringMatching(/^[0-9a-f]{64}$/),
         state: 'settled',
@@ -102,6 +103,7 @@ describe('run', () => {
           fee: '1',
           escrow: units,
         },
+        dissent: { all: dissent, program: dissent },
         failure: null,
         receipt: { file, bytes: readFileSync(file).length },
         heights: { included: count, drawn: data.heights.included + 1, settled: count },

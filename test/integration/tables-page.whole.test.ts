@@ -1,6 +1,14 @@
 // Goal: docs/tables.md works as it is written; an apply that is killed counts once when it is repeated.
 // Method: the command line in real processes, against a development network.
-import { cpSync, existsSync, mkdirSync, symlinkSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { tableCommands } from '../../node/cli/commands/table.ts';
