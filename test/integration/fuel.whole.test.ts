@@ -4,7 +4,7 @@
 // all alike, run with no limit of its own, with exactly what an item uses, and with one unit less.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { type Listening, startApi } from '../../node/api/server.ts';
 import { jobResult, jobShow, jobWatch } from '../../node/cli/commands/job.ts';
 import { quote } from '../../node/cli/commands/quote.ts';
@@ -20,6 +20,7 @@ import { runWords } from '../support/command-line.ts';
 
 /** Nobody waits for windows that all seats fill; a loaded machine must not need a second wave. */
 const parameters = { commitWindowMs: 30_000, revealWindowMs: 20_000 };
+const plain = { seats: 4, faulty: 0, fault: null, readable: [], parameters };
 const patienceMs = 240_000;
 const alike = ['montecarlo', '--params', '{"points":4194304,"seed":1}'];
 const place = newPlace();
@@ -34,10 +35,7 @@ const there = (line: string) => here([...line.split(' '), '--api', api.address])
 const run = (...words: string[]) => here(['run', ...words, '--json']);
 
 beforeAll(async () => {
-  const nonce = sha256(utf8('fuel.test'));
-  shared = await startEmbedded({
-    ...{ seats: 4, nonce, faulty: 0, fault: null, readable: [], parameters },
-  });
+  shared = await startEmbedded({ ...plain, nonce: sha256(utf8('fuel.test')) });
   const { nodes, executor, scratch } = shared;
   const { app, parts } = testApi({ node: nodes[0]!, executor, scratch });
   const host = '127.0.0.1';
@@ -56,7 +54,7 @@ test(
     const { document, err } = await run(...alike);
     expect(document.success, err).toBe(true);
     const { fuel, work } = document.data;
-    expect(fuel.mapFuel).toBe(quoted.job.fuel);
+    expect(BigInt(fuel.mapFuel)).toBe(BigInt(quoted.job.fuel) + BigInt(quoted.job.combines));
     expect(fuel.limits).toEqual(quoted.job.limits);
     expect(fuel.escrow).toBe(quoted.quotes[0].escrow);
     // Two seats a lane, both paid; each lane rounds down.
@@ -124,7 +122,7 @@ test(
     expect((await there(`job watch ${good}`)).exitCode).toBe(0);
     expect((await there(`job watch ${failed}`)).exitCode).toBe(8);
     const { out, err } = await there(`job show ${failed}`);
-    expect(out, err).toMatch(/^fuel +200k units in one execution of all items$/m);
+    expect(out, err).toMatch(/^fuel +200k units in one execution of all items and folds$/m);
     expect(out).toMatch(
       /^failed +the job failed: out-of-fuel in item 0 of the job, counted from 0, in subtask 0: .* 100k /m,
     );
@@ -144,14 +142,17 @@ test(
 );
 
 test(
-  'a combine that never ends fails its job as such, wherever it is met, and soon',
+  'under rules 2, a combine that never ends fails its job as such, wherever it is met, and soon',
   async () => {
+    const old = await startEmbedded({ ...plain, nonce: sha256(utf8('rules 2')), rules: 2 });
+    onTestFinished(() => old.stop());
     // The fold may use what takes minutes: what ends it is the limit of a combine.
     const most = ['--fuel', '1M', '--fuel-combine', '1M', '--fuel-fold', '1.09T', '--unchecked'];
     const ended = async (longest: number, ...words: string[]) => {
       const file = join(place.directory, `above-${longest}.wasm`);
       writeFileSync(file, endlessAbove(longest));
-      return run(file, ...most, ...words);
+      const line = ['run', file, ...most, ...words, '--json'];
+      return runWords([runOn(async () => old)], line, { directory: place.directory });
     };
     // Two lanes of two items each: a subtask's own, a lane's and the submitter's fold meet it.
     const [inSubtask, inLane, inResult, never] = await Promise.all([
