@@ -13,7 +13,8 @@ import { unhex } from '../protocol/brand.ts';
 import { type Digest, signedMessage } from '../protocol/index.ts';
 import { jobCodec, type SignedJob } from '../protocol/job/job.ts';
 import { devAccountSeed } from '../protocol/receipt/dev.ts';
-import { descendants } from '../test/support/anwansi-process.ts';
+import { usualRules } from '../protocol/versions.ts';
+import { descendants, packageRoot } from '../test/support/anwansi-process.ts';
 import { childrenCpu } from './measure.ts';
 
 const seats = [0, 1, 2, 3];
@@ -30,8 +31,9 @@ export type Checkout = {
   readonly stop: () => Promise<void>;
 };
 
-/** @param root - A folder in which `npm ci` has run. */
-export async function startCheckout(root: string, rules = 3): Promise<Checkout> {
+/** @param root - A folder in which `npm ci` has run. Another checkout gets the last rules of 4a8ff12. */
+export async function startCheckout(root: string): Promise<Checkout> {
+  const rules = root === packageRoot ? usualRules : 3;
   const directory = await mkdtemp(join(tmpdir(), 'anwansi-load-'));
   // Each seat has ten ports from here on.
   const port = await freePort();

@@ -130,11 +130,6 @@ export function selfCpuMs(): number {
   return (user + system) / 1_000;
 }
 
-/** Processor time of another process, without its children. */
-export function processCpuMs(pid: number): number {
-  return (statOf(String(pid))?.ticks ?? 0) * tickMs;
-}
-
 function childrenCpuMs(): number {
   return childrenCpu().allMs;
 }

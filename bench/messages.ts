@@ -41,7 +41,7 @@ async function run(effort: Effort): Promise<readonly Row[]> {
   const peer = (isBatched: boolean) =>
     startTextbook({ seats: 4, executor, scratch, isBatched }, counter);
   const [single, batched] = [await peer(false), await peer(true)];
-  const { account, stop } = await startCheckout(packageRoot, 4);
+  const { account, stop } = await startCheckout(packageRoot);
   try {
     for (let first = 0; first < machineCount; first += 25)
       await keepUp(25, 0, (turn) => account.create(`m${first + turn}`, counter));

@@ -1,5 +1,4 @@
-/** Measure what a read without a turn costs its reader and its node, as nodes are added. */
-import { wait } from '../node/async.ts';
+/** Measure what a read without a turn costs its reader, and how many are served as nodes are added. */
 import { createClient } from '../node/client/http.ts';
 import { openAccount } from '../node/client/machines.ts';
 import { devTrust } from '../protocol/receipt/trust.ts';
@@ -8,13 +7,13 @@ import { type Fleet, startFleet } from '../test/support/fleet.ts';
 import { buildMachine } from '../test/support/machine-programs.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { keepUp } from './load.ts';
-import { paired, processCpuMs, selfCpuMs, spread } from './measure.ts';
+import { paired, selfCpuMs, spread } from './measure.ts';
 
 const seatCount = 4;
-const roundMs = 1_000;
-const flight = 12;
-
-type Round = { readonly reads: number; readonly seconds: number; readonly cpuMs: number[] };
+const roundMs = 2_500;
+/** Reads that each serving node has in flight, and milliseconds for which it runs at a time. */
+const flight = 6;
+const sliceMs = 25;
 
 /** Reads as a user does. Returns the cost of that, and the paths that one read requests. */
 async function realReads(fleet: Fleet, runs: number) {
@@ -48,66 +47,64 @@ async function realReads(fleet: Fleet, runs: number) {
   };
 }
 
-/** Repeats the requests of a read at the first nodes in turns; with none, only waits. */
-async function round(fleet: Fleet, paths: readonly string[], serving: number): Promise<Round> {
-  const meter = () => fleet.machines.map(({ seat }) => processCpuMs(fleet.pid(seat)));
-  const read = async (turn: number): Promise<void> => {
+/** Lets one node run at a time, so that each has a computer of its own with a quarter of a core. */
+function takeTurns(fleet: Fleet): () => void {
+  const signal = (seat: number, name: NodeJS.Signals) => process.kill(fleet.pid(seat), name);
+  let running = 0;
+  for (let seat = 1; seat < seatCount; seat++) signal(seat, 'SIGSTOP');
+  const timer = setInterval(() => {
+    signal(running, 'SIGSTOP');
+    running = (running + 1) % seatCount;
+    signal(running, 'SIGCONT');
+  }, sliceMs);
+  return () => {
+    clearInterval(timer);
+    for (let seat = 0; seat < seatCount; seat++) signal(seat, 'SIGCONT');
+  };
+}
+
+/** Reads a second: the requests of one read, again and again at each of the first nodes. */
+async function rate(fleet: Fleet, paths: readonly string[], serving: number): Promise<number> {
+  const readAt = (port: number) => async (): Promise<void> => {
     for (const path of paths) {
-      const response = await fetch(
-        `http://127.0.0.1:${fleet.machines[turn % serving]!.ports.api}${path}`,
-      );
+      const response = await fetch(`http://127.0.0.1:${port}${path}`);
       await response.arrayBuffer();
       if (!response.ok) throw new Error(`${path} has status ${response.status}`);
     }
   };
-  const [before, startMs] = [meter(), performance.now()];
-  const reads = await (serving === 0 ? wait(roundMs).then(() => 0) : keepUp(flight, roundMs, read));
-  const seconds = (performance.now() - startMs) / 1_000;
-  return { reads, seconds, cpuMs: meter().map((ms, at) => ms - before[at]!) };
-}
-
-const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0);
-
-function rateRows(serving: number, done: readonly Round[]): readonly Row[] {
-  const what = `served by ${serving}: reads`;
-  const own = done.map(({ reads, cpuMs }) => (1_000 * reads) / sum(cpuMs.slice(0, serving)));
-  return [
-    { what: `${what} in a processor-second of a node`, unit: 'reads', figure: spread(own) },
-    { what, unit: '/s', figure: spread(done.map(({ reads, seconds }) => reads / seconds)) },
-  ];
+  const startMs = performance.now();
+  const counts = await Promise.all(
+    fleet.machines.slice(0, serving).map(({ ports }) => keepUp(flight, roundMs, readAt(ports.api))),
+  );
+  return (1_000 * counts.reduce((a, b) => a + b)) / (performance.now() - startMs);
 }
 
 async function run(effort: Effort): Promise<readonly Row[]> {
   const fleet = await startFleet(seatCount, { rules: usualRules });
+  let release = (): void => {};
   try {
     const { paths, row } = await realReads(fleet, effort.runs(9));
-    const rounds = async (...servings: readonly number[]): Promise<Round[][]> => {
-      const done = servings.map((): Round[] => []);
-      // For the compiler.
-      for (let left = 2; left > 0; left--) await round(fleet, paths, servings.at(-1)!);
-      for (let left = effort.runs(3); left > 0; left--)
-        for (const [at, serving] of servings.entries())
-          done[at]!.push(await round(fleet, paths, serving));
-      return done;
-    };
-    // First, while the others have nothing to compile or to collect from reads of their own.
-    const [idle, one] = await rounds(0, 1);
-    const [two, all] = await rounds(2, seatCount);
-    const others = (done: readonly Round[]): number[] =>
-      done.map(({ cpuMs, seconds }) => sum(cpuMs.slice(1)) / (seatCount - 1) / seconds);
-    const peer = { name: 'without reads', values: others(idle!) };
+    // For the compiler.
+    for (let left = 3; left > 0; left--) await rate(fleet, paths, seatCount);
+    release = takeTurns(fleet);
+    const servings = [1, 2, seatCount];
+    const rates = servings.map((): number[] => []);
+    for (let left = effort.runs(3); left > 0; left--)
+      for (const [at, serving] of servings.entries())
+        rates[at]!.push(await rate(fleet, paths, serving));
+    const one = { name: 'by one', values: rates[0]! };
     return [
       row,
-      ...[...rateRows(1, one!), ...rateRows(2, two!), ...rateRows(seatCount, all!)],
-      paired('served by 1: processor time of another node', 'ms/s', others(one!), peer),
+      ...[1, 2].map((at) => paired(`reads served by ${servings[at]} nodes`, '/s', rates[at]!, one)),
     ];
   } finally {
+    release();
     await fleet.remove();
   }
 }
 
 export const reads: Benchmark = {
   name: 'reads',
-  question: 'What does a read without a turn cost, and who works for it?',
+  question: 'What does a read without a turn cost, and do more nodes serve more of them?',
   run,
 };
