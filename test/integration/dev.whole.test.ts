@@ -111,7 +111,7 @@ test(
     const older = ['dev', '--rules', '1', '--data-dir', 'net', '--api-port', '0'];
     const { exitCode, err } = await runWords([dev], older, { directory: place.directory });
     expect(exitCode).toBe(2);
-    expect(err).toContain('began with rules of version 2');
+    expect(err).toContain('began with rules of version 4');
   },
   msMax,
 );

@@ -18,7 +18,7 @@ const { place, directory, bytesOf, command, startDev } = releasedPlace();
 test('dev --upgrade, and what node rules says of a stopped node and of mistakes', {
   timeout: 200_000,
 }, async () => {
-  const first = await startDev('--nodes 4 --epoch 3s --data-dir small --upgrade');
+  const first = await startDev('--nodes 4 --rules 2 --epoch 3s --data-dir small --upgrade');
   const client = createClient({ url: first.api });
   await until('the rules change', async () => (await client.status()).rules === 4);
   expect((await command(`node rules --api ${first.api} --json`)).data).toMatchObject({
