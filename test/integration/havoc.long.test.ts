@@ -8,7 +8,7 @@ import { endsOf, wreakHavoc } from '../support/havoc.ts';
 const rounds = Number(process.env.ROUNDS ?? 100);
 const seed = Number(process.env.SEED ?? 1);
 
-test.each([1, 2])('two of seven, killed and started again, by rules %i', async (rules) => {
+test.each([1, 2, 4])('two of seven, killed and started again, by rules %i', async (rules) => {
   const fleet = await startFleet(7, { rules });
   try {
     const report = await wreakHavoc(fleet, { seed, rounds, victims: 2, everyMs: 1_000 });

@@ -1,4 +1,4 @@
-// Goal: the campaigns of n4, n7 and crash, at length, each seed on rules 1 and 2.
+// Goal: the campaigns of n4, n7 and crash, at length, each seed on rules 1, 2 and 4.
 // Method: 10 000 seeds, continuing where the quick ones end. A failure names the line that runs its
 // seed alone, through the quick files.
 import { expect, test } from 'vitest';
@@ -17,7 +17,7 @@ const chunks = campaigns.flatMap(({ seats, crashes, from, count }) =>
     seats,
     crashes,
     from: from + i * chunk,
-  })).flatMap((one) => [1, 2].map((version) => ({ ...one, version }))),
+  })).flatMap((one) => [1, 2, 4].map((version) => ({ ...one, version }))),
 );
 
 test.each(chunks)(

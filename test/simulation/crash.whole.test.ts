@@ -20,7 +20,7 @@ test('crashes happen, and happen again with the same seed', () => {
 });
 
 test('a network cut in two halves stands still, and goes on when it heals', () => {
-  for (let seed = 0; seed < 8; seed++) {
+  for (const [seed, version] of [1, 1, 1, 1, 2, 2, 4, 4].entries()) {
     const halves = {
       groups: [
         [0, 1],
@@ -29,7 +29,6 @@ test('a network cut in two halves stands still, and goes on when it heals', () =
       untilMs: 20_000,
     };
     const one = { seed, seats: 4, role: 'none', weather: 'delayed' } as const;
-    const version = seed < 5 ? 1 : 2;
     const { violations, virtualMs } = runCase({ ...one, version }, { partition: halves });
     expect(violations).toEqual([]);
     expect(virtualMs).toBeGreaterThan(20_000);

@@ -1,8 +1,9 @@
-// Goal: networks of version 2 agree and end every job as those of version 1 do, and faster.
-// Method: the same seeded worlds, checker and faults; then the time from submit to settled of both
-// versions in one run, in virtual time.
+// Goal: networks of the default rules agree and end every job; hidden lanes make them faster.
+// Method: the same seeded worlds, checker and faults; then the time from submit to settled of
+// versions 1 and 2 in one run, in virtual time.
 import { describe, expect, test } from 'vitest';
 import { jobId } from '../../protocol/job/job.ts';
+import { usualRules } from '../../protocol/versions.ts';
 import { linesElsewhere } from '../support/line-shares.ts';
 import { reachEveryLine } from '../support/lines.ts';
 import { type Case, caseOf, faultsOf } from './campaign.ts';
@@ -19,7 +20,7 @@ reachEveryLine(
 );
 
 const hiddenCases = (seats: number, seeds: readonly number[], crashes: boolean): readonly Case[] =>
-  seeds.map((seed) => ({ ...caseOf(seed, seats), crashes, version: 2 }));
+  seeds.map((seed) => ({ ...caseOf(seed, seats), crashes, version: usualRules }));
 const seeds = Array.from({ length: 25 }, (_, seed) => seed);
 
 test('4 seats in every role and weather', () => {

@@ -4,7 +4,7 @@
 import { expect, test } from 'vitest';
 import { jobId } from '../../protocol/job/job.ts';
 import type { Role } from './adversaries.ts';
-import { runCase } from './campaign.ts';
+import { caseOf, faultsOf, runCase } from './campaign.ts';
 import { sizes } from './checker.ts';
 import { flood } from './flood.ts';
 import { simulatedJob } from './network.ts';
@@ -57,14 +57,22 @@ test.each(['withholding', 'forging', 'equivocating'] as const)(
   'leaders that are %s cost their views, and nothing else',
   (role) => {
     for (const seats of [4, 7])
-      for (let seed = 0; seed < 6; seed++) {
-        const version = seed < 4 ? 1 : 2;
+      for (const [seed, version] of [1, 1, 1, 2, 2, 4, 4].entries()) {
         const { violations, ends } = runCase({ seed, seats, role, weather: 'shuffled', version });
         expect(violations, `seed ${seed}`).toEqual([]);
         expect(ends).not.toContain(null);
       }
   },
 );
+
+test('rules 2 in every role and weather, and with crashes', () => {
+  const cases = Array.from({ length: 35 }, (_, seed) => ({
+    ...caseOf(seed % 25, 4),
+    version: 2,
+    crashes: seed >= 25,
+  }));
+  expect(faultsOf(cases)).toEqual([]);
+});
 
 test('honest replicas refuse and name what a forger proposes', () => {
   const refused = new Set<string>();
