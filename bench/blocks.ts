@@ -11,7 +11,8 @@ import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { growthRow, interleave, paired, processor, spread, wall } from './measure.ts';
 
 const seats = 13;
-const jobCounts = [1, 8, 64];
+/** A block has no room for 64 of these. */
+const jobCounts = [1, 8, 32];
 
 async function run(effort: Effort): Promise<readonly Row[]> {
   installSha256(nativeSha256);

@@ -75,16 +75,15 @@ function isWrong(kind: Kind, perLane: number, loss: Ratio, run: number): boolean
   const faulty = Math.floor((seats - 1) / 3);
   const lanesMax = Math.floor(seats / perLane);
   const scene = new HiddenScene({
-    ...{ seats, adversarial, perLane, lanesMax, faulty, loss, waves: 12 },
+    ...{ seats, adversarial, perLane, lanesMax, faulty, loss, waves: 12, hasOneOrder: true },
   });
   const chance = stream(hash('dev', 'errors', network, run));
+  const order = drawSeats({ network, height: run, wave: 0, beacon: hash('dev', run, 0), seats });
   const answers = new Map<string, number>();
   while (scene.lane.outcome === 'open') {
     const wave = scene.lane.waves.length;
     if (wave === 0 || scene.wave.closed !== null) {
       if (wave > 0) scene.height -= 1;
-      const beacon = hash('dev', run, wave);
-      const order = drawSeats({ network, height: run, wave, beacon, seats });
       scene.draw(wave === 0 ? cutLane(order, perLane, 0) : order);
     }
     const words = scene.lane.slots.map(({ seat, wave: drawn }) => {
