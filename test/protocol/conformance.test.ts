@@ -10,6 +10,7 @@ import { nativeSha256 } from '../../node/crypto.ts';
 import { concatBytes, hex, sameBytes } from '../../protocol/brand.ts';
 import { tryDecode } from '../../protocol/codec/codec.ts';
 import { installSha256, sha256, uint64 } from '../../protocol/crypto/hash.ts';
+import { addressTypes } from '../support/address-cases.ts';
 import { machineTypes } from '../support/machine-cases.ts';
 import { replicationTypes } from '../support/replication-cases.ts';
 import { tableTypes } from '../support/table-cases.ts';
@@ -23,6 +24,7 @@ const wireTypes = [
   ...replicationTypes,
   ...fourTypes,
   ...tableTypes,
+  ...addressTypes,
 ];
 const caseCount = 1_024;
 const root = fileURLToPath(new URL('../..', import.meta.url));
