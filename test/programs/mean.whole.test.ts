@@ -1,6 +1,6 @@
 // Goal: `mean` adds up readings however they are parted, and counts each cell that is no number.
 // Method: cells of any kind against a pattern and bigints; readings merged in every grouping. How
-// cells are found in a file is the matter of input.test.ts.
+// cells are found in a file is the matter of input.whole.test.ts.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { programPath } from '../../programs/build.ts';
