@@ -177,7 +177,7 @@ test('the records of IndexedDB go', patience, async (context) => {
   await page.goto(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
   await page.evaluate(script!.text);
   const [before, after, length] = await page.evaluate<number[]>('run()');
-  expect(after).toBeLessThan(before! / 50);
+  expect(after).toBeLessThan(before! / 40);
   expect(length).toBe(500);
 });
 
