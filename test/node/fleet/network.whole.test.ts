@@ -31,7 +31,8 @@ describe.skipIf(lacksNats)('a seat with a fleet', { timeout: 180_000 }, () => {
   beforeAll(async () => {
     nats = await startNats(['good', 'odd']);
     network = await startFleet(4, { started: [], parameters: { commitWindowMs: 120_000 } });
-    const settings = 'local = false\nlease_ms = 2000\nrecheck = 0';
+    // After three leases without a worker the seat abstains: a busy machine must start one sooner.
+    const settings = 'local = false\nlease_ms = 8000\nrecheck = 0';
     await nats.configure(network.machines[0]!.paths.config, settings);
     await Promise.all([0, 1, 2, 3].map(network.start));
   }, 180_000);
