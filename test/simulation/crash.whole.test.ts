@@ -20,7 +20,7 @@ test('crashes happen, and happen again with the same seed', () => {
 });
 
 test('a network cut in two halves stands still, and goes on when it heals', () => {
-  for (const [seed, version] of [1, 1, 1, 1, 2, 2, 4, 4].entries()) {
+  for (const [seed, version] of [1, 1, 1, 1, 1, 2, 2, 2, 4, 4].entries()) {
     const halves = {
       groups: [
         [0, 1],

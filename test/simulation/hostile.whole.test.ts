@@ -57,7 +57,7 @@ test.each(['withholding', 'forging', 'equivocating'] as const)(
   'leaders that are %s cost their views, and nothing else',
   (role) => {
     for (const seats of [4, 7])
-      for (const [seed, version] of [1, 1, 1, 2, 2, 4, 4].entries()) {
+      for (const [seed, version] of [1, 1, 1, 1, 2, 2, 4, 4].entries()) {
         const { violations, ends } = runCase({ seed, seats, role, weather: 'shuffled', version });
         expect(violations, `seed ${seed}`).toEqual([]);
         expect(ends).not.toContain(null);
