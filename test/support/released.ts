@@ -149,3 +149,27 @@ export function lost(was: unknown, is: unknown, at = 'it'): readonly string[] {
   const today = is as Readonly<Record<string, unknown>>;
   return Object.entries(was).flatMap(([name, one]) => lost(one, today[name], `${at}.${name}`));
 }
+
+/**
+ * What of a released document is gone or has another value. An object may have more fields, and a
+ * list more entries. `because` explains a finding to a person, so it only has to remain a string.
+ */
+export function changed(was: unknown, is: unknown, at = 'it'): readonly string[] {
+  if (is === undefined) return [`${at} is gone`];
+  if (Array.isArray(was) && Array.isArray(is)) {
+    let next = 0;
+    return was.flatMap((one, place) => {
+      const found = is.findIndex((other, to) => to >= next && changed(one, other).length === 0);
+      if (found < 0) return changed(one, is[next], `${at}[${place}]`);
+      next = found + 1;
+      return [];
+    });
+  }
+  const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
+    typeof value === 'object' && value !== null && !Array.isArray(value);
+  if (isObject(was) && isObject(is))
+    return Object.entries(was).flatMap(([name, one]) =>
+      (name === 'because' ? lost : changed)(one, is[name], `${at}.${name}`),
+    );
+  return was === is ? [] : [`${at} was ${JSON.stringify(was)}, is ${JSON.stringify(is)}`];
+}

@@ -1,0 +1,89 @@
+// Goal: what the third release, commit 6aac2c4, wrote and offered keeps working: a network of rules 4
+// with tables and a machine, a data set, collections, every kind of receipt and proof, and every
+// export, flag, code, route and field.
+// Method: today's command line is asked what that commit was asked, about the files that it left.
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { verify } from '../node/cli/commands/verify.ts';
+import { commandLine } from './fixtures/released-2/checkout.ts';
+import { releasedAnswers, releasedSurface, unpackRelease } from './fixtures/released-3/unpack.ts';
+import { newPlace, packageRoot } from './support/anwansi-process.ts';
+import { runWords } from './support/command-line.ts';
+import { type Answer, broken, changed } from './support/released.ts';
+import { surfaceFaults, surfaceOf } from './support/surface.ts';
+
+const slow = { timeout: 400_000 };
+const { directory, remove } = newPlace();
+const answers = releasedAnswers(directory);
+const { ask, run, dev } = commandLine(packageRoot, directory);
+
+beforeAll(async () => {
+  unpackRelease(directory);
+  // A data set has the absolute paths of its files, and their times of change.
+  const file = join(directory, 'home/anwansi/data-sets/orders/set.json');
+  const text = readFileSync(file, 'utf8');
+  writeFileSync(file, text.replaceAll(JSON.parse(text).source, join(directory, 'orders')));
+  await run(['data', 'update', 'orders']);
+});
+afterAll(remove);
+
+/** Asks each question again, and returns the data of the answers. */
+async function askAgain(asked: readonly Answer[], api?: string): Promise<unknown[]> {
+  const data: unknown[] = [];
+  for (const was of asked) {
+    const is = await ask(was.words, api);
+    expect(broken(was, is)).toEqual([]);
+    data.push(is.documents.at(-1)!.data);
+  }
+  return data;
+}
+
+describe('verify reports the same values', () => {
+  test.each(answers.verify.map((was) => [was.words.slice(1).join(' '), was] as const))(
+    '%s',
+    async (_line, was) => {
+      const { exitCode, document } = await runWords([verify], [...was.words, '--json'], {
+        directory,
+      });
+      expect(changed(was.documents[0], document)).toEqual([]);
+      expect(exitCode).toBe(was.exitCode);
+    },
+  );
+
+  test('a field that is gone or different is reported; an additional one is not', () => {
+    const was = { code: null, list: [{ a: 1, because: 'old' }, 2] };
+    expect(changed(was, { code: null, list: [0, { a: 1, because: 'new' }, 2], b: 1 })).toEqual([]);
+    expect(changed(was, { code: 'X', list: [{ a: 3, because: 'old' }, 2] })).toEqual([
+      'it.code was null, is "X"',
+      'it.list[0].a was 1, is 3',
+    ]);
+    expect(changed(was, { list: was.list.toReversed() })).toEqual([
+      'it.code is gone',
+      'it.list[1] is gone',
+    ]);
+  });
+});
+
+test('the data set and the collections open, and keep working', slow, async () => {
+  expect(await askAgain(answers.offline)).toEqual(
+    expect.arrayContaining([
+      expect.objectContaining({ verdict: 'verified' }),
+      expect.objectContaining({ key: 'yes', value: 3 }),
+      expect.objectContaining({ key: 'trip', value: { to: 'Kumasi' } }),
+    ]),
+  );
+});
+
+test('the network continues, and offers all that it did', slow, async () => {
+  const { api, close } = await dev('net');
+  onTestFinished(close);
+  const data = await askAgain(answers.online, api);
+  const released = answers.online.map(({ documents }) => documents.at(-1)!.data);
+  const { root } = released[2] as { root: string };
+  expect(data[2]).toMatchObject({ root });
+  expect(data[6]).toEqual({ answer: 7 });
+  // The receipts of the bundle are used again, so no job runs.
+  expect(data.at(-1)).toMatchObject({ jobs: [], rows: [[510]] });
+  expect(surfaceFaults(releasedSurface(), await surfaceOf(packageRoot, api))).toEqual([]);
+});
