@@ -25,6 +25,7 @@ import {
 } from '../../protocol/params.ts';
 import { planFor, tolerableSeats } from '../../protocol/sampling/plan.ts';
 import { featuresOf } from '../../protocol/versions.ts';
+import { defaultFeeFactor } from '../defaults.ts';
 import type { Executor, Files } from '../ports.ts';
 import { rewriterFields } from '../program/admitted.ts';
 import { ClientError } from '../program/error.ts';
@@ -67,7 +68,7 @@ export type JobOptions = {
   readonly expectWorkers?: number | undefined;
   /** Tokens per million units of fuel of one execution; more if the network asks for more. */
   readonly fee: bigint;
-  /** The most that the network may ask for. Default: {@link usualFeeFactor} times its least fee. */
+  /** The most that the network may ask for. Default: {@link defaultFeeFactor} times its least fee. */
   readonly feeMax?: bigint | undefined;
   /** Requested fuel limits; the others are chosen by the measurement. */
   readonly fuel?: Partial<FuelLimits>;
@@ -107,9 +108,6 @@ export type PreparedJob = {
   /** The measurement of a few items on this machine. */
   readonly measured: Measured;
 };
-
-/** A busy network asks for up to 128 times its least fee; more than this needs the submitter's word. */
-const usualFeeFactor = 8n;
 
 /** Whether a program generates its items. @throws ClientError INPUT_MISSING, INPUT_NEEDLESS */
 export function isGenerated({ program, input }: JobOptions): boolean {
@@ -310,7 +308,7 @@ export function freshNonce(): bigint {
 }
 
 function feeMaxOf({ fee, feeMax }: JobOptions, { genesis }: Gateway): bigint {
-  const usual = usualFeeFactor * (genesis.leastFee ?? 0n);
+  const usual = defaultFeeFactor * (genesis.leastFee ?? 0n);
   return feeMax ?? (usual > fee ? usual : fee);
 }
 

@@ -33,6 +33,7 @@ import { devAccount } from '../../protocol/receipt/dev.ts';
 import { parseTrust } from '../../protocol/receipt/trust.ts';
 import { featuresOf } from '../../protocol/versions.ts';
 import { abortable, awakeTimer, type Semaphore, semaphore } from '../async.ts';
+import { defaultBudgetFactor } from '../defaults.ts';
 import { threadExecutor } from '../executor/thread.ts';
 import {
   type Adapter,
@@ -60,8 +61,6 @@ import type { RunOptions } from './run.ts';
 import { contextSealer } from './sealed-context.ts';
 import type { TransactionRequest } from './transaction.ts';
 
-/** The budget of a message and the tokens of a new machine, in the network's prices. */
-const usualPrices = 10_000n;
 const invitationPrices = 64n;
 /** Longer than twelve waves of a turn. */
 const answerMsMax = 240_000;
@@ -293,7 +292,7 @@ export async function openAccount(
       name,
       method,
       data,
-      { tokens = 0n, budget = usualPrices * price, keep = [], capabilities = [] } = {},
+      { tokens = 0n, budget = defaultBudgetFactor * price, keep = [], capabilities = [] } = {},
     ]: Parameters<MachineAccount['send']>
   ): Promise<unknown> => {
     const drafted = async (from: ReadEntry): Promise<Update> => {
@@ -353,7 +352,7 @@ export async function openAccount(
   const create: MachineAccount['create'] = async (
     name,
     program,
-    { lossExponent, tokens = usualPrices * price } = {},
+    { lossExponent, tokens = defaultBudgetFactor * price } = {},
   ) => {
     const wish = { program: await upload(program), lossExponent };
     const label = `create ${hex(hash('link', name, wish.program, `${lossExponent}`)).slice(0, 16)} `;

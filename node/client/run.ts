@@ -27,6 +27,7 @@ import { lossExponentMax, lossExponentMin } from '../../protocol/params.ts';
 import { devAccount } from '../../protocol/receipt/dev.ts';
 import { isDevGenesis, parseTrust, type Trust } from '../../protocol/receipt/trust.ts';
 import { defaultAdversary } from '../../protocol/sampling/plan.ts';
+import { defaultLoss } from '../defaults.ts';
 import { type FiledExecutor, threadExecutor } from '../executor/thread.ts';
 import { admittedParts } from '../program/admitted.ts';
 import { ClientError, rejected } from '../program/error.ts';
@@ -276,7 +277,7 @@ async function runToEnd(
   signal: AbortSignal,
   emit: (event: RunEvent) => void,
 ): Promise<void> {
-  const { loss = 1e-9 } = request;
+  const { loss = Number(defaultLoss) } = request;
   const isChecked = loss !== 'none';
   const lossExponent = isChecked ? lossExponentOf(loss) : lossExponentMin;
   const { files } = executor;

@@ -20,6 +20,7 @@ import {
   type TransitionView,
   transitionView,
 } from '../api-schema/table-views.ts';
+import { defaultLossExponent } from '../defaults.ts';
 import { type FiledExecutor, threadExecutor } from '../executor/thread.ts';
 import { rulesOf } from './gateway.ts';
 import type { Page, PageOptions } from './http.ts';
@@ -222,7 +223,13 @@ async function settingsOf(
 async function createTable(
   session: TableSession,
   name: string,
-  { rows = [], batchBytes = loadBatchBytes, lossExponent = 9, onProgress, ...wished }: NewTable,
+  {
+    rows = [],
+    batchBytes = loadBatchBytes,
+    lossExponent = defaultLossExponent,
+    onProgress,
+    ...wished
+  }: NewTable,
 ): Promise<TableView> {
   const { node, signal, network, account } = session;
   if (!/^\w[\w.-]{0,71}$/.test(name) || /^[0-9a-f]{64}$/i.test(name))

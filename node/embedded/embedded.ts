@@ -13,6 +13,7 @@
 import { randomBytes } from 'node:crypto';
 import { isKnownVersion, latestRules, usualRules } from '../../protocol/versions.ts';
 import type { Client } from '../client/http.ts';
+import { defaultSeatCount } from '../defaults.ts';
 import type { FiledExecutor } from '../executor/thread.ts';
 import { checkNodeVersion } from '../node-version.ts';
 import { folderFiles } from '../program/files.ts';
@@ -35,7 +36,7 @@ export type EmbeddedNetwork = {
  * @throws RangeError; NODE_TOO_OLD; ExecutorError if this machine cannot run the sandbox
  */
 export async function startNetwork({
-  seats = 7,
+  seats = defaultSeatCount,
   rules = usualRules,
 }: {
   /** Number of validators, 4 to 31 (default: 7). */

@@ -3,6 +3,7 @@ import { isIP } from 'node:net';
 import { dirname, resolve } from 'node:path';
 import { parse, TomlError } from 'smol-toml';
 import { z } from 'zod';
+import { defaultHost, defaultPorts } from '../defaults.ts';
 import { savedText } from '../saved-text.ts';
 import { type StoreSettings, seatStoresSchema } from '../stores/allowed.ts';
 import { nearestWord } from '../text.ts';
@@ -10,7 +11,6 @@ import { OperatorError } from './error.ts';
 import { type OperatorPaths, readBounded } from './files.ts';
 
 /** A port; 0 selects a free one. */
-export const networkPort = 26_920;
 const port = z.int().min(0).max(65_535);
 const place = z.string().min(1).max(1_024);
 export const fleetUrl = place.refine(
@@ -27,7 +27,7 @@ export const configSchema = z.strictObject({
       .array(place)
       .min(1)
       .max(16)
-      .default([`/ip4/0.0.0.0/tcp/${networkPort}`])
+      .default([`/ip4/0.0.0.0/tcp/${defaultPorts.peers}`])
       .describe(
         'Addresses for connections of peers: multiaddrs, or ADDRESS:PORT. Port 0 selects a free one.',
       ),
@@ -58,9 +58,9 @@ export const configSchema = z.strictObject({
       .string()
       .min(1)
       .max(255)
-      .default('127.0.0.1')
+      .default(defaultHost)
       .describe('Address on which the HTTP API listens.'),
-    port: port.default(26_922).describe('Port of the HTTP API.'),
+    port: port.default(defaultPorts.api).describe('Port of the HTTP API.'),
     allow_remote: z
       .boolean()
       .default(false)
@@ -85,15 +85,15 @@ export const configSchema = z.strictObject({
       .describe('Whether reading needs no token, for a public console; results can be read, too.'),
   }),
   metrics: z.strictObject({
-    port: port.default(26_923).describe('Port of the metrics, on loopback.'),
+    port: port.default(defaultPorts.metrics).describe('Port of the metrics, on loopback.'),
   }),
   collections: z.strictObject({
     serve: z
       .boolean()
       .default(false)
       .describe('Whether the node also replicates the collections of its data directory.'),
-    host: place.default('127.0.0.1').describe('Address for WebSockets of their peers.'),
-    port: port.default(26_924).describe('Port for these WebSockets.'),
+    host: place.default(defaultHost).describe('Address for WebSockets of their peers.'),
+    port: port.default(defaultPorts.collections).describe('Port for these WebSockets.'),
     token_file: place
       .optional()
       .describe('File with the token that peers need; required on any but a loopback address.'),

@@ -23,6 +23,7 @@ import {
 } from '../../protocol/receipt/trust.ts';
 import { latestRules, usualRules } from '../../protocol/versions.ts';
 import { abortable } from '../async.ts';
+import { defaultSeatCount } from '../defaults.ts';
 import { peerIdOf } from '../network/peers.ts';
 import { withRelays } from '../network/relay.ts';
 import { devPeerSeed, type Embedded, seatDirectory, startEmbedded } from '../runtime/embedded.ts';
@@ -273,7 +274,6 @@ export type DevOptions = {
 };
 
 const portStep = 10;
-const usualSeatCount = 7;
 
 /**
  * Creates the files that do not exist yet; an existing network continues.
@@ -339,7 +339,7 @@ async function keptGenesis(file: string, wish: DevOptions): Promise<Genesis> {
   if (kept === null) {
     const version = wish.rules ?? usualRules;
     const dev = devGenesis({
-      seats: seats ?? usualSeatCount,
+      seats: seats ?? defaultSeatCount,
       nonce,
       timeMs: Date.now(),
       version,

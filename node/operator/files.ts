@@ -3,6 +3,7 @@ import { randomBytes, randomUUID } from 'node:crypto';
 import { link, open, readFile, rename, rm, stat } from 'node:fs/promises';
 import { dirname, isAbsolute, join } from 'node:path';
 import { hex } from '../../protocol/brand.ts';
+import { defaultConfigFile } from '../defaults.ts';
 import { flushFolder, makeFolder as makeAnyFolder } from '../folders.ts';
 import { bareDigits, savedBytes, savedText } from '../saved-text.ts';
 import { isFull, StorageError } from '../storage/error.ts';
@@ -177,7 +178,7 @@ export async function operatorPaths(directory: string | null): Promise<OperatorP
   const keys = join(data, 'keys');
   return {
     data,
-    config: join(config, 'config.toml'),
+    config: join(config, defaultConfigFile),
     keys,
     seatKey: join(keys, 'seat.key'),
     peerKey: join(keys, 'peer.key'),

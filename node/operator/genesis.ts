@@ -28,6 +28,8 @@ import {
 import { checkpointOf, formatTrust, type Policy } from '../../protocol/receipt/trust.ts';
 import { featuresOf, isKnownVersion, rulesVersions } from '../../protocol/versions.ts';
 import { nativeKeys, nativeSuite } from '../crypto.ts';
+import { defaultLoss } from '../defaults.ts';
+import { usualFee } from '../program/fuel.ts';
 import { savedBytes, savedText } from '../saved-text.ts';
 import { nearestWord } from '../text.ts';
 import { readToml } from './config.ts';
@@ -35,7 +37,7 @@ import { OperatorError } from './error.ts';
 import { type OperatorPaths, readBounded, writeWhole } from './files.ts';
 
 /** The policy of a new trust file: the defaults of `anwansi run`. */
-export const usualPolicy: Policy = { tiers: ['exact'], loss: '1e-9', adversary: '1/5' };
+export const usualPolicy: Policy = { tiers: ['exact'], loss: defaultLoss, adversary: '1/5' };
 
 /** A seat, with a name for error messages. */
 export type NamedSeat = { readonly name: string; readonly seat: Seat };
@@ -93,7 +95,7 @@ export function makeGenesis(wish: GenesisOptions): Genesis {
     ...(!featuresOf(version).entryFees
       ? {}
       : {
-          leastFee: wish.leastFee ?? (contracts === 'none' ? 0n : 1n),
+          leastFee: wish.leastFee ?? (contracts === 'none' ? 0n : usualFee),
           epochMs,
           leastBond: wish.leastBond ?? (epochMs === 0 ? 0n : safeBond(accounts, seats.length)),
         }),

@@ -1,8 +1,7 @@
 /** What follows for a job from the workers that its submitter expects behind each seat. */
 import { subtaskCountMax } from '../../protocol/params.ts';
+import { defaultSubtaskCount } from '../defaults.ts';
 
-/** Subtasks of a job whose submitter names no number. */
-const subtaskCountUsual = 256;
 /** Subtasks for each worker, so that few are idle while the last ones run. */
 const perWorkerCount = 4;
 /** Items of a subtask of a data set: they are all on the disk while it runs. */
@@ -35,7 +34,7 @@ export function sharedAmongWorkers({
   const enough = Math.min(perWorkerCount * seats * (expectWorkers ?? 0), subtaskCountMax);
   const small = isOfDataSet ? Math.ceil(items / dataItemCount) : 0;
   const subtasks = Math.min(
-    wished ?? Math.max(keptSubtasks ?? subtaskCountUsual, enough, small),
+    wished ?? Math.max(keptSubtasks ?? defaultSubtaskCount, enough, small),
     items,
   );
   // A job has at most one lane for each seat, and a subtask runs on one core.

@@ -8,13 +8,13 @@ import type { Readable, Writable } from 'node:stream';
 import { createWebSocketStream, WebSocketServer } from 'ws';
 import { CollectionError } from '../../protocol/replication/error.ts';
 import { peerFrameCodec } from '../../protocol/replication/message.ts';
+import { defaultHost, defaultPorts } from '../defaults.ts';
 import { isLoopback } from '../loopback.ts';
 import { systemReason } from '../system-error.ts';
 import type { ByteDuplex } from './link.ts';
 import type { LocalPeer } from './peer.ts';
 import { readableOf } from './transports.ts';
 
-export const replicationPort = 26_924;
 /** Each can make the server buffer 36 MiB. */
 const connectionCountMax = 256;
 const handshakeMs = 10_000;
@@ -56,7 +56,7 @@ export async function servePeer(
   peer: LocalPeer,
   options: PeerServerOptions = {},
 ): Promise<PeerServer> {
-  const { host = '127.0.0.1', port = replicationPort } = options;
+  const { host = defaultHost, port = defaultPorts.collections } = options;
   if (options.token === '')
     throw new CollectionError('COLLECTION_LISTEN', 'an empty token would admit everybody');
   if (options.token === undefined && !isLoopback(host))

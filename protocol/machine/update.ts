@@ -22,7 +22,7 @@ import {
 /** Capabilities that an update may draw on, and put somewhere: each is compared with each. */
 const comparedCountMax = 256;
 /** Bytes for which a deposit is the price once; what the state needs around a value counts as many. */
-const depositBytes = 256;
+export const depositBytes = 256;
 
 /** An account or a machine, before an update. */
 export type Owner = {

@@ -13,8 +13,9 @@ import { featuresOf } from '../versions.ts';
 export const devSeatCountMax = 31;
 export const devAccountCount = 10;
 export const devAccountTokens = 1_000_000_000_000n;
+export const devEpochMs = 60_000;
 /** From version 2 on: tokens for a million units of fuel, and how seats change. */
-const laterRules = { leastFee: 1n, epochMs: 60_000, leastBond: 1_000n };
+const laterRules = { leastFee: 1n, epochMs: devEpochMs, leastBond: 1_000n };
 
 /** The seed of a dev seat's keys. @see spec/protocol/receipt.md V1 */
 export function devSeatSeed(index: number): Digest {

@@ -11,7 +11,7 @@ import { genesisNew } from '../../node/cli/commands/genesis.ts';
 import { nodeInit } from '../../node/cli/commands/node.ts';
 import { nodeStart } from '../../node/cli/commands/node-start.ts';
 import type { Interruption } from '../../node/cli/frame/frame.ts';
-import { networkPort } from '../../node/operator/config.ts';
+import { defaultPorts } from '../../node/defaults.ts';
 import { newPlace, packageRoot, script } from '../support/anwansi-process.ts';
 import { runWords } from '../support/command-line.ts';
 
@@ -113,7 +113,7 @@ test('the command of the container starts a validator', async () => {
   );
   const [, name, volume] = /^ENV (\w+)=(\S+)$/m.exec(container!)!;
   expect(container).toContain(`\nVOLUME ${volume}\n`);
-  expect(container).toContain(`\nEXPOSE ${networkPort}\n`);
+  expect(container).toContain(`\nEXPOSE ${defaultPorts.peers}\n`);
   await startBy(words.join(' '), { [name!]: data });
 });
 

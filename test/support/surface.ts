@@ -64,7 +64,7 @@ function exportedTypes(file: string): readonly string[] {
   return [...declared, ...listed, ...passedOn];
 }
 
-async function commandsOf(root: string): Promise<readonly Row[]> {
+export async function commandsOf(root: string): Promise<readonly Row[]> {
   const commander = await import(createRequire(join(root, 'package.json')).resolve('commander'));
   const program: Command = new commander.Command();
   const main = readFileSync(join(root, 'node', 'main.ts'), 'utf8');

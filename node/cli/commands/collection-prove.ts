@@ -1,6 +1,7 @@
 /** The commands `collection cut`, `collection input` and `collection prove`. */
 import type { Trust } from '../../../protocol/receipt/trust.ts';
 import type { Client } from '../../client/http.ts';
+import { defaultLoss } from '../../defaults.ts';
 import type { Sequencer } from '../../replicate/cuts.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
@@ -131,7 +132,7 @@ export const collectionProve = defineCommand({
     loss: {
       kind: 'text',
       placeholder: 'P',
-      default: '1e-9',
+      default: defaultLoss,
       describe: 'Accepted probability of a wrong result.',
     },
     receipt: { kind: 'target', placeholder: 'FILE', describe: 'Also save the receipt as a file.' },

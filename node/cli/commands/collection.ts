@@ -3,6 +3,7 @@ import { hex } from '../../../protocol/brand.ts';
 import { parseJson } from '../../../protocol/json.ts';
 import { suppliedAlgebras } from '../../../protocol/replication/algebras.ts';
 import { fired } from '../../async.ts';
+import { defaultHost, defaultPorts } from '../../defaults.ts';
 import type { Collection } from '../../replicate/collection.ts';
 import { systemReason } from '../../system-error.ts';
 import { withoutControls } from '../../text.ts';
@@ -417,13 +418,13 @@ const collectionServe = defineCommand({
   ],
   options: {
     ...local,
-    host: { kind: 'text', placeholder: 'HOST', describe: 'Address. Default: 127.0.0.1.' },
+    host: { kind: 'text', placeholder: 'HOST', describe: `Address. Default: ${defaultHost}.` },
     port: {
       kind: 'integer',
       placeholder: 'PORT',
       min: 0,
       max: 65_535,
-      describe: 'Default: 26924.',
+      describe: `Default: ${defaultPorts.collections}.`,
     },
     peer: { kind: 'texts', placeholder: 'URL', describe: 'Other servers to stay connected to.' },
     gossip: {

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { bundledProgram, loadProgram } from '../../authoring/load-program.ts';
 import type { JobOptions } from '../../client/job.ts';
+import { defaultLossExponent } from '../../defaults.ts';
 import { findFiles } from '../../program/find-files.ts';
 import { usualFee } from '../../program/fuel.ts';
 import { filesInput } from '../../program/input.ts';
@@ -38,7 +39,12 @@ export const demo = defineCommand({
     const words = await writeSpecification(text);
     const wish = { seats: 7, faulty: 0, fault: null, seed: null, looking: false };
     const ground = await embeddedConnection(await startNetwork(wish, context), context);
-    const common = { subtasks: null, lossExponent: 9, adversary: '1/5', fee: usualFee } as const;
+    const common = {
+      subtasks: null,
+      lossExponent: defaultLossExponent,
+      adversary: '1/5',
+      fee: usualFee,
+    } as const;
     output.note(`\n${rainQuery}`);
     const job = { ...common, ...(await rainJob()), isLawful: true };
     const rain = readSqlResult(

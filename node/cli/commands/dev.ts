@@ -5,8 +5,10 @@ import { hex, utf8 } from '../../../protocol/brand.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { hasEpochs } from '../../../protocol/ledger/epochs/epoch-change.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
+import { devEpochMs } from '../../../protocol/receipt/dev.ts';
 import { featuresOf, latestRules, usualRules } from '../../../protocol/versions.ts';
 import { fired } from '../../async.ts';
+import { defaultHost, defaultPorts, defaultSeatCount } from '../../defaults.ts';
 import type { DevLayout } from '../../operator/dev.ts';
 import { shellWord } from '../../text.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
@@ -22,7 +24,10 @@ export const dev = defineCommand({
   name: 'dev',
   summary: 'Run a development network on this machine, until you stop it.',
   examples: [
-    ['anwansi dev', 'Seven validators in one process, with an API at 127.0.0.1:26922.'],
+    [
+      'anwansi dev',
+      `${defaultSeatCount} validators in one process, with an API at ${defaultHost}:${defaultPorts.api}.`,
+    ],
     [
       'anwansi dev --processes --data-dir net',
       'One process per validator; the next start continues the chain.',
@@ -36,7 +41,7 @@ export const dev = defineCommand({
     nodes: {
       kind: 'integer',
       placeholder: 'N',
-      describe: 'Number of validators. Default: 7, or that of the existing network.',
+      describe: `Number of validators. Default: ${defaultSeatCount}, or that of the existing network.`,
       min: 4,
       max: 31,
     },
@@ -49,8 +54,7 @@ export const dev = defineCommand({
     rules: {
       kind: 'integer',
       placeholder: 'N',
-      describe:
-        'Version of the rules; 3 has machines. Default: 2, or that of the existing network.',
+      describe: `Version of the rules. Default: ${usualRules}, or that of the existing network.`,
       min: 1,
       max: latestRules(),
     },
@@ -61,8 +65,7 @@ export const dev = defineCommand({
     epoch: {
       kind: 'text',
       placeholder: 'TIME',
-      describe:
-        'Time after which validators can join and leave, such as 10min (default: 60s). New networks only.',
+      describe: `Time after which validators can join and leave, such as 10min (default: ${devEpochMs / 1_000}s). New networks only.`,
     },
     stores: {
       kind: 'path',
@@ -77,7 +80,7 @@ export const dev = defineCommand({
         'API port of validator 0; its port for peers is two lower, and the ports of each further validator are ten higher. 0 selects free ports.',
       min: 0,
       max: 65_000,
-      default: 26_922,
+      default: defaultPorts.api,
     },
     logLevel: {
       kind: 'text',

@@ -12,10 +12,12 @@ import { orphaned } from './node-start.ts';
 /** Milliseconds for which tasks go on after SIGTERM: Kubernetes kills a pod after 30 s. */
 const drainMs = 20_000;
 
+const defaultFolder = 'fleet';
+
 const dir = {
   kind: 'path',
   placeholder: 'DIR',
-  describe: 'Folder of the fleet. Default: fleet.',
+  describe: `Folder of the fleet. Default: ${defaultFolder}.`,
 } as const;
 
 /** The usual hint for an unusable folder names --data-dir, which these commands lack. */
@@ -57,7 +59,7 @@ const fleetInit = defineCommand({
         `--host: ${fault}`,
         'Name the machine of the NATS server as the others reach it, and its port with --port.',
       );
-    const directory = values.dir ?? resolvePath('fleet');
+    const directory = values.dir ?? resolvePath(defaultFolder);
     const settings = await createFleet(directory, host, values.port).catch(
       withHint('Correct what the message names, or choose another folder with --dir.'),
     );
@@ -81,7 +83,7 @@ const fleetAdd = defineCommand({
     const { addWorker, workerNameFault } = await import('../../operator/fleet-files.ts');
     const fault = workerNameFault(name);
     if (fault !== null) throw usageError(`name of the worker: ${fault}`, 'Choose another name.');
-    const directory = given ?? resolvePath('fleet');
+    const directory = given ?? resolvePath(defaultFolder);
     const file = await addWorker(directory, name).catch(
       withHint(
         'Correct what the message names. A name is free once its file and its line in users.conf are gone.',

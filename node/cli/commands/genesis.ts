@@ -9,11 +9,18 @@ import {
   type Genesis,
   genesisCodec,
   networkId,
+  tableBytesUsual,
 } from '../../../protocol/ledger/genesis.ts';
 import { featuresOf, latestRules, usualRules } from '../../../protocol/versions.ts';
+import { usualFee } from '../../program/fuel.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { checkAbsent, checkTarget, parseEpoch, writeNew, writeTarget } from '../frame/options.ts';
+
+/** The only version that accepts jobs from anybody without a fee. */
+const freeRules = 1;
+const defaultEpoch = '1d';
+const defaultFiles = { genesis: 'genesis.cbor', trust: 'trust.json' } as const;
 
 export const genesisNew = defineCommand({
   name: 'genesis new',
@@ -54,21 +61,19 @@ export const genesisNew = defineCommand({
     rules: {
       kind: 'integer',
       placeholder: 'N',
-      describe: 'Version of the rules (default: 2; with --contracts none and no --account, 1).',
+      describe: `Version of the rules (default: ${usualRules}; with --contracts none and no --account, ${freeRules}).`,
       min: 1,
       max: latestRules(),
     },
     leastFee: {
       kind: 'text',
       placeholder: 'TOKENS',
-      describe:
-        'Least price of a million units of fuel, which rises with the load (default: 1, or 0 with --contracts none).',
+      describe: `Minimum price of a million units of fuel, which rises with the load (default: ${usualFee}; free with --contracts none).`,
     },
     epoch: {
       kind: 'text',
       placeholder: 'TIME',
-      describe:
-        'Time after which validators can join and leave; `none` if they never do (default: 1d; with --rules 1 or --contracts none, none).',
+      describe: `Time after which validators can join and leave; \`none\` if they never do (default: ${defaultEpoch}; with --rules 1 or --contracts none, none).`,
     },
     leastBond: {
       kind: 'text',
@@ -83,7 +88,7 @@ export const genesisNew = defineCommand({
     tableBytes: {
       kind: 'integer',
       placeholder: 'BYTES',
-      describe: 'Most bytes of all tables together; 0 allows no rows (rules 4; default: 64 GiB).',
+      describe: `Most bytes of all tables together; 0 allows no rows (rules 4; default: ${tableBytesUsual / 2 ** 30} GiB).`,
       min: 0,
       max: 2 ** 50,
     },
@@ -100,12 +105,12 @@ export const genesisNew = defineCommand({
     out: {
       kind: 'target',
       placeholder: 'FILE',
-      describe: 'Output file for the genesis (default: genesis.cbor).',
+      describe: `Output file for the genesis (default: ${defaultFiles.genesis}).`,
     },
     trust: {
       kind: 'target',
       placeholder: 'FILE',
-      describe: 'Output file for the trust file of auditors (default: trust.json).',
+      describe: `Output file for the trust file of auditors (default: ${defaultFiles.trust}).`,
     },
     force: { kind: 'flag', describe: 'Overwrite existing files; their network becomes unusable.' },
   },
@@ -114,9 +119,8 @@ export const genesisNew = defineCommand({
       throw usageError('no validator', 'Name their files: --validator a.json b.json c.json d.json');
     const { makeGenesis, readParameters, readValidator, safeBond, trustOf, usualPolicy } =
       await import('../../operator/genesis.ts');
-    // Only version 1 takes jobs from anybody for nothing.
     const isFree = values.contracts === 'none' && values.account.every((one) => /=0+$/.test(one));
-    const rules = values.rules ?? (isFree ? 1 : usualRules);
+    const rules = values.rules ?? (isFree ? freeRules : usualRules);
     const leastFee = readLeastFee(values.leastFee, rules);
     const epochs = readEpochs({ ...values, rules });
     if (values.admit) checkAdmits(rules, 'epochMs' in epochs);
@@ -126,8 +130,8 @@ export const genesisNew = defineCommand({
         `--table-bytes is not possible with rules ${rules}`,
         'Tables need rules 4: add --rules 4, or leave it out.',
       );
-    const out = values.out ?? resolvePath('genesis.cbor');
-    const trust = values.trust ?? resolvePath('trust.json');
+    const out = values.out ?? resolvePath(defaultFiles.genesis);
+    const trust = values.trust ?? resolvePath(defaultFiles.trust);
     if (out === trust)
       throw usageError(`--out and --trust name one file, ${out}`, 'Name two: both are written.');
     for (const file of [out, trust]) await checkTarget(file);
@@ -255,7 +259,7 @@ function readEpochs({ epoch, leastBond, rules, contracts }: EpochValues) {
       'Leave out --contracts none, or --epoch.',
     );
   return {
-    epochMs: parseEpoch(epoch ?? '1d'),
+    epochMs: parseEpoch(epoch ?? defaultEpoch),
     ...(leastBond === undefined ? {} : { leastBond: readTokens('--least-bond', leastBond) }),
   };
 }

@@ -5,10 +5,12 @@ import { hex } from '../../../protocol/brand.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { machineKeys } from '../../../protocol/ledger/machines/store.ts';
+import { depositBytes } from '../../../protocol/machine/update.ts';
 import { loadProgram } from '../../authoring/load-program.ts';
 import { capabilityText } from '../../client/capability-text.ts';
 import type { Client, EntryView, Page } from '../../client/http.ts';
 import type { MachineAccount } from '../../client/machines.ts';
+import { defaultBudgetFactor, defaultLoss } from '../../defaults.ts';
 import { machineProgram } from '../../program/admitted.ts';
 import { type Adapter, dataOf } from '../../program/machine.ts';
 import { sentJson, typedValue } from '../../program/machine-json.ts';
@@ -23,6 +25,8 @@ import { invited, pastedInvitation, shownInvitation } from '../shared/invitation
 import { catalogued, orderActions } from '../shared/transaction.ts';
 import { accountKey, keyFile, keyForms, ownKeys, parseTokens } from './account.ts';
 import { proved } from './state.ts';
+
+const defaultStorageMB = Math.floor((Number(defaultBudgetFactor) * depositBytes) / 1e6);
 
 const text = (placeholder: string, describe: string) =>
   ({ kind: 'text', placeholder, describe }) as const;
@@ -174,9 +178,12 @@ const create = defineCommand({
     as: text('NAME', 'Your name for it. Default: that of the program.'),
     loss: {
       ...text('P', 'Probability that a wrong state is accepted, over its whole life.'),
-      default: '1e-9',
+      default: defaultLoss,
     },
-    tokens: text('N', 'Tokens for the deposits of its entries. Default: enough for about 2 MB.'),
+    tokens: text(
+      'N',
+      `Tokens for the deposits of its entries. Default: ${defaultBudgetFactor} times the minimum fee, enough for about ${defaultStorageMB} MB.`,
+    ),
   },
   run: (context, values) =>
     acting(context, values, async ({ account }) => {
@@ -231,7 +238,7 @@ const send = defineCommand({
     tokens: text('N', 'Tokens for the receiver.'),
     budget: text(
       'N',
-      'The most that it may cost, with all that follows. Default: 10000 least fees.',
+      `The most that it may cost, with all that follows. Default: ${defaultBudgetFactor} times the minimum fee.`,
     ),
     mayAsk: { kind: 'flag', describe: 'If it only reads, answer as `machine ask` does.' },
     trust,

@@ -40,6 +40,8 @@ const seatOption = (otherwise: string) =>
     describe: `Number or public key of the seat, as \`node status\` shows them. Default: ${otherwise}.`,
   }) as const;
 
+const defaultOfferFile = 'offer.json';
+
 const offerOption = {
   kind: 'source',
   placeholder: 'FILE',
@@ -187,10 +189,14 @@ export const nodeOffer = defineCommand({
     ...nodeOptions,
     dataDir: dataDirOption,
     owner: { kind: 'text', placeholder: 'KEY', describe: 'Public key of the account.' },
-    out: { kind: 'target', placeholder: 'FILE', describe: 'Output file (default: offer.json).' },
+    out: {
+      kind: 'target',
+      placeholder: 'FILE',
+      describe: `Output file (default: ${defaultOfferFile}).`,
+    },
   },
   run: async (context, values) => {
-    const { owner: named, out = context.resolvePath('offer.json') } = values;
+    const { owner: named, out = context.resolvePath(defaultOfferFile) } = values;
     if (named === undefined)
       throw usageError('missing --owner', 'Add --owner KEY, as `anwansi account key` prints it.');
     const [{ formatOffer }, { offerSeat }] = await Promise.all([

@@ -1,6 +1,7 @@
 /** The command `node start`: runs a node until it is stopped. */
 import { hex } from '../../../protocol/brand.ts';
 import { fired } from '../../async.ts';
+import { defaultConfigFile, defaultPorts } from '../../defaults.ts';
 import type { Validator } from '../../operator/start.ts';
 import { shellWord } from '../../text.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
@@ -31,8 +32,7 @@ export const nodeStart = defineCommand({
     listen: {
       kind: 'texts',
       placeholder: 'ADDR',
-      describe:
-        'Address for connections of peers: a multiaddr or IP:PORT. Default: all IPv4, port 26920.',
+      describe: `Address for connections of peers: a multiaddr or IP:PORT. Default: all IPv4, port ${defaultPorts.peers}.`,
     },
     announce: {
       kind: 'texts',
@@ -48,18 +48,18 @@ export const nodeStart = defineCommand({
     config: {
       kind: 'source',
       placeholder: 'FILE',
-      describe: 'Settings file. Default: config.toml.',
+      describe: `Settings file. Default: ${defaultConfigFile}.`,
     },
     apiHost: {
       kind: 'text',
       placeholder: 'HOST',
       describe: 'Address on which the HTTP API listens.',
     },
-    apiPort: { ...port, describe: 'Port of the HTTP API. Default: 26922.' },
-    metricsPort: { ...port, describe: 'Port of the metrics. Default: 26923.' },
+    apiPort: { ...port, describe: `Port of the HTTP API. Default: ${defaultPorts.api}.` },
+    metricsPort: { ...port, describe: `Port of the metrics. Default: ${defaultPorts.metrics}.` },
     collectionsServe: {
       kind: 'flag',
-      describe: 'Also replicate the collections of the data directory, on port 26924.',
+      describe: `Also replicate the collections of the data directory, on port ${defaultPorts.collections}.`,
     },
     logLevel: { kind: 'text', placeholder: 'LEVEL', describe: 'Minimum log level.' },
     validator: {

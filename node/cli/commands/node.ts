@@ -2,6 +2,7 @@
 import { hex } from '../../../protocol/brand.ts';
 import { dissentTexts } from '../../api-schema/dissent-view.ts';
 import type { Client, DutyView, Finding, Peer, Status } from '../../client/http.ts';
+import { defaultConfigFile, defaultPorts } from '../../defaults.ts';
 import { ApiError } from '../../program/error.ts';
 import { plainText, shellWord } from '../../text.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
@@ -62,7 +63,7 @@ export const nodeInit = defineCommand({
         'Keep the folder keys/ to yourself, with a copy in a safe place.',
         'Send the public part to whoever makes the genesis. With genesis.cbor in this folder:',
         `  anwansi node start --genesis genesis.cbor${place}`,
-        'All but the first node also need the address of another one: --peer HOST:26920',
+        `All but the first node also need the address of another one: --peer HOST:${defaultPorts.peers}`,
       ].join('\n'),
     );
   },
@@ -242,7 +243,7 @@ export const nodeDoctor = defineCommand({
     p2pPort: {
       kind: 'integer',
       placeholder: 'PORT',
-      describe: 'Port for peers (default: from the running node or its config.toml).',
+      describe: `Port for peers (default: from the running node or its ${defaultConfigFile}).`,
       min: 1,
       max: 65_535,
     },

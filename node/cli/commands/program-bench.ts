@@ -21,6 +21,8 @@ import {
   rangeText,
 } from '../print/fuel.ts';
 
+const defaultItemCount = 16;
+
 export const programBench = defineCommand({
   name: 'program bench',
   summary: 'Measure the fuel, time and memory of a program, in the sandbox of jobs.',
@@ -48,7 +50,7 @@ export const programBench = defineCommand({
     items: {
       kind: 'integer',
       placeholder: 'N',
-      describe: 'Number of items to run, evenly spaced (default: 16).',
+      describe: `Number of items to run, evenly spaced (default: ${defaultItemCount}).`,
       min: 1,
       max: itemCountMax,
     },
@@ -72,7 +74,7 @@ export const programBench = defineCommand({
     const { benchProgram } = await import('../../authoring/bench.ts');
     const wished = fuelWish(values);
     const sandboxed = await sandboxProgram(context, program, params ?? '');
-    const itemCount = items ?? itemCountUsual;
+    const itemCount = items ?? defaultItemCount;
     const options = { inputPath: input, itemCount, only: item ?? null, wished };
     const progress = showItems(context);
     const bench = await benchProgram(sandboxed, { ...options, told: progress.told }).finally(
@@ -87,9 +89,6 @@ export const programBench = defineCommand({
     return bench.unrun === null ? estimateExit(bench) : exitCodes.inconclusive;
   },
 });
-
-/** Default number of items. */
-const itemCountUsual = 16;
 
 /** Milliseconds before progress is shown, and between two updates. */
 const tickMs = 500;

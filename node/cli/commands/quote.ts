@@ -13,6 +13,7 @@ import {
 } from '../../../protocol/sampling/plan.ts';
 import { isKnownVersion, rulesVersions, usualRules } from '../../../protocol/versions.ts';
 import type { Estimate } from '../../authoring/workspace.ts';
+import { defaultLoss } from '../../defaults.ts';
 import { formatFuel, usualFee } from '../../program/fuel.ts';
 import { type Context, defineCommand, flagOf } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
@@ -53,7 +54,10 @@ export const quote = defineCommand({
   name: 'quote',
   summary: 'Estimate the cost of a job: number of executions, error bound, fuel.',
   examples: [
-    ['anwansi quote', 'Networks of several sizes, with an error probability of at most 1e-9.'],
+    [
+      'anwansi quote',
+      `Networks of several sizes, with an error probability of at most ${defaultLoss}.`,
+    ],
     [
       'anwansi quote --seats 64 --loss 1e-6 --adversary 0.1',
       'One network, with another error bound and adversary.',
@@ -84,14 +88,14 @@ export const quote = defineCommand({
       kind: 'text',
       placeholder: 'P',
       describe: 'Accepted probability of a wrong result, 1e-1 to 1e-15.',
-      default: '1e-9',
+      default: defaultLoss,
     },
     adversary: {
       kind: 'text',
       placeholder: 'SHARE',
       describe:
         'Assumed share of adversarial seats: 0.05, 0.1, 0.2, max ' +
-        '(default: 0.2 if the network tolerates it, else max).',
+        `(default: ${formatAdversary(defaultAdversary(seatCountMax))} if the network tolerates it, else max).`,
     },
     rules: {
       kind: 'integer',

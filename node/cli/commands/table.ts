@@ -4,12 +4,14 @@ import { ProtocolError } from '../../../protocol/errors.ts';
 import { adversaryDenominator, adversaryWords } from '../../../protocol/job/job.ts';
 import { parseJson } from '../../../protocol/json.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import { roundCountMax } from '../../../protocol/table/round.ts';
 import { loadProgram } from '../../authoring/load-program.ts';
 import type { AppliedBatch, ApplyProgress } from '../../client/tables/apply.ts';
 import { TableError } from '../../client/tables/error.ts';
 import { howMany, stageText, tallyText, versionText } from '../../client/tables/words.ts';
 import type { TableSettings } from '../../client/tables.ts';
 import { codeEntry } from '../../codes.ts';
+import { defaultLoss } from '../../defaults.ts';
 import { tableProgram } from '../../program/kind.ts';
 import { plainText, shellWord, withoutControls } from '../../text.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
@@ -105,7 +107,7 @@ const create = defineCommand({
     writers,
     loss: {
       ...textOption('P', 'Probability that a wrong state is accepted, over its whole life.'),
-      default: '1e-9',
+      default: defaultLoss,
     },
     adversary: textOption('SHARE', 'Seats that may lie together: 0.05, 0.1, 0.2 or max.'),
   },
@@ -205,7 +207,12 @@ const apply = defineCommand({
     refusals: fileOption('Output file for the refused messages, as lines of JSON.'),
     fuel: countOption('N', 'Fuel for each message. Default: measured on a sample.', 1, 2 ** 30),
     budget: textOption('N', 'The most that it may cost; the rest comes back. Default: computed.'),
-    rounds: countOption('N', 'The most rounds that it may have. Default: 8.', 1, 8),
+    rounds: countOption(
+      'N',
+      `The most rounds that it may have. Default: ${roundCountMax}.`,
+      1,
+      roundCountMax,
+    ),
   },
   run: (context, values) => {
     const { output } = context;

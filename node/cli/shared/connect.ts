@@ -3,13 +3,14 @@ import { connect } from 'node:net';
 import { wait } from '../../async.ts';
 import type { Client, JobView, Page } from '../../client/http.ts';
 import { codeEntry } from '../../codes.ts';
+import { defaultHost, defaultPorts } from '../../defaults.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../temporary.ts';
 import { spanText } from '../../text.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, type ExitCode, exitCodes, usageError } from '../frame/error.ts';
 
 /** The default address of a node on this machine. */
-export const usualApi = 'http://127.0.0.1:26922';
+export const usualApi = `http://${defaultHost}:${defaultPorts.api}`;
 /** Number of retries after a broken connection, for queries and for uploads. */
 export const retriesOf = { question: 1, upload: 6 } as const;
 

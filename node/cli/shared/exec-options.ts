@@ -1,4 +1,8 @@
 /** The options of `exec`. */
+
+import { itemBytesTarget } from '../../../protocol/params.ts';
+import { defaultSubtaskCount } from '../../defaults.ts';
+import { growingSubtasks } from '../../program/kept-outputs.ts';
 import { combiners, memoryMiBRange } from '../../wasi/origin.ts';
 import { jobOptions } from './job-command.ts';
 
@@ -23,8 +27,7 @@ export const execOptions = {
   cut: {
     kind: 'text',
     placeholder: 'RULE',
-    describe:
-      'Parts of --input or --data: about 1 MiB of lines (default), whole files, or each as with --each.',
+    describe: `Parts of --input or --data: about ${itemBytesTarget / 2 ** 20} MiB of lines (default), whole files, or each as with --each.`,
     choices: ['lines', 'whole', 'each'],
   },
   extension: {
@@ -53,8 +56,7 @@ export const execOptions = {
   ...jobOptions,
   subtasks: {
     ...jobOptions.subtasks,
-    describe:
-      'Number of subtasks. Default: one per item, at most 256; 64 for outputs; more if needed or cheaper.',
+    describe: `Number of subtasks. Default: one per item, at most ${defaultSubtaskCount}; ${growingSubtasks} for outputs; more if needed or cheaper.`,
   },
   out: {
     ...jobOptions.out,

@@ -12,6 +12,12 @@ import { defaultAdversary } from '../../../protocol/sampling/plan.ts';
 import { featuresOf, latestRules, usualRules } from '../../../protocol/versions.ts';
 import type { Client } from '../../client/http.ts';
 import type { JobOptions } from '../../client/job.ts';
+import {
+  defaultFeeFactor,
+  defaultLoss,
+  defaultSeatCount,
+  defaultSubtaskCount,
+} from '../../defaults.ts';
 import { jobNameMax } from '../../ports.ts';
 import { ClientError } from '../../program/error.ts';
 import { usualFee } from '../../program/fuel.ts';
@@ -51,9 +57,6 @@ import type { JobData } from './data-job.ts';
 import type { RemoteValues } from './remote-job.ts';
 import type { EmbeddedJobOptions, FinishedJob, JobConnection } from './run-job.ts';
 
-/** Default number of validators of an embedded network. */
-const usualNodes = 7;
-
 export const jobOptions = {
   data: {
     kind: 'repeated',
@@ -72,7 +75,7 @@ export const jobOptions = {
   subtasks: {
     kind: 'integer',
     placeholder: 'M',
-    describe: 'Number of subtasks. Default: one per item, at most 256; more if that is cheaper.',
+    describe: `Number of subtasks. Default: one per item, at most ${defaultSubtaskCount}; more if that is cheaper.`,
     min: 1,
     max: 65_536,
   },
@@ -80,7 +83,7 @@ export const jobOptions = {
     kind: 'text',
     placeholder: 'P',
     describe: 'Accepted probability of a wrong result, 1e-1 to 1e-15; `none` checks nothing.',
-    default: '1e-9',
+    default: defaultLoss,
   },
   adversary: {
     kind: 'text',
@@ -91,7 +94,7 @@ export const jobOptions = {
     kind: 'integer',
     placeholder: 'N',
     describe:
-      'Seats of a lane that may be silent without a further draw; those that work are paid. Default: 0; under rules 2 and 3, 1 where a lane has no more than K seats.',
+      'Seats of a lane that may be silent without a further draw; those that work are paid. Default: none; under rules 2 and 3, one where a lane has no more than K seats.',
     min: 0,
     max: spareCountMax,
   },
@@ -106,7 +109,7 @@ export const jobOptions = {
   feeMax: {
     kind: 'integer',
     placeholder: 'N',
-    describe: 'Most tokens to offer for a million units of fuel. Default: 8 times the least fee.',
+    describe: `Most tokens to offer for a million units of fuel. Default: ${defaultFeeFactor} times the minimum fee.`,
     min: 1,
     max: 2 ** 40,
   },
@@ -117,7 +120,7 @@ export const jobOptions = {
   nodes: {
     kind: 'integer',
     placeholder: 'N',
-    describe: 'Validators of an embedded network. Default: 7.',
+    describe: `Validators of an embedded network. Default: ${defaultSeatCount}.`,
     min: 4,
     max: 31,
   },
@@ -142,7 +145,7 @@ export const jobOptions = {
   rules: {
     kind: 'integer',
     placeholder: 'N',
-    describe: 'Version of the rules of an embedded network. Default: 2.',
+    describe: `Version of the rules of an embedded network. Default: ${usualRules}.`,
     min: 1,
     max: latestRules(),
   },
@@ -284,7 +287,7 @@ function checkSince({ data, since, upload, detach }: Values<object, typeof jobOp
     );
 }
 
-function checkFaults({ nodes = usualNodes, faulty = 0, fault }: NetworkValues): {
+function checkFaults({ nodes = defaultSeatCount, faulty = 0, fault }: NetworkValues): {
   readonly nodes: number;
   readonly faulty: number;
   readonly fault: FaultName | null;
