@@ -10,7 +10,13 @@ import { transactionsIn } from '../../protocol/ledger/block.ts';
 import type { ChainState } from '../../protocol/ledger/chain.ts';
 import { type Charge, StateCursor } from '../../protocol/ledger/state.ts';
 import { recent } from '../../protocol/lru.ts';
-import { actionFault, hasRoomFor, transactionFault } from '../../protocol/replica/transactions.ts';
+import {
+  actionFault,
+  poolRefusal,
+  poolRefusals,
+  transactionFault,
+  tryTransaction,
+} from '../../protocol/replica/transactions.ts';
 import type { SealedBlock } from '../../protocol/replica/wire.ts';
 import type { Driver } from './driver.ts';
 import type { AnwansiNode } from './node-interface.ts';
@@ -78,10 +84,12 @@ export function transactionAnswers(
       ? admitTransaction(signed, rules.ledger)
       : accept;
     if (verdict.verdict !== 'accept') return verdict;
-    const fault =
-      transactionFault(final, signed, rules.ledger) ?? actionFault(final, signed, rules.ledger);
+    const trial = tryTransaction(final, signed, rules.ledger);
+    const fault = trial.code ?? actionFault(final, signed, rules.ledger);
     if (fault !== null) return reject(fault);
-    return hasRoomFor(pool.transactions, signed) ? verdict : ignore('POOL_FULL');
+    const refusal = poolRefusal(pool.transactions, signed, trial);
+    if (refusal === null) return verdict;
+    return (refusal === 'full' ? ignore : reject)(poolRefusals[refusal]);
   };
   return {
     submitTransaction: (signed) => {

@@ -2,7 +2,8 @@
 import { isFree } from '../account/transaction.ts';
 import { code } from '../assert.ts';
 import { hex } from '../brand.ts';
-import type { BlockItem } from './block.ts';
+import { blockTransactionCountMax } from '../params.ts';
+import type { BlockItem, ItemOf } from './block.ts';
 import type { LedgerRules } from './chain.ts';
 import { planOf } from './jobs/draw.ts';
 import type { BlockLoad, LaneRef, StateCursor } from './state.ts';
@@ -54,6 +55,22 @@ function weightOf(
   }
 }
 
+function hasRoom(load: BlockLoad, { kind }: BlockItem, weight: number): boolean {
+  const transactions = load.transactions + (kind === 'transaction' ? weight : 0);
+  return load.weight + weight <= itemsWeightMax && transactions <= transactionsWeightMax;
+}
+
+/** Why a block has no room for a transaction, or null. A leader asks this before it encodes one. */
+export function lackOfBlockRoom(cursor: StateCursor, item: ItemOf<'transaction'>): string | null {
+  const { load, transactions } = cursor;
+  if (load === null)
+    return transactions < blockTransactionCountMax
+      ? null
+      : code('Q5', 'BLOCK_TOO_MANY_TRANSACTIONS');
+  const weight = Math.min(transactionWeight(item.signed.transaction), transactionsWeightMax);
+  return hasRoom(load, item, weight) ? null : code('F22', 'BLOCK_FULL');
+}
+
 /**
  * Orders an item if the block has room for it. Returns null, or the code of a refusal.
  * @see spec/protocol/four.md F22
@@ -67,13 +84,11 @@ export function withinWeight(
   const { load } = cursor;
   if (load === null) return order();
   const weight = Math.min(weightOf(cursor, load, item, rules), transactionsWeightMax);
-  const transactions = load.transactions + (item.kind === 'transaction' ? weight : 0);
-  if (load.weight + weight > itemsWeightMax || transactions > transactionsWeightMax)
-    return code('F22', 'BLOCK_FULL');
+  if (!hasRoom(load, item, weight)) return code('F22', 'BLOCK_FULL');
   const refusal = order();
   if (refusal !== null) return refusal;
   load.weight += weight;
-  load.transactions = transactions;
+  if (item.kind === 'transaction') load.transactions += weight;
   if (item.kind === 'transaction' && !isFree(item.signed.transaction)) load.priced += weight;
   if (item.kind === 'statement') load.weighed.add(hex(item.signed.statement.job));
   return null;

@@ -29,14 +29,14 @@ import { mapRoot, type StateMap } from '../merkle/map.ts';
 import { blockBytesMax, blockItemCountMax } from '../params.ts';
 import { beaconInput, nextBeacon } from '../sampling/beacon.ts';
 import { isKnownVersion, versionAt, versionField } from '../versions.ts';
-import { type BlockItem, blockItemCodec, decodeBody, itemsRoot } from './block.ts';
+import { type BlockItem, blockItemCodec, decodeBody, type ItemOf, itemsRoot } from './block.ts';
 import { type ChainState, childHistory, inVersion, type LedgerRules } from './chain.ts';
 import type { BlockContext } from './context.ts';
 import { isClosed, rulesOnParent } from './epochs/epoch-change.ts';
 import { migrate, switchedRules } from './epochs/switch.ts';
 import { type Header, headerHash } from './header.ts';
 import { refusalOf, unlessFault } from './item-fault.ts';
-import { withinWeight } from './item-weight.ts';
+import { lackOfBlockRoom, withinWeight } from './item-weight.ts';
 import type { EndedJob } from './jobs/end.ts';
 import { ledgerModules, orderItem } from './modules.ts';
 import { StateCursor } from './state.ts';
@@ -187,6 +187,7 @@ function bodyFits(items: readonly Uint8Array[]): boolean {
 type BlockWork = {
   /** Orders one item. Returns null, or the code of a refusal, which leaves the state as it was. */
   readonly order: (item: BlockItem) => string | null;
+  readonly lackOfRoom: (item: ItemOf<'transaction'>) => string | null;
   /** The work of its cursor so far. */
   readonly spent: () => number;
   readonly end: () => { readonly map: StateMap; readonly ended: readonly EndedJob[] };
@@ -218,6 +219,7 @@ function beginBlock(
   const modules = ledgerModules(rules);
   for (const { begin } of modules) begin(cursor, block, rules);
   return {
+    lackOfRoom: (item) => lackOfBlockRoom(cursor, item),
     spent: () => cursor.work,
     order: (item) =>
       refusalOf(() =>
@@ -239,7 +241,12 @@ function beginBlock(
 
 /** The work of a block that orders nothing and changes nothing. */
 function idle({ map }: ChainState): BlockWork {
-  return { order: () => 'BLOCK_AFTER_EPOCH', spent: () => 0, end: () => ({ map, ended: [] }) };
+  return {
+    order: () => 'BLOCK_AFTER_EPOCH',
+    lackOfRoom: () => null,
+    spent: () => 0,
+    end: () => ({ map, ended: [] }),
+  };
 }
 
 function place({ height, view, timeMs }: Header): { height: number; view: number; timeMs: number } {
@@ -294,6 +301,11 @@ function draftItems(
   let workLeft = workMax;
   for (const item of isAfter ? [] : offered.slice(items.length)) {
     const isTransaction = item.kind === 'transaction';
+    const lack = isTransaction ? work.lackOfRoom(item) : null;
+    if (lack !== null) {
+      left.push({ item, code: code('L42', lack) });
+      continue;
+    }
     const encoded = isTransaction && workLeft <= 0 ? null : blockItemCodec.encode(item);
     const size = (encoded?.length ?? 0) + itemFrameBytes;
     if (encoded === null || items.length >= blockItemCountMax || bytes + size > blockBytesMax) {

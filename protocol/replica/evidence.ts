@@ -96,5 +96,7 @@ function accuse(
   const fault = transactionFault(final, signed, ledger);
   // The final state may not know this epoch yet. But commits can be about a job that never was.
   if (fault === 'EVIDENCE_KNOWN' || (fault !== null && about === 'commits')) return;
-  insertTransaction(transactions, signed, true);
+  // Its room is reserved even if the final state cannot check it yet.
+  const claim = { room: 'evidence', subject: `own/${ledger.epoch}/${seat}` } as const;
+  insertTransaction(transactions, signed, true, undefined, claim);
 }

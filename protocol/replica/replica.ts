@@ -42,7 +42,7 @@ import { announce, isBusy, paceOf, proposalDueAt, proposeDue } from './propose.t
 import { hearReady, sayReady } from './readiness.ts';
 import type { ReplicaState, Wanted } from './state.ts';
 import { readAnswer } from './sync.ts';
-import { insertTransaction, isWaiting, tryTransaction } from './transactions.ts';
+import { insertTransaction, isWaiting, poolRefusals, tryTransaction } from './transactions.ts';
 import {
   applyReady,
   blockId,
@@ -156,9 +156,9 @@ function publishJob(state: ReplicaState, signed: SignedJob): number {
 function takeTransaction(state: ReplicaState, signed: SignedTransaction): void {
   const { final, pool, rules } = state;
   const trial = tryTransaction(final, signed, rules.ledger);
-  const code =
-    trial.code ??
-    (insertTransaction(pool.transactions, signed, true, trial) === 'full' ? 'POOL_FULL' : null);
+  const outcome =
+    trial.code === null ? insertTransaction(pool.transactions, signed, true, trial) : null;
+  const code = outcome === null || outcome === 'kept' ? trial.code : poolRefusals[outcome];
   mark('Q15');
   if (code === null) publishTransaction(state, signed);
   else state.effects.push({ kind: 'notice', notice: { kind: 'transaction-refused', code } });

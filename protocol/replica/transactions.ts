@@ -1,20 +1,37 @@
-/** Transactions that wait for a block: which are kept, announced and offered. */
+/**
+ * The transaction pool: which transactions wait for a block, and in which order a leader offers them.
+ *
+ * - A *trial* checks a transaction against the last final state. One that passes has a *bid* (`bids.ts`).
+ * - Its *rank* is the price per part that it would pay now. It has no rank if its last trial failed, if
+ *   it pays nothing, or if its account cannot cover all of its waiting transactions together.
+ * - A full pool evicts its lowest rank for a higher one. An account has one transaction for each nonce,
+ *   which a clearly better bid replaces.
+ * - Evidence and holders' confirmations (`stored`) pay nothing. They have reserved room and go first.
+ *
+ * An insertion scans the pool at most once and reads no state. A final block costs two reads for each
+ * waiting transaction and a bounded number of trials. None of this decides whether a block is valid.
+ */
 import { type SignedTransaction, transactionId } from '../account/transaction.ts';
 import { mark } from '../assert.ts';
 import { type Hex, hex } from '../brand.ts';
 import type { Digest } from '../crypto/hash.ts';
+import { presentPrice } from '../ledger/accounts/price.ts';
 import { applyTransaction, chargeTransaction } from '../ledger/accounts/transactions.ts';
 import type { ItemOf } from '../ledger/block.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
 import { refusalOf } from '../ledger/item-fault.ts';
 import { StateCursor } from '../ledger/state.ts';
-import { transactionWeight } from '../ledger/weight.ts';
+import { transactionsWeightMax, transactionWeight } from '../ledger/weight.ts';
 import { blockTransactionCountMax } from '../params.ts';
+import { type Bid, bidOf, type Reservation, rateScale } from './bids.ts';
 
 /** Transactions of all accounts and of one that a pool keeps: what 16 blocks order, and one. */
 export const pooledTransactionCountMax = 16 * blockTransactionCountMax;
 export const pooledTransactionsOfAccountMax = blockTransactionCountMax;
-const offeredTransactionCountMax = 2 * blockTransactionCountMax;
+/** Reserved places, in addition to those. Each room takes a few seconds of blocks to empty. */
+export const reservedCountMax = { evidence: 128, stored: 512 } as const;
+/** The weight of reserved transactions that goes first. The other half of a block is for bids. */
+const reservedWeightMax = transactionsWeightMax / 2;
 
 /**
  * Work (`StateCursor.work`) after which a leader adds no transaction to its block, and a node tries no
@@ -33,20 +50,51 @@ export type Trial = {
   readonly code: string | null;
   readonly work: number;
   readonly height: number;
+  /** Missing if it failed. */
+  readonly bid?: Bid;
 };
 
-/** The oldest come first. */
+type PooledAccount = {
+  readonly key: Uint8Array;
+  readonly byNonce: Map<bigint, Hex>;
+  balance: bigint;
+  /** The sum over the bids of its waiting transactions. */
+  committed: bigint;
+};
+
+type Place = {
+  readonly id: Hex;
+  readonly signed: SignedTransaction;
+  readonly account: PooledAccount;
+  readonly reservation: Reservation | null;
+  trial: Trial;
+};
+
 export type TransactionPool = {
+  /** The oldest come first. */
   readonly waiting: Map<Hex, SignedTransaction>;
+  readonly places: Map<Hex, Place>;
   /** Of these, the ones that were submitted here; who was announced longest ago comes first. */
   readonly own: Set<Hex>;
-  readonly ofAccount: Map<Hex, number>;
-  /** The last trial of each; the oldest comes first. */
-  readonly trials: Map<Hex, Trial>;
+  /** All places; the one whose last trial is the oldest comes first. */
+  readonly trials: Set<Place>;
+  readonly accounts: Map<Hex, PooledAccount>;
+  /** The subjects that have a reserved place. */
+  readonly reserved: Record<Reservation['room'], Set<string>>;
+  /** The minimum price per part in the last final state. */
+  minimumPrice: bigint;
 };
 
 export function emptyTransactions(): TransactionPool {
-  return { waiting: new Map(), own: new Set(), ofAccount: new Map(), trials: new Map() };
+  return {
+    waiting: new Map(),
+    places: new Map(),
+    own: new Set(),
+    trials: new Set(),
+    accounts: new Map(),
+    reserved: { evidence: new Set(), stored: new Set() },
+    minimumPrice: 0n,
+  };
 }
 
 /** Why the next block on a chain would refuse a transaction, or null. Its signature has been judged. */
@@ -73,10 +121,11 @@ const tried = new WeakMap<SignedTransaction, { on: Digest; rules: LedgerRules; t
 
 /** @see spec/protocol/account.md Q19 */
 export function tryTransaction(
-  { map, header, hash }: ChainState,
+  chain: ChainState,
   signed: SignedTransaction,
   rules: LedgerRules,
 ): Trial {
+  const { map, header, hash } = chain;
   const { height } = header;
   if (!rules.features.transactions) {
     mark('Q19');
@@ -91,7 +140,10 @@ export function tryTransaction(
   const apply = isRun ? applyTransaction : chargeTransaction;
   const code = refusalOf(() => apply(cursor, transaction, header, rules));
   const work = isRun ? cursor.work : Math.floor(transactionWeight(transaction) / workWeight);
-  const trial = { code, work, height };
+  const trial: Trial =
+    code === null
+      ? { code, work, height, bid: bidOf(chain, transaction, rules) }
+      : { code, work, height };
   tried.set(signed, { on: hash, rules, trial });
   return trial;
 }
@@ -100,49 +152,150 @@ export function isWaiting({ waiting }: TransactionPool, signed: SignedTransactio
   return waiting.has(hex(transactionId(signed.transaction)));
 }
 
-/** Whether a pool has a place for one more transaction of an account. */
-export function hasRoomFor(
-  { waiting, ofAccount }: TransactionPool,
-  { transaction }: SignedTransaction,
-): boolean {
-  const count = ofAccount.get(hex(transaction.account)) ?? 0;
-  return waiting.size < pooledTransactionCountMax && count < pooledTransactionsOfAccountMax;
+const unranked = -1n;
+
+function rankOfBid(bid: Bid | undefined, isCovered: boolean, minimumPrice: bigint): bigint {
+  if (bid === undefined || bid.rate === null || !isCovered) return unranked;
+  const minimum = minimumPrice * rateScale;
+  return bid.rate > minimum ? bid.rate : minimum;
 }
 
-/** Keeps a transaction, or returns that there is no room. */
+/** @see spec/protocol/account.md Q24 */
+function rankOf({ minimumPrice }: TransactionPool, { trial, account }: Place): bigint {
+  return rankOfBid(trial.bid, account.committed <= account.balance, minimumPrice);
+}
+
+/** The rank with which a new transaction may displace another. */
+function rankOfNew({ bid }: Trial, account?: PooledAccount, replaced?: Place): bigint {
+  mark('Q24');
+  if (bid === undefined || !bid.hasTimeLeft) return unranked;
+  const others = (account?.committed ?? 0n) - (replaced?.trial.bid?.committed ?? 0n);
+  return rankOfBid(bid, others + bid.committed <= bid.balance, bid.minimumPrice);
+}
+
+/** The ordinary place with the lowest rank below a given one; among equals the newest. */
+function lowestBelow(pool: TransactionPool, rank: bigint, except?: PooledAccount): Place | null {
+  let lowest: Place | null = null;
+  let bound = rank - 1n;
+  if (bound < unranked) return null;
+  for (const place of pool.places.values()) {
+    if (place.reservation !== null || place.account === except) continue;
+    const own = rankOf(pool, place);
+    if (own > bound) continue;
+    lowest = place;
+    bound = own;
+  }
+  return lowest;
+}
+
+/** Why a pool does not keep a transaction, with the code that its submitter is told. */
+export const poolRefusals = { full: 'POOL_FULL', underbid: 'TRANSACTION_UNDERBID' } as const;
+type PoolRefusal = keyof typeof poolRefusals;
+
+type PoolPlacement = { readonly reservation: Reservation | null; readonly displaced: Place | null };
+
+/** @see spec/protocol/account.md Q25 to Q27 */
+function placementOf(
+  pool: TransactionPool,
+  { transaction }: SignedTransaction,
+  trial: Trial,
+  claim: Reservation | null,
+): PoolPlacement | PoolRefusal {
+  const account = pool.accounts.get(hex(transaction.account));
+  const rivalId = account?.byNonce.get(transaction.nonce);
+  if (rivalId !== undefined) {
+    mark('Q26');
+    const rival = pool.places.get(rivalId)!;
+    const before = rival.trial.bid?.rate ?? 0n;
+    const isBetter =
+      rival.reservation === null &&
+      rankOfNew(trial, account, rival) !== unranked &&
+      trial.bid!.rate! > before + before / 8n;
+    return isBetter ? { reservation: null, displaced: rival } : 'underbid';
+  }
+  const isAccountFull = (account?.byNonce.size ?? 0) >= pooledTransactionsOfAccountMax;
+  if (claim !== null && (claim.room === 'evidence' || !isAccountFull)) {
+    mark('Q27');
+    const subjects = pool.reserved[claim.room];
+    if (!subjects.has(claim.subject) && subjects.size < reservedCountMax[claim.room])
+      return { reservation: claim, displaced: null };
+  }
+  if (isAccountFull) return 'full';
+  const ordinary = pool.places.size - pool.reserved.evidence.size - pool.reserved.stored.size;
+  if (ordinary < pooledTransactionCountMax) return { reservation: null, displaced: null };
+  mark('Q25');
+  const displaced = lowestBelow(pool, rankOfNew(trial, account));
+  return displaced === null ? 'full' : { reservation: null, displaced };
+}
+
+/** Why {@link insertTransaction} would not keep a transaction, or null. */
+export function poolRefusal(
+  pool: TransactionPool,
+  signed: SignedTransaction,
+  trial: Trial,
+): PoolRefusal | null {
+  if (isWaiting(pool, signed)) return null;
+  const placement = placementOf(pool, signed, trial, trial.bid?.reservation ?? null);
+  return typeof placement === 'string' ? placement : null;
+}
+
+/** Keeps a transaction, possibly in the place of another, or returns why not. */
 export function insertTransaction(
   pool: TransactionPool,
   signed: SignedTransaction,
   own: boolean,
   trial: Trial = { code: null, work: 0, height: 0 },
-): 'kept' | 'full' {
-  const { waiting, ofAccount } = pool;
+  claim: Reservation | null = trial.bid?.reservation ?? null,
+): 'kept' | PoolRefusal {
   const id = hex(transactionId(signed.transaction));
-  if (!waiting.has(id)) {
-    if (!hasRoomFor(pool, signed)) return 'full';
-    waiting.set(id, signed);
-    const account = hex(signed.transaction.account);
-    ofAccount.set(account, (ofAccount.get(account) ?? 0) + 1);
+  if (!pool.waiting.has(id)) {
+    const placement = placementOf(pool, signed, trial, claim);
+    if (typeof placement === 'string') return placement;
+    const { reservation, displaced } = placement;
+    if (displaced !== null) removeTransaction(pool, displaced);
+    const { account: key, nonce } = signed.transaction;
+    const account = pool.accounts.get(hex(key)) ?? {
+      key,
+      byNonce: new Map(),
+      balance: 0n,
+      committed: 0n,
+    };
+    pool.accounts.set(hex(key), account);
+    account.byNonce.set(nonce, id);
+    pool.waiting.set(id, signed);
+    const untried = { code: null, work: 0, height: 0 };
+    pool.places.set(id, { id, signed, account, reservation, trial: untried });
+    if (reservation !== null) pool.reserved[reservation.room].add(reservation.subject);
   }
   noteTrial(pool, id, trial);
   if (own) pool.own.add(id);
   return 'kept';
 }
 
-function removeTransaction({ waiting, own, ofAccount, trials }: TransactionPool, id: Hex): void {
-  const account = hex(waiting.get(id)!.transaction.account);
-  const count = ofAccount.get(account)! - 1;
-  waiting.delete(id);
-  own.delete(id);
-  trials.delete(id);
-  if (count === 0) ofAccount.delete(account);
-  else ofAccount.set(account, count);
+function removeTransaction(pool: TransactionPool, place: Place): void {
+  const { id, signed, account, reservation, trial } = place;
+  pool.waiting.delete(id);
+  pool.places.delete(id);
+  pool.own.delete(id);
+  pool.trials.delete(place);
+  if (reservation !== null) pool.reserved[reservation.room].delete(reservation.subject);
+  account.committed -= trial.bid?.committed ?? 0n;
+  account.byNonce.delete(signed.transaction.nonce);
+  if (account.byNonce.size === 0) pool.accounts.delete(hex(account.key));
 }
 
 /** Notes a trial of a transaction that waits. */
-export function noteTrial({ waiting, trials }: TransactionPool, id: Hex, trial: Trial): void {
-  trials.delete(id);
-  if (waiting.has(id)) trials.set(id, trial);
+export function noteTrial(pool: TransactionPool, id: Hex, trial: Trial): void {
+  const place = pool.places.get(id);
+  if (place === undefined) return;
+  const { bid } = trial;
+  place.account.committed += (bid?.committed ?? 0n) - (place.trial.bid?.committed ?? 0n);
+  place.trial = trial;
+  pool.trials.delete(place);
+  pool.trials.add(place);
+  if (bid === undefined) return;
+  place.account.balance = bid.balance;
+  pool.minimumPrice = bid.minimumPrice;
 }
 
 function isOver(cursor: StateCursor, timeMs: number, { transaction }: SignedTransaction): boolean {
@@ -159,49 +312,89 @@ export function pruneTransactions(
   chain: ChainState,
   rules: LedgerRules,
 ): void {
-  const { height, timeMs } = chain.header;
+  if (pool.places.size === 0) return;
   const cursor = new StateCursor(chain.map);
-  const drop = (id: Hex): void => {
-    mark('Q17');
-    removeTransaction(pool, id);
-  };
-  for (const [id, signed] of pool.waiting) if (isOver(cursor, timeMs, signed)) drop(id);
+  for (const place of pool.places.values())
+    if (isOver(cursor, chain.header.timeMs, place.signed)) drop(pool, place);
+  pool.minimumPrice = presentPrice(cursor, rules);
+  for (const account of pool.accounts.values()) account.balance = cursor.tokens(account.key);
+  // Reserved places have their own budget, so that a flood cannot keep obsolete ones in their room.
+  const reserved = [...pool.trials].filter(({ reservation }) => reservation !== null);
+  const ordinary = [...pool.trials].filter(({ reservation }) => reservation === null);
+  retry(pool, reserved, chain, rules);
+  retry(pool, ordinary, chain, rules);
+}
+
+function drop(pool: TransactionPool, place: Place): void {
+  mark('Q17');
+  removeTransaction(pool, place);
+}
+
+function retry(
+  pool: TransactionPool,
+  places: readonly Place[],
+  chain: ChainState,
+  rules: LedgerRules,
+): void {
   let work = 0;
-  const failing = new Set<Hex>();
-  for (const [id, last] of [...pool.trials]) {
-    const signed = pool.waiting.get(id)!;
+  const failing = new Set<PooledAccount>();
+  for (const place of places) {
+    const { id, signed, account, trial: last } = place;
     if (work >= retriedWorkMax) {
-      // Else dear ones that exclude each other would hold their places for long. Good ones come again.
-      if (!pool.own.has(id) && failing.has(hex(signed.transaction.account))) drop(id);
+      // Else expensive ones that exclude each other would hold their places for long. Good ones come again.
+      if (!pool.own.has(id) && failing.has(account)) drop(pool, place);
       continue;
     }
     // The block after this one is the first that its leader made with it at hand.
-    if (last.code === null && last.height + 1 >= height) continue;
+    if (last.code === null && last.height + 1 >= chain.header.height) continue;
     const trial = tryTransaction(chain, signed, rules);
     work += trial.work;
-    if (trial.code !== null) failing.add(hex(signed.transaction.account));
+    if (trial.code !== null) failing.add(account);
     const isLate = trial.code === 'EVIDENCE_KNOWN' || trial.code === 'TABLE_NOT_STORING';
     const isKept = pool.own.has(id) && !isLate;
     if (isKept || trial.code === null) noteTrial(pool, id, trial);
-    else drop(id);
+    else drop(pool, place);
   }
 }
 
 /** Those that passed their last trial, and that a chain has not overtaken; none is tried for that. */
-function* hopeful({ waiting, trials }: TransactionPool, { map, header }: ChainState) {
+function* hopeful({ places }: TransactionPool, { map, header }: ChainState): Generator<Place> {
   const cursor = new StateCursor(map);
-  for (const [id, signed] of waiting) {
-    const { code, work } = trials.get(id)!;
-    if (code === null && !isOver(cursor, header.timeMs, signed)) yield { signed, work };
-  }
+  for (const place of places.values())
+    if (place.trial.code === null && !isOver(cursor, header.timeMs, place.signed)) yield place;
 }
 
 export function hasOffer(pool: TransactionPool, chain: ChainState): boolean {
   return !hopeful(pool, chain).next().done;
 }
 
+type Ranked = { readonly place: Place; readonly rank: bigint };
+
+function highestFirst(a: Ranked, b: Ranked): number {
+  return a.rank === b.rank ? 0 : a.rank > b.rank ? -1 : 1;
+}
+
 /**
- * What a leader offers to the next block on a chain. Accounts share its work evenly, so that the dear
+ * Moves the first bid that does not fit to the front, if it is worth more than all before it. Otherwise
+ * one light transaction in each block could keep heavy ones in the pool at a price that nobody pays.
+ */
+function promoteBlocked(ranked: readonly Ranked[]): readonly Ranked[] {
+  let weight = 0;
+  let worth = 0n;
+  for (const [at, one] of ranked.entries()) {
+    const own = one.place.trial.bid!.weight;
+    const ownWorth = one.rank * BigInt(own);
+    weight += own;
+    if (weight > transactionsWeightMax)
+      return ownWorth > worth ? [one, ...ranked.toSpliced(at, 1)] : ranked;
+    worth += ownWorth;
+  }
+  return ranked;
+}
+
+/**
+ * What a leader offers to the next block on a chain: the whole pool, the best first. The draft skips
+ * what no longer fits. Among equal ranks accounts share the block evenly, so that the expensive
  * transactions of one do not hold up the others.
  * @see spec/protocol/account.md Q18
  */
@@ -209,16 +402,59 @@ export function offeredTransactions(
   pool: TransactionPool,
   chain: ChainState,
 ): readonly ItemOf<'transaction'>[] {
-  const ofAccount = new Map<Hex, number>();
-  const ranked = Array.from(hopeful(pool, chain), ({ signed, work }) => {
+  const rooms: Record<Reservation['room'], Place[]> = { evidence: [], stored: [] };
+  const bids: (Ranked & { readonly turn: number })[] = [];
+  const workOfAccount = new Map<PooledAccount, number>();
+  for (const place of hopeful(pool, chain)) {
     mark('Q18');
-    const account = hex(signed.transaction.account);
-    const before = ofAccount.get(account) ?? 0;
-    ofAccount.set(account, before + work);
-    return { signed, rank: Math.floor(before / sharedWork) };
+    if (place.reservation !== null) {
+      rooms[place.reservation.room].push(place);
+      continue;
+    }
+    const before = workOfAccount.get(place.account) ?? 0;
+    workOfAccount.set(place.account, before + place.trial.work);
+    bids.push({ place, rank: rankOf(pool, place), turn: Math.floor(before / sharedWork) });
+  }
+  bids.sort((a, b) => highestFirst(a, b) || a.turn - b.turn);
+  const reserved = [...rooms.evidence, ...rooms.stored];
+  let weight = 0;
+  const first = reserved.filter(({ trial }) => {
+    weight += trial.bid?.weight ?? 0;
+    return weight <= reservedWeightMax;
   });
-  return ranked
-    .sort((a, b) => a.rank - b.rank)
-    .slice(0, offeredTransactionCountMax)
-    .map(({ signed }) => ({ kind: 'transaction', signed }));
+  const ranked = bids.filter(({ rank }) => rank !== unranked);
+  return [
+    ...first,
+    ...(chain.header.height % 2 === 0 ? ranked : promoteBlocked(ranked)).map(({ place }) => place),
+    ...reserved.slice(first.length),
+    ...bids.filter(({ rank }) => rank === unranked).map(({ place }) => place),
+  ].map(({ signed }) => ({ kind: 'transaction', signed }));
+}
+
+/**
+ * The price per part that gets a transaction into the pool with at most half a block of bids ahead of it.
+ * @param key - An account whose own transactions do not count, so that it does not outbid itself.
+ * @see spec/protocol/account.md Q28
+ */
+export function entryPrice(pool: TransactionPool, minimumPrice: bigint, key?: Uint8Array): bigint {
+  mark('Q28');
+  const except = key && pool.accounts.get(hex(key));
+  const bids = Array.from(pool.places.values(), (place) => ({ place, rank: rankOf(pool, place) }))
+    .filter(({ place, rank }) => rank !== unranked && place.account !== except)
+    .sort(highestFirst);
+  let weight = 0;
+  for (const { place, rank } of bids) {
+    weight += place.trial.bid!.weight;
+    if (weight > transactionsWeightMax - reservedWeightMax) return rank / rateScale + 1n;
+  }
+  return minimumPrice;
+}
+
+/** Whether a new transaction pays the price of entry, and outranks a transaction of another account. */
+export function overtakes(pool: TransactionPool, signed: SignedTransaction, trial: Trial): boolean {
+  const key = signed.transaction.account;
+  const account = pool.accounts.get(hex(key));
+  const rank = rankOfNew(trial, account);
+  if (lowestBelow(pool, rank, account) === null) return false;
+  return rank >= rateScale * entryPrice(pool, trial.bid!.minimumPrice, key);
 }

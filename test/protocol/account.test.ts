@@ -26,7 +26,17 @@ import { reachEveryLine } from '../support/lines.ts';
 import { signedTransfer } from '../support/transactions.ts';
 
 const seatsElsewhere = 'epochs.test.ts: transactions with keys of seats';
-reachEveryLine('account', { Q21: seatsElsewhere, Q22: seatsElsewhere, Q23: seatsElsewhere });
+const poolElsewhere = 'transaction-pool.test.ts: ranks and eviction';
+reachEveryLine('account', {
+  Q21: seatsElsewhere,
+  Q22: seatsElsewhere,
+  Q23: seatsElsewhere,
+  Q25: poolElsewhere,
+  Q26: poolElsewhere,
+  Q27: poolElsewhere,
+  Q28: poolElsewhere,
+  Q24: poolElsewhere,
+});
 
 const seeded = fakeWorld(4, 9);
 const accounts = [0, 1, 2, 3].map((index) => seeded.keys.account(index));

@@ -80,11 +80,12 @@ describe('transactions that are dear to apply', () => {
       ...{ nonce: nonce++, price: 1n, actions },
     });
   const dear = Array.from({ length: 24 }, () => sign(1, update, update, update));
-  const { work } = tryTransaction(tip, dear[0]!, rules);
+  const { work, bid } = tryTransaction(tip, dear[0]!, rules);
   const seal = world.seal(rules, tip.header.view + 1);
   const poolOf = (all: typeof dear) => {
     const pool = emptyTransactions();
-    for (const one of all) insertTransaction(pool, one, false, { code: null, work, height: -2 });
+    for (const one of all)
+      insertTransaction(pool, one, false, { code: null, work, height: -2, bid: bid! });
     return pool;
   };
 

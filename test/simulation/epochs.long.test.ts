@@ -101,7 +101,7 @@ const bugs: readonly PlantedBug[] = [
   {
     bug: 'nobody brings evidence',
     file: 'replica/evidence.ts',
-    text: 'insertTransaction(transactions, signed, true);',
+    text: 'insertTransaction(transactions, signed, true, undefined, claim);',
     by: '',
     told: /evidence: /,
     world: { role: 'equivocating' },
