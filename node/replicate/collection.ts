@@ -10,6 +10,7 @@ import { type Definition, grantKey, isPermanent } from '../../protocol/replicati
 import { CollectionError } from '../../protocol/replication/error.ts';
 import { addWish, keepWish, putWish } from '../../protocol/replication/verbs.ts';
 import type { ChangeListener, CollectionStatus, Replicator } from './replicator.ts';
+import { refuseVersions } from './versions.ts';
 
 /** A write resolves when it is in this peer's store. Functions reject with {@link CollectionError}. */
 export type Collection<I = unknown, V = I> = {
@@ -66,7 +67,16 @@ export function collectionOn<I, V>(
     entries,
     put: async (key, written) =>
       await replicator.write(putWish(ownKey(key), packValue(algebra, algebra.map(written)))),
-    add: async (key, written) => await replicator.write(addWish(algebra, ownKey(key), written)),
+    add: async (key, written) => {
+      const draft = addWish(algebra, ownKey(key), written);
+      await replicator.write({
+        ...draft,
+        value: (held, author) => {
+          refuseVersions(key, held);
+          return draft.value(held, author);
+        },
+      });
+    },
     remove: async (key) => await replicator.write(putWish(ownKey(key), null)),
     get: async (key) => guessOf(algebra, await replicator.read(ownKey(key))),
     fold: async (prefix) => {

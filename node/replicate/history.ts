@@ -12,6 +12,9 @@ export {
   compareEntries,
   type UpdateLaw,
 } from '../../protocol/replication/causality.ts';
+
+import { refuseVersions } from './versions.ts';
+
 export { applyPatch, diffValues, type PatchStep } from '../../protocol/replication/patch.ts';
 
 export type LoggedEntry<V = unknown> = NamedEntry & {
@@ -45,7 +48,7 @@ export async function keyLog<I, V>(
 
 /**
  * Puts the patched value of a key, in one transaction. No value counts as null, and null removes.
- * @throws CollectionError COLLECTION_PATCH; as `put` does
+ * @throws CollectionError COLLECTION_PATCH, COLLECTION_OTHER_KIND; as `put` does
  */
 export async function patchValue(
   { algebra, replicator }: Collection,
@@ -56,6 +59,7 @@ export async function patchValue(
     key: ownKey(key),
     verb: 'put',
     value: (held, author) => {
+      refuseVersions(key, held);
       const patched = applyPatch(guessOf(algebra, held)?.value ?? null, patch);
       return putWish(key, patched === null ? null : packValue(algebra, patched)).value(
         held,

@@ -1,7 +1,8 @@
 /** Versions: values that name a blob and its ancestors, so that siblings find what both replaced. */
 import { latest, unpackValue } from '../../protocol/replication/algebras.ts';
 import type { NamedEntry } from '../../protocol/replication/entry.ts';
-import type { Collection } from './collection.ts';
+import { CollectionError } from '../../protocol/replication/error.ts';
+import type { Replicator } from './replicator.ts';
 
 /** The front of an entry's name, which sorts by time, and its blob. */
 export type Ancestor = readonly [name: string, blob: string];
@@ -38,6 +39,19 @@ export function versionsOf(held: readonly NamedEntry[]): Version[] {
   });
 }
 
+/** The value of a document or of a folder's file only names its content, so changing it would lose that. */
+export function refuseVersions(key: string, held: readonly NamedEntry[]): void {
+  // Most values are not versions, and need not be parsed.
+  const naming = held.filter(
+    ({ value }) => typeof value === 'string' && value.includes('"ancestors"'),
+  );
+  if (versionsOf(naming).some(({ fields }) => Array.isArray(fields.ancestors)))
+    throw new CollectionError(
+      'COLLECTION_OTHER_KIND',
+      `${key} holds a document or a file of a folder`,
+    );
+}
+
 /** The ancestors of what replaces some versions, newest first. */
 export function lineageOf(versions: readonly Pick<Version, 'lineage'>[]): Ancestor[] {
   return [...new Map(versions.flatMap(({ lineage }) => lineage))]
@@ -59,7 +73,7 @@ export function commonBlob(a: readonly Ancestor[], b: readonly Ancestor[]): stri
 
 /** Writes a version, or null for a removal, unless the key has other entries by now. Returns whether it did. */
 export async function replaceVersions(
-  { replicator }: Collection,
+  { replicator }: { readonly replicator: Replicator },
   key: string,
   held: readonly NamedEntry[],
   version: { readonly blob: string; readonly ancestors: readonly Ancestor[] } | null,
