@@ -66,6 +66,12 @@ describe('verify reports the same values', () => {
 });
 
 test('the data set and the collections open, and keep working', slow, async () => {
+  // An unpacked store is a restored backup, which has to take over before it can forget.
+  const forget = ['collection', 'forget', 'plans', '--data-dir', 'peer'];
+  expect((await ask(forget)).documents).toMatchObject([
+    { errors: [{ code: 'COLLECTION_OTHER_STORE' }] },
+  ]);
+  await run([...forget, '--take-over']);
   expect(await askAgain(answers.offline)).toEqual(
     expect.arrayContaining([
       expect.objectContaining({ verdict: 'verified' }),

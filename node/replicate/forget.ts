@@ -51,6 +51,8 @@ export type ForgetOptions = {
   readonly facts?: boolean | undefined;
   /** Also the list of the keys that were forgotten before, although that can lose writes that are not here yet. */
   readonly keys?: boolean | undefined;
+  /** Forget in this store although another one did before. Synchronize first, and retire the other store. */
+  readonly takeOver?: boolean | undefined;
 };
 
 /** A removal that claims a later time would cover what its author has yet to write. */

@@ -15,10 +15,16 @@ import {
   pageOfPrint,
   pastNames,
 } from '../../protocol/replication/charter.ts';
-import { type CollectionScope, writeEntries } from '../../protocol/replication/collection.ts';
+import {
+  authorOf,
+  type CollectionScope,
+  headOf,
+  writeEntries,
+} from '../../protocol/replication/collection.ts';
 import {
   entryValueBytesMax,
   entryWeight,
+  grantKey,
   isGrant,
   keyOfAuthor,
   type NamedEntry,
@@ -29,6 +35,7 @@ import { charterListMax, type RecordWork } from '../../protocol/replication/reco
 import { entriesOf } from '../../protocol/replication/regions.ts';
 import { keepWish } from '../../protocol/replication/verbs.ts';
 import { type Collection, checkPublicKey } from './collection.ts';
+import { readCuts } from './cuts.ts';
 import {
   type Amendment,
   type AmendmentContext,
@@ -36,6 +43,7 @@ import {
   type ListedEntry,
   planForgetting,
 } from './forget.ts';
+import { chooseGrants, granteeOf, grantees } from './grants.ts';
 import type { MemoryCap } from './memory.ts';
 import { perform, randomBytes } from './store.ts';
 import { swept } from './sweep.ts';
@@ -78,10 +86,6 @@ function* listEntries({ draft }: CollectionScope, memory: MemoryCap): RecordWork
     }
   }
 }
-
-const grantees = (held: readonly ListedEntry[]): string[] => [
-  ...new Set(held.flatMap(({ key }) => /^\$grant\/([0-9a-f]{64})$/.exec(key)?.[1] ?? [])),
-];
 
 function usageOf(held: readonly ListedEntry[]): Map<string, number> {
   const usage = new Map<string, number>();
@@ -142,10 +146,45 @@ function checkOwner({ definition, signer }: CollectionScope): string {
   );
 }
 
-/** Writes the next charter in one transaction, from what is held in it, and then obeys it. */
+/** The keys that have entries in cuts, if the next charter may have to void grants; else none. */
+async function writersInCuts(collection: Collection): Promise<ReadonlySet<string>> {
+  const { definition, replicator, status } = collection;
+  const charter = await replicator.transact(({ draft }) => draft.get('charter', ''));
+  const mayVoid =
+    definition.writers !== null && ownerOf(definition) !== null && !charter?.terms.granted;
+  if (!mayVoid || (await status()).entries <= charterListMax) return new Set();
+  const cuts = await readCuts(collection).catch((error: CollectionError) => {
+    if (error.code === 'COLLECTION_CUT_INVALID') return [];
+    throw error;
+  });
+  return new Set(cuts.flatMap(({ entries }) => entries.map(({ author }) => keyOfAuthor(author))));
+}
+
+/**
+ * Two stores that both forget break the cuts permanently, so one store keeps that right: the one that
+ * wrote the charter, and that last forgot or, before that, wrote the owner's oldest entry.
+ */
+function* checkForgettingStore({ scope, terms, held }: AmendmentContext): RecordWork<void> {
+  mark('P47');
+  const own = hex(authorOf(scope, yield* headOf(scope)));
+  const ofOwner = held.filter(({ author }) => keyOfAuthor(author) === keyOfAuthor(own));
+  const isDecisive = ({ key }: ListedEntry, at: number): boolean =>
+    isCharterKey(key) || (terms.cut === 0 && at === 0);
+  if (ofOwner.filter(isDecisive).every(({ author }) => author === own)) return;
+  throw new CollectionError(
+    'COLLECTION_OTHER_STORE',
+    `another store with the owner's key has managed ${scope.definition.name}, or this store is a copy or a restored backup`,
+  );
+}
+
+/**
+ * Writes the next charter in one transaction, from what is held in it, and then obeys it.
+ * @param inCuts - The keys whose grants must stay valid, or the cuts could not be read.
+ */
 async function amend(
   { replicator }: Collection,
   change: (context: AmendmentContext) => Amendment | Promise<Amendment>,
+  inCuts: ReadonlySet<string> = new Set(),
 ): Promise<void> {
   await swept(replicator);
   await replicator.transact(async (scope, records) => {
@@ -177,12 +216,23 @@ async function amend(
     const terms = { ...before, ...amendment.terms, keyPages: keyPages.length };
     if (base !== undefined) Object.assign(terms, { base: id, basePages: base.length });
     // Otherwise a writer would grant itself new keys, each with a quota.
-    if (terms.quota !== null || terms.revoked.length > 0) terms.granted ??= grantees(held);
-    if (
-      [terms.revoked, terms.granted ?? [], terms.horizons].some(
-        (one) => one.length > charterListMax,
-      )
-    )
+    const dropped = new Set(amendment.dropped);
+    if (terms.granted === null && (terms.quota !== null || terms.revoked.length > 0)) {
+      const { listed, voided } = chooseGrants(held, {
+        owner,
+        writers: scope.definition.writers ?? [owner],
+        revoked: terms.revoked,
+        countMax: charterListMax,
+      });
+      terms.granted = listed;
+      for (const entry of held) if (voided.has(granteeOf(entry) ?? '')) dropped.add(entry.name);
+      const renewed = [...inCuts]
+        .filter((key) => voided.has(key))
+        .map((key) => ({ key: grantKey(key), verb: 'add' as const, value: () => 'true' }));
+      // A refusal is ignored: a writer who has filled one of these keys must not block the charter.
+      await perform(records, writeEntries(scope, renewed));
+    }
+    if (terms.revoked.length > charterListMax || terms.horizons.length > charterListMax)
       throw new CollectionError(
         'COLLECTION_FULL',
         `a charter names at most ${charterListMax} keys or stores`,
@@ -193,7 +243,7 @@ async function amend(
       .filter(({ key }) => !isCharterKey(key))
       .filter((one) => coverOf(terms, owner, one, isPrinted(one)) !== null)
       .map(({ name }) => name)
-      .filter((name) => !amendment.dropped?.has(name))
+      .filter((name) => !dropped.has(name))
       .sort();
     const lists = Array.from({ length: Math.ceil(names.length / pageNameCount) }, (_, page) =>
       names.slice(page * pageNameCount, (page + 1) * pageNameCount),
@@ -217,7 +267,8 @@ async function amend(
 /**
  * Has all peers delete the removals up to a cut, and what those cuts keep of replaced entries.
  * @returns The number of that cut.
- * @throws CollectionError COLLECTION_NOT_OWNER, COLLECTION_CUT_INVALID, COLLECTION_BUSY
+ * @throws CollectionError COLLECTION_NOT_OWNER, COLLECTION_OTHER_STORE, COLLECTION_CUT_INVALID,
+ * COLLECTION_BUSY
  */
 export async function forget(collection: Collection, options: ForgetOptions = {}): Promise<number> {
   await collection.replicator.transact(async (scope) => checkOwner(scope));
@@ -225,6 +276,7 @@ export async function forget(collection: Collection, options: ForgetOptions = {}
   const plan = await planForgetting(collection, options);
   let number = 0;
   await amend(collection, async (context) => {
+    if (!options.takeOver) await perform(context.records, checkForgettingStore(context));
     const amendment = await plan(context);
     number = amendment.terms.cut!;
     return amendment;
@@ -240,9 +292,10 @@ export async function revoke(collection: Collection, publicKey: string): Promise
   checkPublicKey(publicKey);
   if (publicKey === ownerOf(collection.definition))
     throw new CollectionError('COLLECTION_ENTRY_INVALID', "the owner's key cannot be revoked");
-  await amend(collection, ({ terms }) => ({
+  const change = ({ terms }: AmendmentContext): Amendment => ({
     terms: { revoked: [...new Set([...terms.revoked, publicKey])] },
-  }));
+  });
+  await amend(collection, change, await writersInCuts(collection));
 }
 
 /**
@@ -255,11 +308,12 @@ export async function setQuota(collection: Collection, bytes: number): Promise<v
       'COLLECTION_ENTRY_INVALID',
       `a quota is a whole number of bytes from ${quotaBytesMin} to 2^50`,
     );
-  await amend(collection, ({ held, terms }) => {
+  const change = ({ held, terms }: AmendmentContext): Amendment => {
     const isStricter = bytes < (terms.quota ?? Infinity);
     for (const [key, used] of usageOf(held))
       if (isStricter && used > bytes && key !== ownerOf(collection.definition))
         throw new CollectionError('COLLECTION_FULL', `the key ${key} uses ${used} bytes already`);
     return { terms: { quota: bytes } };
-  });
+  };
+  await amend(collection, change, await writersInCuts(collection));
 }

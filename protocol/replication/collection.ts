@@ -199,8 +199,9 @@ class Intake {
     if (fault !== null) return { code: 'COLLECTION_ENTRY_INVALID', reason: fault };
     const before = this.at(entry.key);
     const isCharter = isCharterKey(entry.key) && this.view.owner !== null;
-    const isOwnersCut =
-      entry.key.startsWith('$cut/') && keyOfAuthor(entry.author) === this.view.owner;
+    const isOwnersRecord =
+      (entry.key.startsWith('$cut/') || isGrant(entry.key)) &&
+      keyOfAuthor(entry.author) === this.view.owner;
     // A store that was filled without charters can hold what others wrote in their place.
     const rivals = isCharter
       ? before.filter((one) => one.author.startsWith(this.view.owner!))
@@ -211,17 +212,17 @@ class Intake {
     // A removal can weigh more than a short value, and with a made-up `seen` hundreds of times more.
     const isRemoval =
       entry.value === null && before.some((one) => one.value !== null && !after.includes(one));
-    // A charter, with its cut, is how a full collection gets room again.
+    // A charter, with its cut and its grants, is how a full collection gets room again.
     if (
       growth > 0 &&
-      this.head.bytes + growth > (isCharter || isOwnersCut ? 5 : isRemoval ? 2 : 1) * bytesMax
+      this.head.bytes + growth > (isCharter || isOwnersRecord ? 5 : isRemoval ? 2 : 1) * bytesMax
     )
       return full(`the peer keeps at most ${bytesMax} bytes of a collection`);
     if (after.length > siblingCountMax || weightOf(after) > placeBytesMax)
       return full(`a key has at most ${siblingCountMax} entries and ${placeBytesMax} bytes`);
     const heapGrowth = heapBytesOf(after.length - before.length, growth);
     const heapBytesMax =
-      (isCharter || isOwnersCut || isRemoval ? 2 : 1) * (heap?.bytesMax ?? Infinity);
+      (isCharter || isOwnersRecord || isRemoval ? 2 : 1) * (heap?.bytesMax ?? Infinity);
     if (heapGrowth > 0 && this.#heapBytes + heapGrowth > heapBytesMax)
       return full('the peer has reached its cap on memory');
     this.#heapBytes += heapGrowth;

@@ -42,7 +42,7 @@ reachEveryLine('replication', {
   P17: 'test/simulation/peers.whole.test.ts',
   P18: 'test/node/replicate/collections.whole.test.ts',
   ...Object.fromEntries(
-    [40, 41, 42, 43, 44, 45].map((n) => [`P${n}`, 'test/node/replicate/charter.test.ts']),
+    [40, 41, 42, 43, 44, 45, 46, 47].map((n) => [`P${n}`, 'test/node/replicate/charter.test.ts']),
   ),
   P33: 'test/protocol/replication-rules.test.ts',
   P21: 'test/integration/collections-proved.whole.test.ts',

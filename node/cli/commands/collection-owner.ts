@@ -38,6 +38,11 @@ const collectionForget = defineCommand({
       kind: 'flag',
       describe: 'Also the list of keys forgotten before. Writes that are not here yet can be lost.',
     },
+    takeOver: {
+      kind: 'flag',
+      describe:
+        'Forget in a restored, copied or second store. Synchronize it first, and never forget in the other store again.',
+    },
   },
   run: async (context, values) => {
     const collection = await openNamed(context, values);

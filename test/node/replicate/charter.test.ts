@@ -1,6 +1,7 @@
 // Goal: what the owner forgets, revokes or limits has one outcome on all peers, and costs no other value.
 // Method: real peers in memory, whose entries are handed over in seeded orders and parts.
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { chooseGrants } from '../../../node/replicate/grants.ts';
 import {
   type Collection,
   getBlob,
@@ -15,6 +16,7 @@ import { makeCut, reactor, readCuts, rules } from '../../../node/replicate/react
 import { sha256, uint64 } from '../../../protocol/crypto/hash.ts';
 import { sealedOf, takeEntries } from '../../../protocol/replication/collection.ts';
 import { valuesAfter } from '../../../protocol/replication/cut.ts';
+import { grantKey } from '../../../protocol/replication/entry.ts';
 import { keepWish } from '../../../protocol/replication/verbs.ts';
 import { chance } from '../../simulation/random.ts';
 import { hand, heldBy, testPeer, valuesIn } from '../../support/peers.ts';
@@ -323,4 +325,49 @@ test('only the owner says anything, and only what makes sense', async () => {
   await expect(forget(owner, { cut: 1 })).rejects.toMatchObject(code('NOT_FORGOTTEN'));
   for (const n of [1, 2]) await owner.put('k', n).then(() => forget(owner));
   await expect(forget(owner, { cut: 1 })).rejects.toThrow('up to cut 2 already');
+});
+
+test('only one store forgets, until another one takes over', async () => {
+  const { all, keys } = await stores([0, 0, 1]);
+  const [first, second] = all;
+  const forgetIn = async (store: Collection, options = {}) => {
+    await store.put('gone', 1);
+    await store.remove('gone');
+    return forget(store, options);
+  };
+  // There is no charter yet: the oldest entry decides.
+  await expect(forgetIn(second)).rejects.toMatchObject(code('OTHER_STORE'));
+  expect(await forgetIn(first)).toBe(1);
+  await settle(all);
+  await expect(forgetIn(second)).rejects.toMatchObject(code('OTHER_STORE'));
+  // Writing another charter does not move the right, but the first store no longer wrote the last one.
+  await revoke(second, keys[2]!);
+  await settle(all);
+  for (const store of [first, second])
+    await expect(forgetIn(store)).rejects.toMatchObject(code('OTHER_STORE'));
+  expect(await forgetIn(second, { takeOver: true })).toBe(2);
+  expect(await forgetIn(second)).toBe(3);
+  await settle(all);
+  await expect(forgetIn(first)).rejects.toMatchObject(code('OTHER_STORE'));
+  expect(await readCuts(first)).toHaveLength(3);
+});
+
+test.each([0, 1, 2, 3])("made-up grants displace no other writer's (seed %i)", (seed) => {
+  const { below } = chance(seed, 'grants');
+  const key = (n: number): string => n.toString(16).padStart(64, '0');
+  const grant = (by: number, to: number) => ({ author: `${key(by)}00`, key: grantKey(key(to)) });
+  // The owner 0 granted 1 and 2. Writer 1 granted 3, which granted 4. Writer 2 makes up a tree.
+  const honest = [grant(0, 1), grant(0, 2), grant(1, 3), grant(3, 4)];
+  const madeUp = Array.from({ length: 500 }, (_, at) => {
+    const parent = [0, at, below(at + 1), at >> 1][seed]!;
+    return grant(parent === 0 ? 2 : 99 + parent, 100 + at);
+  });
+  const held = [...madeUp, grant(2, 3), ...honest];
+  const terms = { owner: key(0), writers: [key(0)], revoked: [], countMax: 20 };
+  const { listed, voided } = chooseGrants(held, terms);
+  expect(listed).toHaveLength(20);
+  expect(listed).toEqual(expect.arrayContaining([key(3), key(4)]));
+  expect(voided.size).toBe(500 - 18);
+  expect(chooseGrants(held, { ...terms, revoked: [key(2)] }).listed).toEqual([key(3), key(4)]);
+  expect(chooseGrants(held, { ...terms, countMax: 504 }).voided.size).toBe(0);
 });

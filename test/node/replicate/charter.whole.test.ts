@@ -1,7 +1,7 @@
 // Goal: forgetting frees space on disk and in IndexedDB and survives a crash at any point; a capped peer
 // sheds load where another runs out of memory; a peer of the last release is told what it lacks.
 // Method: real stores, a store that fails after some commits, Chromium, and processes with a small heap.
-import { spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync, statSync, symlinkSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -17,10 +17,13 @@ import {
   putBlob,
 } from '../../../node/replicate/index.ts';
 import { folderStore, servePeer } from '../../../node/replicate/node.ts';
-import { forget, revoke, setQuota } from '../../../node/replicate/owner.ts';
+import { forget, readCharter, revoke, setQuota } from '../../../node/replicate/owner.ts';
 import { makeCut, readCuts } from '../../../node/replicate/react.ts';
 import { randomBytes } from '../../../node/replicate/store.ts';
 import { swept } from '../../../node/replicate/sweep.ts';
+import { grantKey } from '../../../protocol/replication/entry.ts';
+import { charterListMax } from '../../../protocol/replication/records.ts';
+import { keepWish } from '../../../protocol/replication/verbs.ts';
 import { chromiumPath, startChromium } from '../../fixtures/browser/chromium.ts';
 import { packageRoot } from '../../support/anwansi-process.ts';
 import {
@@ -28,6 +31,7 @@ import {
   hand,
   heldBy,
   link,
+  meet,
   testFolder,
   testPeer,
   valuesIn,
@@ -248,3 +252,54 @@ test(
     expect(await valuesIn(owner!)).toEqual({ later: 2 });
   },
 );
+
+test('a restored backup forgets only when it takes over', patience, async () => {
+  const [original, backup] = [testFolder(), testFolder()];
+  const forgetIn = async (folder: string, options = {}): Promise<number> => {
+    const peer = testPeer({ store: folderStore(folder) });
+    const one = peer.collection('c', latest, { order: await peer.publicKey() });
+    await one.put(folder, 1);
+    return forget(one, options).finally(peer.close);
+  };
+  expect(await forgetIn(original)).toBe(1);
+  execFileSync('cp', ['-a', `${original}/.`, backup]);
+  await expect(forgetIn(backup)).rejects.toMatchObject({ code: 'COLLECTION_OTHER_STORE' });
+  expect(await forgetIn(original)).toBe(1);
+  expect(await forgetIn(backup, { takeOver: true })).toBe(2);
+});
+
+test('a writer who has granted more keys than a charter lists is revoked', patience, async () => {
+  const peers = range(5).map(() => testPeer());
+  const keys = await Promise.all(peers.map((peer) => peer.publicKey()));
+  const terms = { order: keys[0]!, writers: keys.slice(0, 3) };
+  const [owner, honest, flooder, guest, puppet] = peers.map((peer) =>
+    peer.collection('c', latest, terms),
+  ) as [Collection, Collection, Collection, Collection, Collection];
+  await honest.grant(keys[3]!);
+  await flooder.grant(keys[4]!);
+  for (const [from, to] of [
+    [honest, guest],
+    [flooder, puppet],
+  ] as const) {
+    await hand(from, to);
+    await to.put(to === guest ? 'guest' : 'puppet', 1);
+    // The grant has to arrive before the entry, which may have the same time.
+    await hand(from, owner);
+    await hand(to, owner);
+    if (to === puppet) await makeCut(owner);
+  }
+  const madeUp = range(charterListMax).map((n) => n.toString(16).padStart(64, '0'));
+  await Promise.all(madeUp.map((key) => flooder.replicator.write(keepWish(grantKey(key), 'true'))));
+  await meet([peers[0]!, peers[2]!], owner, flooder);
+
+  await revoke(owner, keys[2]!);
+  const { revoked, writers } = await readCharter(owner);
+  expect(revoked).toEqual([keys[2]]);
+  expect(Object.keys(writers).sort()).toEqual(keys.toSorted());
+  await meet(peers, owner, honest);
+  expect(await valuesIn(honest)).toEqual({ guest: 1, puppet: 1 });
+  expect((await readCuts(honest)).map(({ entries }) => entries.length)).toEqual([2]);
+  await hand(owner, guest);
+  await guest.put('guest', 2);
+  expect(await hand(guest, owner)).toEqual([]);
+});
