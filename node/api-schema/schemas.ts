@@ -81,6 +81,8 @@ export const statusSchema = z
     rules: z.number().int().optional(),
     /** The least price of a transaction now; from rules 4 on, of each part of its weight. */
     transactionPrice: bigText.optional(),
+    /** The price per part that gets a transaction ahead of those that wait; missing in older nodes. */
+    entryPrice: bigText.optional(),
     seats: z.number().int(),
     /** The seat of this node; null for an observer. */
     seat: z.number().int().nullable(),
@@ -326,6 +328,8 @@ export const accountSchema = z
     owns: z.array(epochSeatSchema).optional(),
     /** What it has at stake, beside its tokens; missing in older nodes. */
     bonds: z.array(bondSchema).optional(),
+    /** `entryPrice` of the status, without this account's own transactions; missing in older nodes. */
+    entryPrice: bigText.optional(),
     /** Height of the final block that this view is based on. */
     at: z.number().int(),
   })

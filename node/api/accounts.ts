@@ -6,7 +6,9 @@ import {
   transactionId,
 } from '../../protocol/account/transaction.ts';
 import { hex, unhex } from '../../protocol/brand.ts';
+import { presentPrice } from '../../protocol/ledger/accounts/price.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
+import { entryPrice, overtakes, tryTransaction } from '../../protocol/replica/transactions.ts';
 import {
   type AccountView,
   accountSchema,
@@ -66,7 +68,12 @@ export function accountRoutes({ node }: ApiParts, backlog: Backlog): readonly Ro
           latestMs >= node.state().final.header.timeMs &&
           node.transaction(id) === null;
         const submit = () => node.submitTransaction(signed);
-        const verdict = isNewWork ? await backlog.admit(request, submit) : submit();
+        const isAhead = (): boolean => {
+          const { final, pool, rules } = node.state();
+          const { transactions } = pool;
+          return overtakes(transactions, signed, tryTransaction(final, signed, rules.ledger));
+        };
+        const verdict = isNewWork ? await backlog.admit(request, submit, isAhead) : submit();
         if (verdict.verdict !== 'accept') throw refused(verdict);
         const location = `/v1/transactions/${hex(id)}`;
         return json(transactionView(node, id), 202, { location });
@@ -95,7 +102,8 @@ function isWork(action: Action): boolean {
 }
 
 function accountView(node: AnwansiNode, key: Uint8Array): AccountView {
-  const { header, map } = node.state().final;
+  const { final, pool } = node.state();
+  const { header, map } = final;
   const [cursor, epoch] = [new StateCursor(map), epochOf(node)];
   const owns = seatsOwnedBy(epoch, key);
   return {
@@ -104,6 +112,7 @@ function accountView(node: AnwansiNode, key: Uint8Array): AccountView {
     seats: owns.flatMap(({ seat }) => (seat === null ? [] : [seat])),
     owns: [...owns],
     bonds: bondsOf(cursor, epoch, key),
+    entryPrice: `${entryPrice(pool.transactions, presentPrice(cursor, node.rules), key)}`,
     at: header.height,
   };
 }

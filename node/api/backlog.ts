@@ -38,8 +38,16 @@ export const preferHeader = z.object({
 export type Backlog = {
   /** About how long the work that waits will take; 0 on a quiet network. */
   readonly ms: () => number;
-  /** Runs a new submission once there is room for it. @throws ApiServerError API_OVERLOADED */
-  readonly admit: <T>(request: Request, submit: () => T | Promise<T>) => Promise<T>;
+  /**
+   * Runs a new submission once there is room for it.
+   * @param isAhead - Whether it outbids the work that waits, and so needs no room.
+   * @throws ApiServerError API_OVERLOADED
+   */
+  readonly admit: <T>(
+    request: Request,
+    submit: () => T | Promise<T>,
+    isAhead?: () => boolean,
+  ) => Promise<T>;
 };
 
 export function createBacklog(state: () => ReplicaState): Backlog {
@@ -71,8 +79,8 @@ export function createBacklog(state: () => ReplicaState): Backlog {
       if (waiting <= quietCountMax) return 0;
       return Math.round((allowedMs * waiting) / Math.max(allowedCountMin, drained));
     },
-    admit: async (request, submit) => {
-      if (!hasRoom()) {
+    admit: async (request, submit, isAhead) => {
+      if (!hasRoom() && !isAhead?.()) {
         if (/\bwait=0\b/.test(request.headers.get('prefer') ?? '')) throw overloaded();
         // Clients that do not know the refusal would fail on it.
         if (held < heldCountMax) await hold(request.signal);
@@ -106,7 +114,8 @@ function backlogGauge(): (state: ReplicaState) => Load {
     const before = counted;
     counted = new Map();
     const note = (id: Hex, first: () => number) => counted.set(id, before.get(id) ?? first());
-    for (const id of pool.transactions.waiting.keys()) note(id, () => timeMs + countedMsMax);
+    // Only those submitted here: a peer's flood must not make this node turn its own clients away.
+    for (const id of pool.transactions.own) note(id, () => timeMs + countedMsMax);
     for (const [id, { signed }] of pool.jobs)
       note(id, () => until(timeMs, itemCount(signed.job), signed.job.slowItemMs));
     const cursor = new StateCursor(final.map);
@@ -132,5 +141,5 @@ function backlogGauge(): (state: ReplicaState) => Load {
 }
 
 function pooled({ pool }: ReplicaState): number {
-  return pool.jobs.size + pool.transactions.waiting.size;
+  return pool.jobs.size + pool.transactions.own.size;
 }

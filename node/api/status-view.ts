@@ -6,6 +6,7 @@ import { leaderOf, quorum } from '../../protocol/consensus/seats.ts';
 import { presentPrice } from '../../protocol/ledger/accounts/price.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
+import { entryPrice } from '../../protocol/replica/transactions.ts';
 import {
   type Finding,
   type Health,
@@ -50,6 +51,7 @@ export function statusOf(
   const state = node.state();
   const { header, hash, map } = state.final;
   const { height, timeMs } = header;
+  const minimumPrice = presentPrice(new StateCursor(map), rules);
   const hearing = hearingOf(node, now);
   const clock = clockOf(node, now);
   const [sync, code]: Sync =
@@ -61,7 +63,8 @@ export function statusOf(
     software,
     network: hex(rules.network),
     rules: rules.version,
-    transactionPrice: `${presentPrice(new StateCursor(node.state().final.map), rules)}`,
+    transactionPrice: `${minimumPrice}`,
+    entryPrice: `${entryPrice(state.pool.transactions, minimumPrice)}`,
     seats: rules.seats.length,
     seat,
     final: { height, hash: hex(hash), time: new Date(timeMs).toISOString(), timeMs },

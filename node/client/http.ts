@@ -83,7 +83,7 @@ import {
   shaped,
   textOf,
 } from './json-request.ts';
-import { refusalPreferred, submissionQueue } from './overload.ts';
+import { refusalPreferred, type Submitting, submissionQueue } from './overload.ts';
 import { type StoreQuestions, storeQuestions } from './store-questions.ts';
 import {
   type Asking,
@@ -206,7 +206,7 @@ export type Client = StoreQuestions & {
   /** The same transaction may be submitted again: it changes nothing. Waits as `submit` does. */
   readonly submitTransaction: (
     signed: SignedTransaction,
-    asking?: Asking,
+    asking?: Submitting,
   ) => Promise<TransactionView>;
   /** What became of a transaction, by its id of 64 hexadecimal digits. */
   readonly transaction: (id: string, asking?: Asking) => Promise<TransactionView>;
@@ -329,7 +329,7 @@ function jobQuestions(
       const request = { path: 'v1/jobs', method: 'POST' as const, contentType: cborType, headers };
       const body = signedJobCodec.encode(signed);
       const post = () => json(transport, { ...request, body }, asking);
-      const value = await inTurn(post, asking.signal);
+      const value = await inTurn(post, asking);
       return shaped(acceptedJobSchema, value, transport.url);
     },
     job: (id, asking) => get(transport, `v1/jobs/${jobPath(id)}`, jobSchema, asking),
@@ -402,7 +402,7 @@ function accountQuestions(
       const request = { path: 'v1/transactions', method: 'POST' as const, contentType: cborType };
       const body = signedTransactionCodec.encode(signed);
       const post = () => json(transport, { ...request, headers: refusalPreferred, body }, asking);
-      const value = await inTurn(post, asking?.signal);
+      const value = await inTurn(post, asking);
       return shaped(transactionSchema, value, transport.url);
     },
     transaction: (id, asking) =>

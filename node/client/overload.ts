@@ -1,7 +1,8 @@
 /** Waits with jobs and transactions while a node is overloaded. */
 import { type AwakeTimer, awakeTimer, semaphore, wait } from '../async.ts';
+import type { ApiError } from '../program/error.ts';
 import { awayMsMax } from './retry.ts';
-import { isOverload } from './transport.ts';
+import { isOverload, type Repeating } from './transport.ts';
 
 /** Submissions under way. A refused one keeps its place, so that a long queue causes few refusals. */
 const submittingCountMax = 16;
@@ -11,11 +12,18 @@ const pauseMs = { least: 10, usual: 1_000, most: 30_000 } as const;
 /** Asks the node to refuse at once, instead of holding the request. */
 export const refusalPreferred = { prefer: 'wait=0' } as const;
 
+export type Submitting = Repeating & {
+  /** Hears each refusal for lack of room. If it returns true, the refusal is thrown. */
+  readonly givesUp?: (refusal: ApiError) => Promise<boolean>;
+  /** Submits at once, ahead of those that wait, and throws any refusal. */
+  readonly once?: boolean;
+};
+
 /**
  * Repeats a submission until the node has room for it.
  * @throws its other errors; the refusal, if the node has taken nothing for five minutes
  */
-export type SubmissionQueue = <T>(submit: () => Promise<T>, signal?: AbortSignal) => Promise<T>;
+export type SubmissionQueue = <T>(submit: () => Promise<T>, options?: Submitting) => Promise<T>;
 
 /** Submissions have their turn in the order in which they came. */
 export function submissionQueue(): SubmissionQueue {
@@ -25,7 +33,8 @@ export function submissionQueue(): SubmissionQueue {
     stalled?.clear();
     stalled = null;
   };
-  return async (submit, signal) => {
+  return async (submit, { signal, givesUp, once = false } = {}) => {
+    if (once) return submit();
     const give = await places.take(signal);
     try {
       for (;;)
@@ -34,7 +43,7 @@ export function submissionQueue(): SubmissionQueue {
           reset();
           return answer;
         } catch (error) {
-          if (!isOverload(error)) throw error;
+          if (!isOverload(error) || (await givesUp?.(error))) throw error;
           stalled ??= awakeTimer(awayMsMax);
           if (stalled.isOver()) throw error;
           const asked = error.detail.retryAfterMs ?? pauseMs.usual;

@@ -1,49 +1,31 @@
-/** Signs a transaction, submits it, and waits until it is final: `transact`. */
-import {
-  type Action,
-  isFree,
-  type SignedTransaction,
-  type Transaction,
-  transactionId,
-  transactionMessage,
-} from '../../protocol/account/transaction.ts';
+/** Submits a transaction, bids again while it is outbid, and waits until it is final: `transact`. */
+import { type SignedTransaction, transactionId } from '../../protocol/account/transaction.ts';
 import { hex } from '../../protocol/brand.ts';
-import type { SeatKeys } from '../../protocol/crypto/suite.ts';
-import { priceCount } from '../../protocol/ledger/accounts/price.ts';
-import { type Genesis, networkId } from '../../protocol/ledger/genesis.ts';
-import { leastPrice } from '../../protocol/ledger/pricing.ts';
-import { devAccount } from '../../protocol/receipt/dev.ts';
-import { isDevGenesis } from '../../protocol/receipt/trust.ts';
-import { featuresOf } from '../../protocol/versions.ts';
+import type { Genesis } from '../../protocol/ledger/genesis.ts';
 import { awakeTimer, wait } from '../async.ts';
 import { ApiError, ClientError } from '../program/error.ts';
-import type { Client, Status } from './http.ts';
-import { freshNonce } from './job.ts';
+import { type Bidder, type BidTerms, createBidder, lifeMs } from './bids.ts';
+import type { Client, Status, TransactionView } from './http.ts';
 import { outlast, type Retrier } from './retry.ts';
+import { isOverload } from './transport.ts';
 
-/** Milliseconds of chain time within which a transaction is ordered, or never. */
-const lifeMs = 30_000;
 /** Milliseconds between two questions of what became of it: first about a block's, then longer. */
 const pauseMs = { first: 100, most: 1_000 } as const;
 /** Milliseconds after which a network that does not move is waited for no longer. */
 const waitMsMax = 120_000;
 /** Times that it is signed again because an overloaded node let its time run out: five minutes. */
 const renewalCountMax = 10;
-/** How far the price may rise while a transaction waits. */
-const priceFactor = 8n;
+/** Milliseconds before a bid is raised: longer than work waits at a node that is merely busy. */
+const rebidMs = 3_000;
 const lateCode = 'TRANSACTION_NOT_INCLUDED_IN_TIME';
 
-export type TransactionRequest = {
+export type TransactionRequest = BidTerms & {
   readonly node: Client;
-  /** What the transaction does: 1 to 16 actions, all or none. */
-  readonly actions: readonly Action[];
-  /** Keys of the account (default: a public account of development networks). */
-  readonly keys?: Pick<SeatKeys, 'publicKey' | 'sign'> | undefined;
   /** Stops waiting. A transaction that was submitted may still be ordered. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Hears of the transaction before it is sent, and of each that replaces one whose time ran out at an
-   * overloaded node. `id` has 64 hexadecimal digits.
+   * Hears of the transaction before it is sent, and of each that replaces it: a higher bid, or a new
+   * transaction after its time ran out at an overloaded node. `id` has 64 hexadecimal digits.
    */
   readonly sending?: (transaction: { readonly id: string; readonly price: bigint }) => void;
   /** For a node that is away for a while. */
@@ -95,98 +77,183 @@ export async function transactOn(
 ): Promise<TransactionOutcome> {
   const { node, signal } = request;
   for (let [status, renewals] = [first, 0]; ; renewals++) {
-    const signed = sign(request, genesis, status);
-    const { isHeldUp, ...outcome } = await follow(signed, request, status, firstPauseMs);
+    const bidder = createBidder(request, genesis, status);
+    const { isHeldUp, ...outcome } = await follow(bidder, request, status, firstPauseMs);
     if (!isHeldUp || outcome.reason !== lateCode || renewals === renewalCountMax) return outcome;
     status = await node.status({ signal });
   }
 }
 
-/** `isHeldUp`: it has spent much of its time before the node took it, or all. */
+type Followed = TransactionOutcome & {
+  /** It has spent much of its time before the node took it, or all. */
+  readonly isHeldUp: boolean;
+};
+
+const idOf = ({ transaction }: SignedTransaction): string => hex(transactionId(transaction));
+
 async function follow(
-  signed: SignedTransaction,
-  { node, signal = new AbortController().signal, sending, patience }: TransactionRequest,
+  bidder: Bidder,
+  request: TransactionRequest,
   status: Status,
   firstPauseMs: number,
-): Promise<TransactionOutcome & { readonly isHeldUp: boolean }> {
-  const { price } = signed.transaction;
-  const id = hex(transactionId(signed.transaction));
-  sending?.({ id, price });
-  const outcome = { id, height: null, price, reason: null, isHeldUp: false };
+): Promise<Followed> {
+  const { node, signal = new AbortController().signal, patience } = request;
+  const retrier = { ...patience, signal };
+  const bids = trackBids(bidder, request, signal);
   const signedAt = performance.now();
-  let [isKnown, submissions, pause] = [false, 0, firstPauseMs];
-  const asking = { signal, repeating: () => submissions++ };
-  const ask = () => {
-    if (isKnown) return node.transaction(id, { signal });
-    submissions++;
-    return node.submitTransaction(signed, asking);
+  let isKnown = false;
+  let isHeldUp = false;
+  let pause = firstPauseMs;
+  const ended = (state: Followed['state'], reason: string | null = null): Followed => {
+    const { price } = bids.current().transaction;
+    return { id: idOf(bids.current()), state, height: null, price, reason, isHeldUp };
   };
-  let [timer, seenHeight] = [awakeTimer(waitMsMax), status.final.height];
+  const endedAs = (signed: SignedTransaction, view: TransactionView): Followed => ({
+    id: idOf(signed),
+    state: view.state === 'ordered' ? 'ordered' : 'gone',
+    height: view.height,
+    price: BigInt(view.price ?? signed.transaction.price),
+    reason: view.reason?.code ?? null,
+    isHeldUp,
+  });
+  /** A block may have ordered another bid than the current one. */
+  const orOtherBid = async (own: Followed): Promise<Followed> => {
+    let isInDoubt = false;
+    for (const other of own.height === null ? bids.others() : []) {
+      const ask = () => node.transaction(idOf(other), { signal });
+      const view = await outlast(ask, retrier).catch(nullIfUnknown);
+      if (view !== null && view.height !== null) return endedAs(other, view);
+      isInDoubt ||= view === null || view.state === 'pending';
+    }
+    return isInDoubt && own.state === 'gone' ? ended('unknown') : own;
+  };
+  const ask = () => (isKnown ? node.transaction(idOf(bids.current()), { signal }) : bids.submit());
+  let timer = awakeTimer(waitMsMax);
+  let seenHeight = status.final.height;
   try {
     for (;;) {
       try {
-        const { state, height, reason, price: paid } = await outlast(ask, { ...patience, signal });
-        if (!isKnown && submissions === 1)
-          outcome.isHeldUp = performance.now() - signedAt > lifeMs / 2;
-        if (state !== 'pending')
-          return {
-            ...outcome,
-            state,
-            height,
-            reason: reason?.code ?? null,
-            price: BigInt(paid ?? price),
-          };
+        const view = await outlast(ask, retrier);
+        if (!isKnown && bids.isFirstSubmission())
+          isHeldUp = performance.now() - signedAt > lifeMs / 2;
+        if (view.state !== 'pending') return await orOtherBid(endedAs(bids.current(), view));
         isKnown = true;
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
         const { code } = error;
         // A node that was restarted has forgotten it, but not that its nonce was used.
-        if (code === 'TRANSACTION_REPLAYED') return { ...outcome, state: 'ordered' };
+        if (code === 'TRANSACTION_REPLAYED') return await orOtherBid(ended('ordered'));
         if (code === lateCode)
-          return submissions === 1
-            ? { ...outcome, state: 'gone', reason: code, isHeldUp: true }
-            : { ...outcome, state: 'unknown' };
+          return bids.isFirstSubmission()
+            ? { ...ended('gone', code), isHeldUp: true }
+            : await orOtherBid(ended('unknown'));
         // Whatever refuses it now: an earlier submission may still be ordered.
-        const isInDoubt = error.detail.status === 422 && submissions > 1;
+        const isInDoubt = error.detail.status === 422 && !bids.isFirstSubmission();
         if (!isInDoubt && code !== 'API_TRANSACTION_UNKNOWN') throw error;
         isKnown = isInDoubt;
         if (!isKnown) continue;
       }
+      await bids.renewIfDue();
       await wait(pause, signal);
       pause = Math.min(1.5 * pause, pauseMs.most);
       if (!timer.isOver()) continue;
-      const { final } = await outlast(() => node.status({ signal }), { ...patience, signal });
-      const isMoving = final.height > seenHeight && final.timeMs <= signed.transaction.latestMs;
-      if (!isMoving) return { ...outcome, state: 'unknown' };
-      [timer, seenHeight] = [awakeTimer(waitMsMax), final.height];
+      const { final } = await outlast(() => node.status({ signal }), retrier);
+      const { latestMs } = bidder.first.transaction;
+      if (final.height <= seenHeight || final.timeMs > latestMs) return ended('unknown');
+      timer = awakeTimer(waitMsMax);
+      seenHeight = final.height;
     }
   } finally {
     timer.clear();
   }
 }
 
-function sign(
-  { actions, keys }: TransactionRequest,
-  genesis: Genesis,
-  status: Status,
-): SignedTransaction {
-  if (keys === undefined && !isDevGenesis(genesis))
-    throw new ClientError({ code: 'ACCOUNT_KEY_NEEDED' });
-  const account = keys ?? devAccount(0);
-  const least = BigInt(status.transactionPrice ?? leastPrice({ genesis }, status.openJobs));
-  const price = priceCount({ actions }) * least;
-  const isWeighed = featuresOf(status.rules ?? genesis.version).weights;
-  const transaction: Transaction = {
-    network: networkId(genesis),
-    account: account.publicKey,
-    nonce: freshNonce(),
-    latestMs: status.final.timeMs + lifeMs,
-    ...(isFree({ actions })
-      ? { price: 0n }
-      : isWeighed
-        ? { price, priceMax: priceFactor * price }
-        : { price: least }),
-    actions,
+function nullIfUnknown(error: unknown): null {
+  if (error instanceof ApiError && error.code === 'API_TRANSACTION_UNKNOWN') return null;
+  throw error;
+}
+
+type TrackedBids = {
+  readonly current: () => SignedTransaction;
+  /** The other bids that the node may have taken. */
+  readonly others: () => readonly SignedTransaction[];
+  /** Whether no request but the last one can have brought a bid to the node. */
+  readonly isFirstSubmission: () => boolean;
+  /** Submits the current bid, and raises it while the node has no room for it. */
+  readonly submit: () => Promise<TransactionView>;
+  /** For a bid that stays pending: raises it, or repeats it in case it was evicted. */
+  readonly renewIfDue: () => Promise<void>;
+};
+
+function trackBids(
+  bidder: Bidder,
+  { node, sending }: TransactionRequest,
+  signal: AbortSignal,
+): TrackedBids {
+  let current = bidder.first;
+  const sent = new Set<SignedTransaction>();
+  let submissions = 0;
+  let dueAt = performance.now() + rebidMs;
+  const announce = (signed: SignedTransaction): void =>
+    sending?.({ id: idOf(signed), price: signed.transaction.price });
+  const isDue = (): boolean => bidder.canRaise && performance.now() >= dueAt;
+  const raised = async (): Promise<SignedTransaction | null> => {
+    dueAt = performance.now() + rebidMs;
+    const account = await node.account(current.transaction.account, { signal }).catch(nullIfFailed);
+    const next = account && bidder.raise(current, account);
+    if (next !== null) announce(next);
+    return next;
   };
-  return { transaction, signature: account.sign(transactionMessage(transaction)) };
+  const nullIfFailed = (error: unknown): null => {
+    signal.throwIfAborted();
+    if (error instanceof ApiError || error instanceof ClientError) return null;
+    throw error;
+  };
+  const submit = async (): Promise<TransactionView> => {
+    const signed = current;
+    const wasSent = sent.has(signed);
+    const before = submissions++;
+    sent.add(signed);
+    const givesUp = async ({ code }: ApiError): Promise<boolean> => {
+      // A full pool will not make room by itself, so the first bid need not wait.
+      const isShutOut = code === 'POOL_FULL' && bidder.canRaise && signed === bidder.first;
+      if (isShutOut || isDue()) current = (await raised()) ?? current;
+      return current !== signed;
+    };
+    try {
+      return await node.submitTransaction(signed, {
+        signal,
+        repeating: () => submissions++,
+        givesUp,
+      });
+    } catch (error) {
+      if (current === signed || !isOverload(error)) throw error;
+      submissions--;
+      if (!wasSent && submissions === before) sent.delete(signed);
+      return submit();
+    }
+  };
+  announce(current);
+  return {
+    current: () => current,
+    others: () => [...sent].filter((signed) => signed !== current),
+    isFirstSubmission: () => submissions === 1,
+    submit,
+    renewIfDue: async () => {
+      if (!isDue()) return;
+      const next = (await raised()) ?? current;
+      const wasSent = sent.has(next);
+      const before = ++submissions;
+      sent.add(next);
+      try {
+        await node.submitTransaction(next, { signal, repeating: () => submissions++, once: true });
+        current = next;
+      } catch (error) {
+        nullIfFailed(error);
+        const isRefused =
+          isOverload(error) || (error instanceof ApiError && error.detail.status === 422);
+        if (isRefused && !wasSent && submissions === before) sent.delete(next);
+      }
+    },
+  };
 }

@@ -16,6 +16,11 @@ export const rateScale = 4_096n;
 /** Milliseconds that a transaction must have left to displace another, so that it is likely to pay. */
 export const timeLeftMsMin = 5_000;
 
+/** The lowest price, or rate, that replaces a waiting bid: over an eighth more. */
+export function replacementPrice(price: bigint): bigint {
+  return price + price / 8n + 1n;
+}
+
 /** A claim on reserved room. The pool reserves one place for each subject. */
 export type Reservation = { readonly room: 'evidence' | 'stored'; readonly subject: string };
 

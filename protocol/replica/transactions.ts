@@ -23,7 +23,7 @@ import { refusalOf } from '../ledger/item-fault.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { transactionsWeightMax, transactionWeight } from '../ledger/weight.ts';
 import { blockTransactionCountMax } from '../params.ts';
-import { type Bid, bidOf, type Reservation, rateScale } from './bids.ts';
+import { type Bid, bidOf, type Reservation, rateScale, replacementPrice } from './bids.ts';
 
 /** Transactions of all accounts and of one that a pool keeps: what 16 blocks order, and one. */
 export const pooledTransactionCountMax = 16 * blockTransactionCountMax;
@@ -210,7 +210,7 @@ function placementOf(
     const isBetter =
       rival.reservation === null &&
       rankOfNew(trial, account, rival) !== unranked &&
-      trial.bid!.rate! > before + before / 8n;
+      trial.bid!.rate! >= replacementPrice(before);
     return isBetter ? { reservation: null, displaced: rival } : 'underbid';
   }
   const isAccountFull = (account?.byNonce.size ?? 0) >= pooledTransactionsOfAccountMax;

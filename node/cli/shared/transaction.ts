@@ -30,8 +30,10 @@ export async function orderActions(
       ...{ node: client, keys, signal, actions },
       patience: { away: toldAway(client.url, context) },
       sending: (sent) => {
+        const raised = price > 0n && sent.price > price;
         price = sent.price;
-        output.note(`transaction ${shortened(sent.id)}: waiting for its block`);
+        const bid = raised ? `the network is busy; bidding ${price} tokens and ` : '';
+        output.note(`transaction ${shortened(sent.id)}: ${bid}waiting for its block`);
       },
     });
     const { id, state, reason } = outcome;

@@ -41,12 +41,12 @@ function scene() {
     const tries = idsFrom(1_000, 120).map((id) =>
       backlog.admit(eager, async () => {
         await null;
-        pool.transactions.waiting.set(hex(id), {} as never);
+        pool.transactions.own.add(hex(id));
       }),
     );
     await Promise.allSettled(tries);
-    const { size } = pool.transactions.waiting;
-    pool.transactions.waiting.clear();
+    const { size } = pool.transactions.own;
+    pool.transactions.own.clear();
     return size;
   };
   return { backlog, block, room };

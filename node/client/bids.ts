@@ -1,0 +1,90 @@
+/**
+ * Signs the bids of one transaction: the first at the minimum price, later ones at the price of entry.
+ *
+ * All bids have the same nonce and the same `latestMs`. The ledger remembers a nonce until the
+ * `latestMs` of the bid that used it, so at most one of them is ever ordered and paid.
+ */
+import {
+  type Action,
+  isFree,
+  type SignedTransaction,
+  type Transaction,
+  transactionMessage,
+} from '../../protocol/account/transaction.ts';
+import type { SeatKeys } from '../../protocol/crypto/suite.ts';
+import { priceCount } from '../../protocol/ledger/accounts/price.ts';
+import { type Genesis, networkId } from '../../protocol/ledger/genesis.ts';
+import { leastPrice, machinePrice } from '../../protocol/ledger/pricing.ts';
+import { lesser } from '../../protocol/machine/value.ts';
+import { devAccount } from '../../protocol/receipt/dev.ts';
+import { isDevGenesis } from '../../protocol/receipt/trust.ts';
+import { replacementPrice, spentBy } from '../../protocol/replica/bids.ts';
+import { featuresOf } from '../../protocol/versions.ts';
+import { ClientError } from '../program/error.ts';
+import type { AccountView, Status } from './http.ts';
+import { freshNonce } from './job.ts';
+
+/** Milliseconds of chain time within which a transaction is ordered, or never. */
+export const lifeMs = 30_000;
+/** How far the minimum price may rise while a bid waits. */
+const priceFactor = 8n;
+/** The default limit of a bid, in lowest prices: what a first bid allows at the highest minimum price. */
+const limitFactor = 128n * priceFactor;
+
+export type BidTerms = {
+  /** What the transaction does: 1 to 16 actions, all or none. */
+  readonly actions: readonly Action[];
+  /** Keys of the account (default: a public account of development networks). */
+  readonly keys?: Pick<SeatKeys, 'publicKey' | 'sign'> | undefined;
+  /** The most tokens that it may cost (default: 1,024 times its cost on a quiet network). */
+  readonly priceLimit?: bigint | undefined;
+};
+
+export type Bidder = {
+  readonly first: SignedTransaction;
+  /** Whether the node quotes a price of entry, and the transaction has a price to raise. */
+  readonly canRaise: boolean;
+  /** A bid that replaces `last` at the account's quote. Null if `last` is enough, or at the limit. */
+  readonly raise: (last: SignedTransaction, account: AccountView) => SignedTransaction | null;
+};
+
+/** @throws ClientError ACCOUNT_KEY_NEEDED */
+export function createBidder(terms: BidTerms, genesis: Genesis, status: Status): Bidder {
+  const { actions, keys, priceLimit } = terms;
+  if (keys === undefined && !isDevGenesis(genesis))
+    throw new ClientError({ code: 'ACCOUNT_KEY_NEEDED' });
+  const account = keys ?? devAccount(0);
+  const isWeighed = featuresOf(status.rules ?? genesis.version).weights;
+  const parts = isWeighed ? priceCount({ actions }) : 1n;
+  const unit = machinePrice({ genesis });
+  const limited = (price: bigint): bigint => lesser(price, priceLimit ?? price);
+  const minimum = BigInt(status.transactionPrice ?? leastPrice({ genesis }, status.openJobs));
+  const firstPrice = limited(parts * minimum);
+  const firstMax = limited(priceFactor * firstPrice);
+  const common = {
+    network: networkId(genesis),
+    account: account.publicKey,
+    nonce: freshNonce(),
+    latestMs: status.final.timeMs + lifeMs,
+    actions,
+  };
+  const sign = (offer: Pick<Transaction, 'price' | 'priceMax'>): SignedTransaction => {
+    const transaction: Transaction = { ...common, ...offer };
+    return { transaction, signature: account.sign(transactionMessage(transaction)) };
+  };
+  const bid = (price: bigint): SignedTransaction =>
+    sign(isWeighed ? { price, priceMax: price > firstMax ? price : firstMax } : { price });
+  const isPaid = !isFree({ actions });
+  return {
+    first: isPaid ? bid(firstPrice) : sign({ price: 0n }),
+    canRaise: isPaid && status.entryPrice !== undefined,
+    raise: ({ transaction: last }, { entryPrice = '0', tokens }) => {
+      const quoted = parts * BigInt(entryPrice);
+      if (quoted <= last.price) return null;
+      const least = replacementPrice(last.price);
+      const spare = BigInt(tokens) - spentBy(actions, unit);
+      const limit = lesser(priceLimit ?? limitFactor * parts * unit, spare);
+      return limit < least ? null : bid(lesser(quoted > least ? quoted : least, limit));
+    },
+  };
+}

@@ -1,0 +1,148 @@
+// Goal: while a stranger keeps every pool full of heavy transactions above the minimum price, a plain
+// `account send` gets through and pays once, and a table is created and completes a transition.
+// Method: four real nodes in one process, and a peer without a seat that replaces what leaves the pools.
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { type Listening, startApi } from '../../node/api/server.ts';
+import { accountSend } from '../../node/cli/commands/account.ts';
+import { createClient } from '../../node/client/http.ts';
+import { transact } from '../../node/client/transaction.ts';
+import { nativeKeys } from '../../node/crypto.ts';
+import { type AnwansiNode, startNode } from '../../node/runtime/node.ts';
+import { type Action, signedTransactionCodec } from '../../protocol/account/transaction.ts';
+import { hash } from '../../protocol/crypto/hash.ts';
+import { StateCursor } from '../../protocol/ledger/state.ts';
+import { devAccount, devGenesis, devSeatSeed } from '../../protocol/receipt/dev.ts';
+import { pooledTransactionCountMax } from '../../protocol/replica/transactions.ts';
+import { tableAddress } from '../../protocol/table/change.ts';
+import { testApi } from '../support/api.ts';
+import { runWords } from '../support/command-line.ts';
+import { createMemoryNetworks } from '../support/memory-network.ts';
+import { createMachines, type Machines, until } from '../support/nodes.ts';
+import { accountsBatch, recordAt, tableOwner } from '../support/table-owner.ts';
+import { signedTransfer } from '../support/transactions.ts';
+
+const floodPrice = 20n;
+const strangers = Array.from({ length: 64 }, (_, at) => nativeKeys(hash('dev', 'stranger', at)));
+const nothing: Action = { kind: 'table', change: { kind: 'delete', table: hash('dev', 'none') } };
+
+let machines: Machines;
+let nodes: readonly AnwansiNode[];
+let api: Listening;
+let stopFlood: () => Promise<void>;
+const poolSize = (node: AnwansiNode): number => node.state().pool.transactions.waiting.size;
+const tokensOf = (key: Uint8Array): bigint =>
+  new StateCursor(nodes[0]!.state().final.map).tokens(key);
+
+beforeAll(async () => {
+  const { nonce: _, ...dev } = devGenesis({
+    seats: 4,
+    nonce: new Uint8Array(32),
+    timeMs: Date.now(),
+    version: 4,
+  });
+  const funded = strangers.map(({ publicKey }) => ({ key: publicKey, tokens: 10n ** 7n }));
+  machines = await createMachines(4, {
+    changes: { ...dev, accounts: [...dev.accounts, ...funded] },
+  });
+  const { genesis, executor, scratch, directoryOf } = machines;
+  const networks = createMemoryNetworks();
+  nodes = await Promise.all(
+    [0, 1, 2, 3].map((seat) =>
+      startNode({
+        genesis,
+        seat,
+        executor,
+        keys: nativeKeys(devSeatSeed(seat)),
+        network: networks.create(`seat ${seat}`),
+        directory: directoryOf(seat),
+        blobQuotaBytes: 2 ** 28,
+      }),
+    ),
+  );
+  const node = nodes[0]!;
+  const { app, parts } = testApi({ node, executor, scratch });
+  api = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log: parts.log });
+  const peer = networks.create('stranger');
+  await peer.start({
+    judge: () => ({ verdict: 'ignore', code: 'NONE' }),
+    heard: () => {},
+    answer: () => Promise.reject(new Error('a stranger answers nothing')),
+  });
+  let nonce = 0;
+  const timer = setInterval(() => {
+    const count = Math.min(40, 2 + pooledTransactionCountMax - Math.min(...nodes.map(poolSize)));
+    for (let sent = 0; sent < count; sent++) {
+      const keys = strangers[nonce % strangers.length]!;
+      const signed = signedTransfer(keys, keys.publicKey, node.state().final, {
+        nonce: BigInt(nonce++),
+        price: 32n * floodPrice,
+        priceMax: 10n ** 4n,
+        latestMs: node.state().final.header.timeMs + 55_000,
+        // 32 parts: one fits into a block and two do not, so the minimum price hardly rises.
+        actions: Array(13).fill(nothing),
+      });
+      peer.publish('jobs', signedTransactionCodec.encode(signed));
+    }
+  }, 50);
+  stopFlood = async () => {
+    clearInterval(timer);
+    await peer.stop();
+  };
+  await until('the pool is full', () => poolSize(node) >= pooledTransactionCountMax, 60_000);
+}, 90_000);
+
+afterAll(async () => {
+  await stopFlood?.();
+  await api?.stop();
+  await Promise.all(nodes.map((node) => node.stop()));
+  await machines.remove();
+});
+
+test('account send outbids the flood and pays once', async () => {
+  const before = tokensOf(devAccount(0).publicKey);
+  const words = ['account', 'send', '--to', 'dev1', '--tokens', '5', '--json'];
+  const { document } = await runWords([accountSend], [...words, '--api', api.address]);
+  const price = BigInt(document.data.price);
+  expect(price).toBeLessThanOrEqual(floodPrice + 1n);
+  expect(before - tokensOf(devAccount(0).publicKey)).toBe(5n + price);
+  expect(poolSize(nodes[0]!)).toBeGreaterThan(900);
+}, 60_000);
+
+test('a table is created and completes a transition', async () => {
+  const node = nodes[0]!;
+  const client = createClient({ url: api.address });
+  const table = tableAddress(node.rules.network, tableOwner.publicKey, 'bank');
+  const batch = accountsBatch(10);
+  const actions: readonly Action[] = [
+    {
+      kind: 'table',
+      change: {
+        kind: 'create',
+        name: 'bank',
+        program: null,
+        writers: null,
+        lossExponent: 9,
+        adversary: 'max',
+      },
+    },
+    {
+      kind: 'table',
+      change: {
+        kind: 'apply',
+        table,
+        tag: 1n,
+        batch: { cid: await client.putBlob(batch), bytes: batch.length },
+        each: null,
+        isEdit: true,
+        program: null,
+        fuel: 1n,
+        rounds: 1,
+        expected: null,
+        budget: 10n ** 6n,
+      },
+    },
+  ];
+  expect(await transact({ node: client, actions })).toMatchObject({ state: 'ordered' });
+  expect((await recordAt(node, table, 0)).outcome.kind).toBe('done');
+  expect(poolSize(node)).toBeGreaterThan(900);
+}, 90_000);
