@@ -22,6 +22,7 @@ import { type BodyLimits, bodyPaces, readBody } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { bondsOf, epochOf, seatsOwnedBy } from './epoch-view.ts';
 import { ApiServerError, refused } from './error.ts';
+import { checkRecipients } from './recipients.ts';
 import { hex32, json, type Route, route } from './route.ts';
 import { reasonOf } from './status-view.ts';
 
@@ -62,6 +63,7 @@ export function accountRoutes({ node }: ApiParts, backlog: Backlog): readonly Ro
         const signed = signedTransactionCodec.decode(await readBody(request, transactionBody));
         const id = transactionId(signed.transaction);
         const { actions, latestMs } = signed.transaction;
+        if (node.transaction(id) === null) checkRecipients(node, actions);
         // Seats change, and evidence comes in, under any load.
         const isNewWork =
           actions.every(isWork) &&

@@ -18,7 +18,7 @@ import { frontVersion } from '../../protocol/receipt/magic.ts';
 import { auditStateProof, type ProvedEntry } from '../../protocol/receipt/state-audit.ts';
 import type { Trust } from '../../protocol/receipt/trust.ts';
 import type { FiledExecutor } from '../executor/thread.ts';
-import { dataOf, driveTurn, MachineError } from '../program/machine.ts';
+import { blameOf, dataOf, driveTurn, MachineError } from '../program/machine.ts';
 import type { Client } from './http.ts';
 
 /** Runs of a step: one for each entry that it may read, and some for a state that changes meanwhile. */
@@ -228,7 +228,7 @@ async function runOn(
       await drive((said) => {
         reason = said.replace(/^anw_render trapped: /, '');
       });
-      throw new MachineError(outcome.code, reason);
+      throw new MachineError(outcome.code, reason, blameOf(blobCid(program), message.to));
     }
     const { writes, sends, revokes } = outcome.update;
     const answer = sends.find(({ to, method }) => isReply(to) && method !== 'failed');

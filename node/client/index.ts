@@ -12,6 +12,7 @@ export {
   type NodeVerdict,
 } from './compare.ts';
 export * from './http.ts';
+export { IdentifierError, type IdentifierKind } from './identifiers.ts';
 export { type MachineAccount, openAccount } from './machines.ts';
 export { type JobOutcome, type JobRequest, type RunEvent, type RunOptions, runJob } from './run.ts';
 export { runSql, type SqlEvent, type SqlRequest, sqlEngine } from './sql.ts';

@@ -52,6 +52,7 @@ import { openAnswers, type ReceivedEntry } from './answers.ts';
 import { type AskedAnswer, type AskParts, askMachine } from './ask.ts';
 import { emptyMachine } from './empty-machine.ts';
 import { rulesOf } from './gateway.ts';
+import { checkRecipient, IdentifierError } from './identifiers.ts';
 import { formatInvitation, giftOf, invitationTo, parseInvitation } from './invitation.ts';
 import { freshNonce } from './job.ts';
 import { type ListenOptions, listenTo, nextMessage } from './listen.ts';
@@ -207,6 +208,17 @@ export async function openAccount(
     remembered.set(key, isCheckedByLedger(found, address) ? found : null);
     return found;
   });
+  const lookup = { node, signal, own: address };
+  const checked = recent<true>(rememberedCountMax);
+  const checkAddress = sharing(async (to: string): Promise<void> => {
+    if (checked.get(to)) return;
+    await checkRecipient(unhex(to)!, 'account-or-machine', lookup).catch((error: unknown) => {
+      // The ledger answers with MACHINE_DELETED, and returns what the message carried.
+      if (!(error instanceof IdentifierError && error.detail.kind === 'deleted-machine'))
+        throw error;
+    });
+    checked.set(to, true);
+  });
   const update = async (wished: Update): Promise<void> => {
     checkLimits(wished);
     await outbox.update(wished);
@@ -295,6 +307,8 @@ export async function openAccount(
       { tokens = 0n, budget = defaultBudgetFactor * price, keep = [], capabilities = [] } = {},
     ]: Parameters<MachineAccount['send']>
   ): Promise<unknown> => {
+    const target = publicAddress(name);
+    if (target !== null && builtInAt(target) === null) await checkAddress(name);
     const drafted = async (from: ReadEntry): Promise<Update> => {
       const draft = draftUpdate(from);
       const reply = replyTo(address, `${label}${freshNonce()}`);
@@ -320,9 +334,13 @@ export async function openAccount(
     });
     const { notice, data: answer } = await open(...received, keep);
     if (notice === undefined) return answer;
-    const { code, detail, returned } = notice;
+    const { code, detail, returned, blame } = notice;
     const back = returned === null ? '' : `; its capabilities are back in ${returned}`;
-    throw new MachineError(code, `${method} to ${name} failed${detail && `: ${detail}`}${back}`);
+    throw new MachineError(
+      code,
+      `${method} to ${name} failed${detail && `: ${detail}`}${back}`,
+      blame,
+    );
   };
   const askParts = async ({ trust, executor = ownExecutor }: AskOptions): Promise<AskParts> => ({
     ...{ executor, signal, programs },
@@ -402,6 +420,7 @@ export async function openAccount(
   ): Promise<void> => {
     const draft = draftUpdate(entry);
     const held = await draft.take(name);
+    if (!isInvitation) await checkRecipient(to, 'account-or-machine', lookup);
     const isCopy = held.use === 'many';
     if (!isCopy && (methods ?? forMs) !== undefined)
       throw new MachineError('MESSAGE_INVALID', `${name} has no copies, and cannot be narrowed`);

@@ -24,6 +24,7 @@ import { defaultLossExponent } from '../defaults.ts';
 import { type FiledExecutor, threadExecutor } from '../executor/thread.ts';
 import { rulesOf } from './gateway.ts';
 import type { Page, PageOptions } from './http.ts';
+import { checkRecipient } from './identifiers.ts';
 import {
   type AppliedBatch,
   type ApplyProgress,
@@ -207,12 +208,14 @@ function anyTerms(trust: Trust): Trust {
 type StoredSettings = Pick<TableHead, 'program' | 'writers'>;
 
 async function settingsOf(
-  { node, signal }: TableSession,
+  { node, signal, account }: TableSession,
   { program, writers }: TableSettings,
   before: StoredSettings,
 ): Promise<StoredSettings> {
   if (Array.isArray(writers) && writers.length > writerCountMax)
     throw new TableError('TABLE_MALFORMED', `a table has at most ${writerCountMax} writers`);
+  for (const writer of writers === 'anybody' ? [] : (writers ?? []))
+    await checkRecipient(writer, 'account', { node, signal, own: account });
   const cid: Cid | null | undefined = program && (await node.putBlob(program, { signal }));
   return {
     program: cid === undefined ? before.program : cid,

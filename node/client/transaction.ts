@@ -6,6 +6,7 @@ import { awakeTimer, wait } from '../async.ts';
 import { ApiError, ClientError } from '../program/error.ts';
 import { type Bidder, type BidTerms, createBidder, lifeMs } from './bids.ts';
 import type { Client, Status, TransactionView } from './http.ts';
+import { checkActions } from './identifiers.ts';
 import { outlast, type Retrier } from './retry.ts';
 import { isOverload } from './transport.ts';
 
@@ -51,10 +52,11 @@ export type TransactionOutcome = {
 
 /**
  * Signs a transaction, submits it, and waits until it is final or can never be.
- * @throws ApiError with the code of a refusal; ClientError; the signal's reason
+ * @throws ApiError with the code of a refusal; IdentifierError; ClientError; the signal's reason
  */
 export async function transact(request: TransactionRequest): Promise<TransactionOutcome> {
   const { node, signal } = request;
+  await checkActions(request.actions, { node, signal, own: request.keys?.publicKey });
   const [status, genesis] = await Promise.all([node.status({ signal }), node.genesis({ signal })]);
   return transactOn({ status, genesis }, request);
 }

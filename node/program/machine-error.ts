@@ -2,9 +2,20 @@
 import { ProtocolError } from '../../protocol/errors.ts';
 import { plainText } from '../text.ts';
 
-/** A message that failed, or could not be made. Its code is one of docs/reference/codes.md. */
-export class MachineError extends ProtocolError {
-  constructor(code: string, message: string) {
-    super({ code }, plainText(message, 1_000));
+/** Where a message failed, and how it got there. */
+export type Blame = {
+  /** Content id of the program; null if the receiver is an account or a built-in machine. */
+  readonly program: string | null;
+  /** Who made the capability that the message used, and then each account or machine that passed it on. */
+  readonly links: readonly { readonly maker: string; readonly tag: string }[];
+};
+
+/**
+ * A message that failed, or could not be made. Its code is one of docs/reference/codes.md. If the
+ * failure says where it happened, `detail` has the fields of {@link Blame}.
+ */
+export class MachineError extends ProtocolError<{ readonly code: string } & Partial<Blame>> {
+  constructor(code: string, message: string, blame?: Blame) {
+    super({ code, ...blame }, plainText(message, 1_000));
   }
 }

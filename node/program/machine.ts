@@ -1,5 +1,5 @@
 /** Runs the steps of a machine in a sandbox, and makes updates of what a person writes. */
-import { sameBytes, unhex, utf8 } from '../../protocol/brand.ts';
+import { hex, sameBytes, unhex, utf8 } from '../../protocol/brand.ts';
 import {
   builtInAddress,
   builtInNames,
@@ -18,8 +18,9 @@ import {
   textBytesMax,
   type Update,
 } from '../../protocol/machine/value.ts';
+import { type Cid, formatCid, parseCid } from '../../protocol/merkle/cid.ts';
 import type { CallOutcome } from '../ports.ts';
-import { MachineError } from './machine-error.ts';
+import { type Blame, MachineError } from './machine-error.ts';
 import { receivedValue, sentJson } from './machine-json.ts';
 import type { SandboxedProgram } from './program.ts';
 
@@ -157,8 +158,9 @@ export function noticeOf(value: CarriedValue): {
   readonly code: string;
   readonly detail: string;
   readonly returned: string | null;
+  readonly blame: Blame | undefined;
 } {
-  const { code, detail: stored, returned } = Object(dataOf(value));
+  const { code, detail: stored, returned, program, links } = Object(dataOf(value));
   // The ledger stores this one detail for a result that is too large, too.
   const detail =
     code === 'COMPUTE_FAILED' && stored === 'JOB_ITEM_FAILED'
@@ -168,6 +170,26 @@ export function noticeOf(value: CarriedValue): {
     code: typeof code === 'string' && /^[A-Z_]{1,64}$/.test(code) ? code : 'STEP_REFUSED',
     detail: typeof detail === 'string' ? detail : value.text,
     returned: typeof returned === 'string' && /^returned\/\d+$/.test(returned) ? returned : null,
+    blame: blameIn(program, links),
+  };
+}
+
+/** Undefined if the notice has none, as before rules 4, or if it is malformed. */
+function blameIn(program: unknown, links: unknown): Blame | undefined {
+  if (program !== null && (typeof program !== 'string' || parseCid(program) === null))
+    return undefined;
+  if (!Array.isArray(links)) return undefined;
+  const read = links.map((link) => ({ maker: link?.maker, tag: link?.tag }));
+  const isLink = ({ maker, tag }: Record<string, unknown>): boolean =>
+    typeof maker === 'string' && /^[0-9a-f]{64}$/.test(maker) && typeof tag === 'string';
+  return read.every(isLink) ? { program, links: read } : undefined;
+}
+
+/** For a step that failed on this computer. */
+export function blameOf(program: Uint8Array, { links }: Capability): Blame {
+  return {
+    program: formatCid(program as Cid),
+    links: links.map(({ maker, tag }) => ({ maker: hex(maker), tag })),
   };
 }
 

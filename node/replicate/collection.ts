@@ -1,5 +1,6 @@
 /** A collection as an application sees it: keys with values of an algebra. */
-import { hex } from '../../protocol/brand.ts';
+import { hex, unhex } from '../../protocol/brand.ts';
+import { validPublicKey } from '../../protocol/crypto/signature.ts';
 import {
   type Algebra,
   type Guess,
@@ -49,6 +50,17 @@ export function checkPublicKey(text: string): void {
     );
 }
 
+/** For a key that is to get a right. Most ids and addresses that look like a key are not valid keys. */
+export function checkHeldKey(text: string, collectionIds: readonly string[]): void {
+  checkPublicKey(text);
+  const isId = collectionIds.includes(text);
+  if (isId || !validPublicKey(unhex(text)!))
+    throw new CollectionError(
+      'COLLECTION_ENTRY_INVALID',
+      `${text} is ${isId ? 'the id of a collection, not a' : 'not a valid'} public key; \`anwansi collection list\` shows the key of a peer`,
+    );
+}
+
 export function collectionOn<I, V>(
   replicator: Replicator,
   algebra: Algebra<I, V>,
@@ -86,7 +98,7 @@ export function collectionOn<I, V>(
       return all;
     },
     grant: async (publicKey) => {
-      checkPublicKey(publicKey);
+      checkHeldKey(publicKey, [hex(replicator.id)]);
       const charter = await replicator.transact(({ draft }) => draft.get('charter', ''));
       if (charter?.terms.revoked.includes(publicKey))
         throw new CollectionError(

@@ -20,7 +20,14 @@ import { devGenesis } from '../../protocol/receipt/dev.ts';
 import { latestRules } from '../../protocol/versions.ts';
 import { localAccount } from '../authoring/local-account.ts';
 import { nativeSuite } from '../crypto.ts';
-import { dataOf, endpointOf, MachineError, noticeOf, replyTo } from '../program/machine.ts';
+import {
+  blameOf,
+  dataOf,
+  endpointOf,
+  MachineError,
+  noticeOf,
+  replyTo,
+} from '../program/machine.ts';
 import { sentJson } from '../program/machine-json.ts';
 import { demand, SimulationError } from './error.ts';
 import { answerAll, type SimulatedProgram } from './program.ts';
@@ -202,9 +209,11 @@ export class SimulatedLedger {
     const batches = [{ from, payer: from, budget: accountTokens, messages, upgrade: null }];
     const read = (key: string) => entry(to.to, key).get();
     const owner = { address: to.to, isAccount: false, tokens: accountTokens, entry: read, price };
-    const { call } = this.#programOf(machine(to.to).get()!.program)!;
+    const { program } = machine(to.to).get()!;
+    const { call } = this.#programOf(program)!;
     const outcome = answerAll(runTurn({ owner, batches, timeMs, rate: 1n }), call)[0]!;
-    if (outcome.kind === 'failed') throw new MachineError(outcome.code, outcome.detail);
+    if (outcome.kind === 'failed')
+      throw new MachineError(outcome.code, outcome.detail, blameOf(program, to));
     const answer = outcome.update.sends.find((sent) => sent.to.context === 'ask');
     demand(answer, `${name} does not answer ${method} at once`);
     return dataOf(answer.value);

@@ -2,6 +2,7 @@
 import { hex } from '../../../protocol/brand.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import { parseCid } from '../../../protocol/merkle/cid.ts';
 import { publicKeyBytes } from '../../../protocol/params.ts';
 import { shellWord } from '../../text.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
@@ -19,6 +20,9 @@ export const keyFile = {
 
 /** Forms in which a person names an account. */
 export const keyForms = '64 hexadecimal digits, or dev0 to dev9 on development networks';
+
+/** Begins a published address as it is printed, so that it cannot pass for a key. */
+export const addressPrefix = 'address:';
 
 export const accountNew = defineCommand({
   name: 'account new',
@@ -83,6 +87,10 @@ export const accountShow = defineCommand({
         values.key === undefined
           ? (await ownKeys(genesis, values.keyFile, context)).publicKey
           : await accountKey(values.key, genesis);
+      if (values.key !== undefined) {
+        const { checkOwner } = await import('../../client/identifiers.ts');
+        await checkOwner(key, { node: client, signal: context.signal });
+      }
       const account = await client.account(key, { signal: context.signal });
       const { tokens, seats, owns = [], bonds = [] } = account;
       const lines = [`account  ${account.key}`, `tokens   ${tokens}`];
@@ -162,10 +170,21 @@ export async function accountKey(text: string, genesis: Genesis): Promise<Uint8A
   }
   const { savedBytes } = await import('../../saved-text.ts');
   const key = savedBytes(text, publicKeyBytes);
-  if (key === null) throw usageError(`${text} is no public key`, `Expected ${keyForms}.`);
+  if (key === null) throw usageError(notAKey(text), `Expected ${keyForms}.`);
   const { nativeSuite } = await import('../../crypto.ts');
   if (nativeSuite.validKey(key)) return key;
-  throw usageError(`${text} is the key of nobody`, 'A digit is wrong: copy it again.');
+  throw usageError(
+    `${text} is the key of nobody`,
+    'A digit is wrong, or this is an address or id and not the key of an account. Copy it again.',
+  );
+}
+
+/** An invitation is a secret, so it is not repeated. */
+function notAKey(text: string): string {
+  if (text.includes('anwansi:')) return 'expected a public key, but this is an invitation';
+  if (text.startsWith(addressPrefix))
+    return `${text} is a published address, not a public key; \`anwansi address find\` shows the key of its owner`;
+  return `${text} is ${parseCid(text) === null ? 'no' : 'a content id, not a'} public key`;
 }
 
 export function parseTokens(text: string | undefined, option = '--tokens'): bigint {

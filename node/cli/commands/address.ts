@@ -5,7 +5,7 @@ import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { askNode, nodeOptions } from '../shared/connect.ts';
 import { catalogued } from '../shared/transaction.ts';
-import { accountKey, keyForms } from './account.ts';
+import { accountKey, addressPrefix, keyForms } from './account.ts';
 import { accountOptions, keysOf, parseFor } from './machine.ts';
 
 const repeated = (placeholder: string, describe: string) =>
@@ -19,9 +19,16 @@ function parseMetadata(given: readonly string[]): Record<string, string> {
   throw usageError('--meta takes NAME=TEXT, each name once', 'Write it like --meta service=shop.');
 }
 
+const addressText = (address: Uint8Array): string => addressPrefix + hex(address);
+
+/** JSON and earlier releases give an address without its prefix. */
 function parseAddress(text: string): Uint8Array {
-  if (/^[0-9a-f]{64}$/i.test(text)) return unhex(text.toLowerCase())!;
-  throw usageError(`${plainText(text, 80)} is no address`, 'Give its 64 hexadecimal digits.');
+  const digits = text.startsWith(addressPrefix) ? text.slice(addressPrefix.length) : text;
+  if (/^[0-9a-f]{64}$/i.test(digits)) return unhex(digits.toLowerCase())!;
+  throw usageError(
+    `${plainText(text, 80)} is no address`,
+    'Give what `anwansi address publish` printed.',
+  );
 }
 
 const publish = defineCommand({
@@ -56,7 +63,7 @@ const publish = defineCommand({
       output.note(
         `your node and ${peers} peers have it, until ${new Date(expiresMs).toISOString()}`,
       );
-      output.result({ address: hex(address), expiresMs, peers }, hex(address));
+      output.result({ address: hex(address), expiresMs, peers }, addressText(address));
       return undefined;
     }),
 });
@@ -93,11 +100,11 @@ const find = defineCommand({
       const named = { address: hex(address), key: hex(resource.key), metadata };
       const replicas = record.replicas.map(hex);
       const lines = [
-        `address  ${named.address}`,
+        `address  ${addressText(address)}`,
         `key      ${named.key}`,
         ...resource.metadata.map(({ name, text }) => `meta     ${name}=${text}`),
         ...places.map((place) => `at       ${place}`),
-        ...replicas.map((replica) => `replica  ${replica}`),
+        ...record.replicas.map((replica) => `replica  ${addressText(replica)}`),
         `seen     ${new Date(seenMs).toISOString()}`,
         `expires  ${new Date(expiresMs).toISOString()}`,
       ];

@@ -2,6 +2,7 @@
 import { hex } from '../../../protocol/brand.ts';
 import { parseJson } from '../../../protocol/json.ts';
 import { suppliedAlgebras } from '../../../protocol/replication/algebras.ts';
+import { collectionId } from '../../../protocol/replication/entry.ts';
 import { fired } from '../../async.ts';
 import { defaultHost, defaultPorts } from '../../defaults.ts';
 import type { Collection } from '../../replicate/collection.ts';
@@ -124,6 +125,10 @@ const collectionNew = defineCommand({
       order = `machine:${(await node.status()).network}:${hex(await account.locate(values.machine))}`;
     }
     const writers = values.writers.length === 0 ? null : values.writers.map(keyOf);
+    const { checkHeldKey, isPublicKey } = await import('../../replicate/collection.ts');
+    const ids = (await peer.definitions()).map((one) => hex(collectionId(one)));
+    // The library opens any definition, since one that exists cannot be corrected.
+    for (const one of [...(writers ?? []), order ?? ''].filter(isPublicKey)) checkHeldKey(one, ids);
     const terms = { name: values.name, algebra: values.algebra, writers, order, salt: '' };
     const { id, definition, status } = openDefined(peer, terms);
     await status();

@@ -301,6 +301,10 @@ const get = defineCommand({
     acting(context, values, async ({ account, client }) => {
       const { key, proof } = values;
       const address = await account.locate(values.name);
+      if (hex(address) === values.name) {
+        const { checkOwner } = await import('../../client/identifiers.ts');
+        await checkOwner(address, { node: client, signal: context.signal });
+      }
       if (proof !== undefined)
         return proved(client, machineKeys.entry(address, key), proof, values.trust, context);
       if (values.trust !== undefined)

@@ -25,6 +25,7 @@ import { Command as CommanderCommand, CommanderError } from 'commander';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { wait, withTimeout } from '../../async.ts';
 import { codeEntry } from '../../codes.ts';
+import { MachineError } from '../../program/machine-error.ts';
 import { systemReason, systemRefusal } from '../../system-error.ts';
 import { removeTemporaryFolders } from '../../temporary.ts';
 import { nearestWord } from '../../text.ts';
@@ -208,7 +209,8 @@ function report(output: OutputFrame, thrown: unknown, verbose: boolean): number 
   const message = error instanceof Error ? error.message : String(error);
   if (verbose) output.note(stackOf(error));
   const retryable = exitCode === exitCodes.inconclusive || exitCode === exitCodes.network;
-  output.end({ code, message, hint: hintOf(error), retryable }, false);
+  const blame = error instanceof MachineError ? error.detail : {};
+  output.end({ code, message, hint: hintOf(error), retryable, ...blame }, false);
   return exitCode;
 }
 

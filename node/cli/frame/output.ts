@@ -1,5 +1,6 @@
 /** The output of a command: its result on standard output, everything else on standard error. */
 import { styleText } from 'node:util';
+import type { Blame } from '../../program/machine-error.ts';
 import { spanText } from '../../text.ts';
 import { asCalled } from './command-name.ts';
 
@@ -49,7 +50,7 @@ export type Output = {
 };
 
 /** One of the document's errors. */
-export type OutputError = {
+export type OutputError = Partial<Blame> & {
   readonly code: string;
   readonly message: string;
   readonly hint: string;
@@ -140,6 +141,11 @@ export function openOutput(options: OutputOptions): OutputFrame {
       display?.end();
       if (error !== null) {
         line(`${style('red', `error ${error.code}`)} ${harmless(error.message)}`);
+        if (error.program) line(`program     ${error.program}`);
+        if (error.links !== undefined && error.links.length > 0) {
+          const makers = error.links.map(({ maker }) => maker.slice(0, 12));
+          line(`capability  made by ${makers.join(', passed on by ')}`);
+        }
         if (error.hint !== '') line(harmless(error.hint));
       }
       if (json) {

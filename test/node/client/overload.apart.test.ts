@@ -130,6 +130,7 @@ test.each([
       height += growth;
       return { final: { timeMs: 1, height }, openJobs: 0 };
     },
+    account: async () => ({ tokens: '1', seats: [] }),
     ...{ genesis: async () => genesisOf(2), submitTransaction: fate, transaction: fate },
   } as unknown as Client;
   const actions = [{ kind: 'transfer', to: devAccount(1).publicKey, tokens: 1n }] as const;

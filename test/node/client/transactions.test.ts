@@ -93,6 +93,7 @@ function scripted(answers: readonly string[]): { readonly node: Client; readonly
   const node = {
     status: async () => ({ final: { timeMs: 1 }, openJobs: 0 }),
     genesis: async () => dev,
+    account: async () => ({ tokens: '1', seats: [] }),
     submitTransaction: () => answer('submit'),
     transaction: () => answer('ask'),
   } as unknown as Client;
