@@ -6,7 +6,14 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { nativeSha256 } from '../../node/crypto.ts';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
 import { tableStore } from '../../protocol/ledger/tables/store.ts';
+import { tableFailure } from '../../protocol/table/failure.ts';
+import { gather } from '../../protocol/table/gather.ts';
+import { emptyTableList } from '../../protocol/table/page.ts';
+import { steppedCodec } from '../../protocol/table/round.ts';
+import { loadCutFile } from '../support/cut-file.ts';
 import { liveTable, tableLaws } from '../support/table-laws.ts';
+import { TableHost } from '../support/table-model.ts';
+import { smallPages } from '../support/table-world.ts';
 
 installSha256(nativeSha256);
 
@@ -52,6 +59,14 @@ vi.mock('../../protocol/table/holders.ts', async (original) => {
     real.holdersOf(seats, planted.bug === 'two holders too few' ? bad - 1 : bad);
   return { ...real, holdersOf };
 });
+vi.mock('../../protocol/ledger/machines/task.ts', async (original) => {
+  const real = await original<typeof import('../../protocol/ledger/machines/task.ts')>();
+  const turnLossExponent: typeof real.turnLossExponent = (head, height) =>
+    planted.bug === 'each job has the whole loss of the table'
+      ? head.lossExponent
+      : real.turnLossExponent(head, height);
+  return { ...real, turnLossExponent };
+});
 
 test('laws: all hold, through failures and changes of seats', () => {
   const lives = [1, 2, 3, 4, 5, 6].map((seed) => liveTable(seed, 5));
@@ -72,6 +87,7 @@ test.each([
   ['a round takes from the budget', tableLaws.tokens],
   ['pages are not joined', tableLaws.root],
   ['two holders too few', tableLaws.kept],
+  ['each job has the whole loss of the table', tableLaws.loss],
 ])('twin: %s, against "%s"', (bug, law) => {
   planted.bug = bug;
   expect(caught(law)).toBe(true);
@@ -79,4 +95,34 @@ test.each([
 
 test('twin: more than K liars give a table other rows', () => {
   expect(caught(tableLaws.sequential, 3)).toBe(true);
+});
+
+/** The failure that a gather reports if each lane of the round failed at one of these parts. */
+function reportedFailure(run: typeof gather, parts: readonly number[]): string | null {
+  const host = new TableHost();
+  const values = parts.map((part) =>
+    host.put(
+      steppedCodec.encode([{ kind: 'failed', part, failure: tableFailure(`PART_${part}`) }]),
+    ),
+  );
+  const input = { root: emptyTableList.cid, batch: null, isEach: false, values };
+  const { gathered } = host.run(run(input, smallPages));
+  return gathered.kind === 'failed' ? gathered.failure.code : null;
+}
+
+test.each([
+  [2, 7, 11],
+  [11, 7, 2],
+  [7, 2, 11],
+])('if lanes fail at parts %i, %i and %i, the lowest part is reported', (...parts) => {
+  expect(reportedFailure(gather, parts)).toBe('PART_2');
+});
+
+test('twin: a gather that reports the highest failed part is caught', async () => {
+  const twin = await loadCutFile<{ gather: typeof gather }>({
+    file: 'protocol/table/gather.ts',
+    text: '.sort((a, b) => a.part - b.part);',
+    by: '.sort((a, b) => b.part - a.part);',
+  });
+  expect(reportedFailure(twin.gather, [2, 7, 11])).toBe('PART_11');
 });

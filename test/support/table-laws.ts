@@ -4,6 +4,7 @@ import type { Action } from '../../protocol/account/transaction.ts';
 import { hex, sameBytes } from '../../protocol/brand.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
 import { stream } from '../../protocol/crypto/stream.ts';
+import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { TableChange } from '../../protocol/table/change.ts';
 import { parseJsonText, valueText } from '../../protocol/table/row.ts';
 import {
@@ -24,10 +25,16 @@ export const tableLaws = {
   tokens: 'tokens are conserved',
   root: 'the root depends on the rows alone',
   kept: 'no page is lost while any K seats are',
+  loss: 'the losses of all its jobs add up to at most that of the table',
 } as const;
 
 /** Failures that no interpreter foresees. */
-const outerCodes = ['TABLE_CANCELLED', 'TABLE_JOB_FAILED', 'TABLE_NOT_STORED', 'TABLE_BUDGET'];
+export const outerCodes = [
+  'TABLE_CANCELLED',
+  'TABLE_JOB_FAILED',
+  'TABLE_NOT_STORED',
+  'TABLE_BUDGET',
+];
 
 export function liveTable(seed: number, batches: number, moreLiars = 0) {
   const chance = stream(hash('dev', 'table laws', seed));
@@ -43,6 +50,7 @@ export function liveTable(seed: number, batches: number, moreLiars = 0) {
   world.apply(table, [...first], { isEdit: true });
   const [broken, ends] = [new Set<string>(), [] as string[]];
   const asked = new Map<bigint, Asked>();
+  const losses = new Map<string, number>();
   let [rows, seen, newcomers]: [Rows, number, number] = [first, 1, 0];
   const keep = (law: keyof typeof tableLaws, holds: boolean): void => {
     if (!holds) broken.add(tableLaws[law]);
@@ -79,6 +87,10 @@ export function liveTable(seed: number, batches: number, moreLiars = 0) {
         );
     }
     keep('tokens', world.surplus() === 0n);
+    const cursor = new StateCursor(world.tip.map);
+    for (const id of cursor.open()) losses.set(hex(id), 10 ** -cursor.job(id)!.lossExponent);
+    const loss = [...losses.values()].reduce((sum, one) => sum + one, 0);
+    keep('loss', loss <= 10 ** -world.head(table).lossExponent);
   };
 
   const event = (): readonly [number, Action | TableChange] | null => {
@@ -125,7 +137,7 @@ export function liveTable(seed: number, batches: number, moreLiars = 0) {
   return { broken: [...broken], ends, seatSets };
 }
 
-function textOf({
+export function textOf({
   rows,
   refusals,
   messages,
