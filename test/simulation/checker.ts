@@ -1,19 +1,18 @@
 /** Watch a simulated world and report whatever the theorems forbid. */
 import { hex } from '../../protocol/brand.ts';
-import { codec } from '../../protocol/codec/codec.ts';
-import { bigUint } from '../../protocol/codec/schema.ts';
-import { changesCodec, heldBondsCodec, membersCodec } from '../../protocol/ledger/epochs/epoch.ts';
+import { genesisChain } from '../../protocol/ledger/chain.ts';
 import { headerHash } from '../../protocol/ledger/header.ts';
-import { recordCodec } from '../../protocol/ledger/jobs/record.ts';
-import { mapEntries } from '../../protocol/merkle/map.ts';
 import type { Effect, Notice } from '../../protocol/replica/effect.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
+import { tokenChange } from '../support/tokens.ts';
 import { ballots } from './ballots.ts';
 import type { SimulatedNetwork } from './network.ts';
 import { oaths, type Violate } from './oaths.ts';
 
 /** A violated invariant by its name on the reliability page, and what violated it. */
 export type Violation = { readonly name: string; readonly detail: string };
+
+export type Finalized = Extract<Effect, { kind: 'finalize' }>;
 
 export type Checker = {
   readonly violations: readonly Violation[];
@@ -29,6 +28,8 @@ export type Checker = {
   readonly violate: Violate;
   /** Hashes of final blocks by height, as the first seat made them final. */
   readonly finals: ReadonlyMap<number, string>;
+  /** Called when an honest seat is the first to make a height final, even if it crashes right then. */
+  readonly onNewHeight: ((effect: Finalized) => void)[];
   /** Codes that honest seats refused blocks for, and how often. */
   readonly notices: ReadonlyMap<string, number>;
 };
@@ -51,7 +52,7 @@ export function checker(network: SimulatedNetwork, faulty: ReadonlySet<number>):
     return index < 0 ? null : index;
   });
   const { heard, certifies } = ballots(network, violate);
-  const { finals, finalize } = chainWatch(network, certifies, violate);
+  const { finals, finalize, onNewHeight } = chainWatch(network, certifies, violate);
   const notices = new Map<string, number>();
   const noticed = (notice: Notice): void => {
     // Where seats change their numbers, epoch-laws.ts looks at keys.
@@ -81,28 +82,9 @@ export function checker(network: SimulatedNetwork, faulty: ReadonlySet<number>):
     },
     violate,
     finals,
+    onNewHeight,
     notices,
   };
-}
-
-const tokensCodec = codec('tokens', 32, bigUint(2n ** 128n - 1n));
-
-/** All tokens of a state: accounts, bonds, and what open jobs hold. Reads raw entries. */
-function totalTokens(entries: Iterable<{ key: Uint8Array; value: Uint8Array }>): bigint {
-  let total = 0n;
-  const front = (key: Uint8Array): string => new TextDecoder().decode(key.subarray(0, 8));
-  for (const { key, value } of entries) {
-    if (front(key) === 'account/') total += tokensCodec.decode(value);
-    else if (front(key).startsWith('job/')) total += recordCodec.decode(value).escrow;
-    else if (front(key) === 'members')
-      for (const { bond } of membersCodec.decode(value)) total += bond;
-    else if (front(key) === 'changes') {
-      for (const change of changesCodec.decode(value))
-        if (change.kind === 'join') total += change.member.bond;
-    } else if (front(key) === 'bonds')
-      for (const { tokens } of heldBondsCodec.decode(value)) total += tokens;
-  }
-  return total;
 }
 
 /** I1 agreement, I2 validity, I3 finality for ever, I7 conservation of tokens. */
@@ -111,12 +93,12 @@ function chainWatch(
   certifies: ReturnType<typeof ballots>['certifies'],
   violate: Violate,
 ) {
-  const supply = rules.genesis.accounts.reduce((sum, { tokens }) => sum + tokens, 0n);
   const finals = new Map<number, string>();
   const heights = new Map<number, number>();
-  const totals = new Map<number, bigint>();
+  const onNewHeight: Checker['onNewHeight'] = [];
+  let highest = genesisChain(rules).map;
   const mayDestroy = (rules.genesis.epochMs ?? 0) > 0;
-  const finalize = (seat: number, effect: Extract<Effect, { kind: 'finalize' }>): void => {
+  const finalize = (seat: number, effect: Finalized): void => {
     let last = '';
     const { height: top } = effect.chain.header;
     const news = !finals.has(top);
@@ -142,15 +124,15 @@ function chainWatch(
       violate('I4 certificates', `seat ${seat} made height ${top} final without a certificate`);
     // Equal blocks have equal states: one look a height is enough.
     if (news) {
-      const total = totalTokens(mapEntries(effect.chain.map));
+      const change = tokenChange(highest, effect.chain.map);
+      highest = effect.chain.map;
       // Transactions and lost bonds destroy some; without them there is no reason to.
-      const before = totals.get(top - effect.blocks.length) ?? supply;
-      if (total > before || (total < before && !mayDestroy))
+      if (change > 0n || (change < 0n && !mayDestroy))
         violate('I7 conservation', `tokens came or went up to height ${top}`);
-      totals.set(top, total);
+      for (const listener of onNewHeight) listener(effect);
     }
   };
-  return { finals, finalize };
+  return { finals, finalize, onNewHeight };
 }
 
 /** What a replica holds, and how much it may: most grows with the views without a final block. */

@@ -27,6 +27,8 @@ export type Transport = {
 /** Seats that hear only each other for a while. */
 export type Partition = {
   readonly groups: readonly (readonly number[])[];
+  /** From the start of the world, unless given. */
+  readonly fromMs?: number;
   readonly untilMs: number;
 };
 
@@ -48,6 +50,7 @@ export function transport(parts: TransportParts): Transport {
   const cutOff = (from: SimNode, to: SimNode): boolean => {
     if (Math.max(from.isolatedUntil, to.isolatedUntil) > elapsed()) return true;
     if (partition === null || elapsed() >= partition.untilMs) return false;
+    if (elapsed() < (partition.fromMs ?? 0)) return false;
     return !partition.groups.some((group) => group.includes(from.seat) && group.includes(to.seat));
   };
 

@@ -19,6 +19,7 @@ import { type Behaviour, type Lie, simulateLane } from './lane.ts';
 import { type Machine, realMachine, type SimNode } from './machine.ts';
 import { type SimulatedNetwork, simulatedNetwork } from './network.ts';
 import { type Chance, chance } from './random.ts';
+import type { TaskRunner } from './tasks.ts';
 import { type Partition, type Transport, transport } from './transport.ts';
 import type { Weather } from './weather.ts';
 
@@ -50,6 +51,8 @@ export type Plan = {
   readonly genesis?: Partial<Genesis>;
   /** Machines beside those of the first seats. */
   readonly newcomers?: number;
+  /** Runs the lanes of machines and tables. */
+  readonly runTask?: TaskRunner;
 };
 
 /** How a seat bends what its lanes came to. */
@@ -307,7 +310,11 @@ export class World {
         const { key, job } = effect.duty;
         const behaviour = this.behaviours.get(hex(job)) ?? {};
         this.#during(node, behaviour.runMs ?? executionMs, () => {
-          const outcome = simulateLane(effect.duty, behaviour, lieOf(node.role));
+          const lie = lieOf(node.role);
+          const outcome =
+            effect.duty.task === undefined
+              ? simulateLane(effect.duty, behaviour, lie)
+              : this.#plan.runTask!(effect.duty, lie);
           this.#step(node, { kind: 'executed', now: this.#clock(node), key, outcome });
         });
         return;

@@ -1,15 +1,12 @@
 /** What holds in every state of a ledger with machines: where its tokens are, and where its work waits. */
 import { expect } from 'vitest';
 import { hex } from '../../protocol/brand.ts';
-import { codec } from '../../protocol/codec/codec.ts';
-import { recordCodec } from '../../protocol/ledger/jobs/record.ts';
 import { waitingAt } from '../../protocol/ledger/machines/inbox.ts';
 import { turnsOf } from '../../protocol/ledger/machines/shared-turns.ts';
-import { machineCodec } from '../../protocol/ledger/machines/store.ts';
 import { readStateKey, type StateKeyKind, toNumber } from '../../protocol/ledger/state-entry.ts';
-import { batchCodec, ownedEntryCodec, tokensShape, total } from '../../protocol/machine/value.ts';
 import { mapEntries, type StateMap } from '../../protocol/merkle/map.ts';
 import type { MachineWorld } from './machine-world.ts';
+import { tokensIn } from './tokens.ts';
 
 type NamedValue = { readonly name: Uint8Array; readonly value: Uint8Array };
 const sorted = new WeakMap<StateMap, Map<StateKeyKind, NamedValue[]>>();
@@ -31,34 +28,8 @@ function valuesOf({ tip: { map } }: MachineWorld, kind: StateKeyKind): readonly 
   return sorted.get(map)!.get(kind) ?? [];
 }
 
-const plain = codec('tokens', 16, tokensShape).decode;
-const holders: { readonly [K in StateKeyKind]?: (value: Uint8Array) => bigint } = {
-  account: plain,
-  revoked: plain,
-  machine: (value) => machineCodec.decode(value).deposit,
-  job: (value) => recordCodec.decode(value).escrow,
-  entry: (value) => ownedEntryCodec.decode(value).deposit,
-  batch: (value) => {
-    const { budget, messages } = batchCodec.decode(value);
-    return budget + total(messages.map(({ tokens }) => tokens));
-  },
-};
-const counted = new WeakMap<Uint8Array, bigint>();
-
 export function allTokens(world: MachineWorld): bigint {
-  const { cursor } = world.store;
-  const held = Object.entries(holders).flatMap(([kind, count]) =>
-    valuesOf(world, kind as StateKeyKind).map(({ value }) => {
-      if (!counted.has(value)) counted.set(value, count(value));
-      return counted.get(value)!;
-    }),
-  );
-  return total([
-    ...held,
-    ...cursor.changes().map((one) => (one.kind === 'join' ? one.member.bond : 0n)),
-    ...cursor.members().map(({ bond }) => bond),
-    ...cursor.bonds().map(({ tokens }) => tokens),
-  ]);
+  return tokensIn(world.tip.map);
 }
 
 /** A machine with batches, a task and a batch each wait in exactly one place, and the counters are true. */

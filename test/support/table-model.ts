@@ -22,7 +22,7 @@ type Stepped =
   | { refuse: string }
   | { error: string };
 
-/** `seen` depends on the order of all messages that a row has had. Cents are only moved. */
+/** `seen` depends on the order of all messages that a row has had. Only `deposit` adds cents. */
 export function bank(
   row: Account | null,
   { cents = 0, to, hops = 0, kind }: Order,
@@ -33,6 +33,7 @@ export function bank(
   const seen = ((row?.seen ?? 0) * 31 + cents + (from?.length ?? 0) + 1) % 9_973;
   const left = (now: number): Account | null => (now === 0 ? null : { cents: now, seen });
   if (kind === 'touch') return { row: left(had), sends: [] };
+  if (kind === 'deposit') return { row: left(had + cents), sends: [] };
   if (from !== null && cents === 13) return { refuse: 'unlucky' };
   if (from !== null)
     return hops > 0

@@ -1,0 +1,22 @@
+// Goal: as in mixed.whole.test.ts, for any range of seeds.
+// Method: COUNT worlds (2,000 unless given) from SEED on. `mixed-campaign.ts` does the same faster.
+import { beforeAll, expect, test } from 'vitest';
+import { type Build, runMixedSeeds, smallPoolBuild } from './mixed.ts';
+
+const first = Number(process.env.SEED ?? 1_000);
+const count = Number(process.env.COUNT ?? 2_000);
+const chunks = Array.from({ length: Math.ceil(count / 100) }, (_, at) => ({
+  from: first + 100 * at,
+  seeds: Math.min(100, count - 100 * at),
+}));
+
+let build: Build;
+beforeAll(async () => {
+  build = await smallPoolBuild();
+});
+
+test.each(chunks)('$seeds mixed worlds from seed $from', ({ from, seeds }) => {
+  const { violations, counts } = runMixedSeeds(from, seeds, build);
+  expect(violations).toEqual([]);
+  expect(counts).toMatchObject({ worlds: seeds, switches: seeds });
+});

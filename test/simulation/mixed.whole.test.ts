@@ -1,0 +1,145 @@
+// Goal: tables, machines, joins and a change of rules work together under faults and with full pools.
+// Method: seeded worlds of real replicas, compared with sequential models. Each invariant has a twin.
+import { beforeAll, describe, expect, test } from 'vitest';
+import { machineStore } from '../../protocol/ledger/machines/store.ts';
+import { StateCursor } from '../../protocol/ledger/state.ts';
+import type { Duty } from '../../protocol/replica/effect.ts';
+import { pooledTransactionCountMax } from '../../protocol/replica/transactions.ts';
+import { realMachine } from './machine.ts';
+import {
+  type Build,
+  type MixedCase,
+  mixedCaseOf,
+  runMixed,
+  runMixedSeeds,
+  smallPoolBuild,
+} from './mixed.ts';
+import { loadMachine } from './mutant.ts';
+
+let build: Build;
+beforeAll(async () => {
+  build = await smallPoolBuild();
+});
+
+test.each([0, 100])(
+  'a hundred mixed worlds from seed %i',
+  (first) => {
+    const { violations, counts } = runMixedSeeds(first, 100, build);
+    expect(violations).toEqual([]);
+    expect(counts).toMatchObject({ worlds: 100, switches: 100 });
+    const minimums = {
+      seatChanges: 100,
+      messages: 150,
+      'batches done': 90,
+      'batches TABLE_SENT_REFUSED': 1,
+      jobs: 15,
+      crashes: 30,
+      partitions: 10,
+      lies: 50,
+      convictions: 5,
+      rebids: 50,
+      paidIntoFullPool: 200,
+      freeIntoFullPool: 200,
+    };
+    for (const [name, minimum] of Object.entries(minimums))
+      expect(counts[name], name).toBeGreaterThanOrEqual(minimum);
+    expect(counts['batches TABLE_NOT_STORED']).toBeUndefined();
+  },
+  300_000,
+);
+
+test('a world of unchanged replicas, whose pools have their real size', () => {
+  const one = { ...mixedCaseOf(1), role: 'lying', crashes: true } as const;
+  const real = { machine: realMachine, capacity: pooledTransactionCountMax };
+  const { violations, counts } = runMixed(one, real);
+  expect(violations).toEqual([]);
+  expect(counts['batches done']).toBe(1);
+  expect(counts.paidIntoFullPool).toBeGreaterThan(0);
+  expect(counts.freeIntoFullPool).toBeGreaterThan(0);
+}, 120_000);
+
+describe('twins', () => {
+  const calm: MixedCase = {
+    seed: 1,
+    version: 3,
+    weather: 'calm',
+    role: 'none',
+    crashes: false,
+    partition: false,
+    isLarge: false,
+  };
+
+  test('the world of the twins has no violation without a planted bug, and repeats exactly', () => {
+    const outcome = runMixed(calm, build);
+    expect(outcome.violations).toEqual([]);
+    expect(runMixed(calm, build)).toEqual(outcome);
+  });
+
+  test.each([
+    ['step', /^rows: batch \d+ has another result/],
+    ['turn', /^messages: /],
+  ])('all seats lie in each task of kind %s', (kind, pattern) => {
+    const isOfKind = ({ task, job }: Duty): boolean =>
+      machineStore(new StateCursor(task!.map)).task(job).get()!.kind === kind;
+    expect(runMixed(calm, build, isOfKind).violations[0]).toMatch(pattern);
+  });
+
+  test.each([
+    {
+      bug: "a token of a table's deposit disappears",
+      file: 'ledger/tables/tables.ts',
+      text: 'ledger.credit(owner, -due);',
+      by: 'ledger.credit(owner, -due - 1n);',
+      pattern: /^tokens: -1 /,
+    },
+    {
+      bug: 'a batch gets its budget for free',
+      file: 'ledger/tables/tables.ts',
+      text: 'ledger.credit(writer, -(fee + wish.budget));',
+      by: 'ledger.credit(writer, -fee);',
+      pattern: /^tokens: 1000000 /,
+    },
+    {
+      bug: 'the head moves before the pages are stored',
+      file: 'ledger/tables/storing.ts',
+      text: 'store.run(table).set({ ...run, stage });',
+      by: 'store.run(table).set({ ...run, stage }); store.head(table).set({ ...head, root: size.root });',
+      pattern: /^rows: the head/,
+    },
+    {
+      bug: 'a transaction does not use up its nonce',
+      file: 'ledger/accounts/transactions.ts',
+      text: 'cursor.useNonce(account, nonce, latestMs);',
+      by: '',
+      pattern: /^nonces: /,
+    },
+    {
+      bug: 'a new table is refused',
+      file: 'ledger/tables/tables.ts',
+      text: 'ledger.cursor.tokens(owner) < due',
+      by: 'true',
+      pattern: /^users: /,
+    },
+  ])('$bug', async ({ pattern, ...cut }) => {
+    const { violations } = runMixed(calm, { machine: await loadMachine([cut]), capacity: 0 });
+    expect(violations).toContainEqual(expect.stringMatching(pattern));
+  });
+
+  test.each([
+    {
+      bug: 'a full pool evicts nothing',
+      text: 'const displaced = lowestBelow(pool, rankOfNew(trial, account));',
+      by: 'const displaced = null;',
+      pattern: /^progress: /,
+    },
+    {
+      bug: 'confirmations have no reserved room',
+      text: 'stored: 512',
+      by: 'stored: 0',
+      pattern: /^reserved: /,
+    },
+  ])('$bug', async ({ pattern, text, by }) => {
+    const twin = await smallPoolBuild([{ file: 'replica/transactions.ts', text, by }]);
+    expect(runMixed(calm, twin).violations[0]).toMatch(pattern);
+  });
+});
