@@ -17,12 +17,18 @@ export type NetworkHandlers = {
    * @param sentMs - When it was published, by its publisher's clock and word; left out if unknown.
    */
   readonly heard: (topic: Topic, bytes: Uint8Array, from: string, sentMs?: number) => void;
-  /** Answers a request. A rejection closes the stream; the asker gets an error. */
+  /**
+   * Answers a request. A rejection closes the stream; the asker gets an error.
+   * @param sent - Resolves when the response has been sent, or has been given up.
+   */
   readonly answer: (
     protocol: StreamProtocol,
     body: Uint8Array,
     from: string,
+    sent?: Promise<void>,
   ) => Promise<Uint8Array>;
+  /** The key of the seat that a peer has proved to have, or null. It does not wait for the peer. */
+  readonly seatOf?: (peer: string) => Promise<string | null>;
 };
 
 /** Gossip and request/response. Never throws because a peer is missing. */
@@ -35,12 +41,16 @@ export type Network = {
   readonly publish: (topic: Topic, bytes: Uint8Array) => void;
   /** Peers connected now. */
   readonly peers: () => readonly string[];
-  /** @throws NetworkError with a code, at the latest when `signal` fires. */
+  /**
+   * @param bytesMax - A longer answer is not read. The default is the limit of all responses.
+   * @throws NetworkError with a code, at the latest when `signal` fires.
+   */
   readonly request: (
     peer: string,
     protocol: StreamProtocol,
     body: Uint8Array,
     signal: AbortSignal,
+    bytesMax?: number,
   ) => Promise<Uint8Array>;
 };
 

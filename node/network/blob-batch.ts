@@ -8,7 +8,7 @@ import { digestBytes, smallBlobBytesMax } from '../../protocol/params.ts';
 import { nativeSha256 } from '../crypto.ts';
 import type { Network } from '../ports.ts';
 import type { Blobs } from '../storage/blobs.ts';
-import { isRoute } from './relay.ts';
+import { isRoute } from './route.ts';
 
 /** The first byte of such a request; that of any other one is the head of a dag-cbor value. */
 const batchMark = 0;

@@ -12,6 +12,7 @@
  * - *Blobs* (`blob-fetch.ts`) come from several peers at once; `peer-choice.ts` picks them.
  * - `directory.ts` keeps and finds address records.
  * - `relay.ts` adds requests to nodes that cannot be dialled, through a peer that both have.
+ *   `relay-quota.ts` limits them, and keeps room for seats.
  *
  * Names of topics and protocols begin with the network's id, so that networks never mix; a peer of
  * another network is a *stranger*, and is disconnected with a reason.
@@ -142,8 +143,10 @@ export async function createLibp2pNetwork(options: Libp2pNetworkOptions): Promis
   };
   const start = async (handlers: NetworkHandlers): Promise<void> => {
     assert(running === null, 'a network is started once until it is stopped');
-    const answer: NetworkHandlers['answer'] = (protocol, body, from) =>
-      protocol === 'address' ? directory.answer(body, from) : handlers.answer(protocol, body, from);
+    const answer: NetworkHandlers['answer'] = (protocol, body, from, sent) =>
+      protocol === 'address'
+        ? directory.answer(body, from)
+        : handlers.answer(protocol, body, from, sent);
     running = await startAny(setup, [bound, listen], { ...handlers, answer });
     bound = boundAgain(listen, listeningOf(running.host));
     redial.start();
@@ -154,9 +157,9 @@ export async function createLibp2pNetwork(options: Libp2pNetworkOptions): Promis
     running = null;
     await was?.stop();
   };
-  const request: Network['request'] = async (peer, protocol, body, signal) => {
+  const request: Network['request'] = async (peer, protocol, body, signal, bytesMax) => {
     if (running === null) throw new NetworkError({ code: 'NETWORK_STOPPED' });
-    return running.asker.ask(peer, protocol, body, signal);
+    return running.asker.ask(peer, protocol, body, signal, bytesMax);
   };
   const directory = addressDirectory({ self, peers: () => [...here], request }, options.network);
   return {

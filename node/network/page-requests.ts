@@ -17,6 +17,8 @@ export const seatRequest: Uint8Array = Uint8Array.of(marks.seat);
 export const isTableRequest = (body: Uint8Array): boolean =>
   body[0] === marks.pages || body[0] === marks.presence || body[0] === marks.seat;
 
+export const isPagesRequest = (body: Uint8Array): boolean => body[0] === marks.pages;
+
 const digestsOf = (cids: readonly Uint8Array[]) => cids.map((cid) => cidDigest(cid as Cid));
 
 /** The mark, the table, then the digests of pages. */

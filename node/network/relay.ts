@@ -15,7 +15,9 @@ import { CodecError } from '../../protocol/codec/error.ts';
 import { type Semaphore, semaphore } from '../async.ts';
 import type { Network, NetworkHandlers, StreamProtocol } from '../ports.ts';
 import { NetworkError } from './error.ts';
-import { answerCountMax, answerCountPerPeerMax, connectionCountMax } from './limits.ts';
+import { connectionCountMax } from './limits.ts';
+import { answerBytesMax, forwardCountPerPeerMax, relayQuota } from './relay-quota.ts';
+import { isRoute, relayOf, targetOf } from './route.ts';
 
 /** First bytes of requests of the `blob` protocol, which older nodes refuse. */
 const listMark = 1;
@@ -33,18 +35,8 @@ const forwardMsMax = 20_000;
 const routeCountMax = 64;
 const targetRouteCountMax = 2;
 const peerRouteCountMax = routeCountMax / 2;
-/**
- * Requests that are being passed on, for one peer and for all: silent targets must leave room for
- * other answers. A node sends fewer, because one that it has given up may still count there.
- */
-const forwardCountPerPeerMax = answerCountPerPeerMax - 2;
-const forwardCountMax = answerCountMax / 2;
+/** A node sends fewer requests than a relay allows: one that it has given up may still count there. */
 const sentCountMax = forwardCountPerPeerMax - 2;
-
-export const isRoute = (peer: string): boolean => peer.includes('/');
-
-/** The node that answers for a peer or a route. */
-export const targetOf = (peer: string): string => peer.slice(peer.indexOf('/') + 1);
 
 /** What is kept of a connected peer. */
 type RelayPeer = {
@@ -61,7 +53,6 @@ export function withRelays(inner: Network): Network {
   let routes: readonly string[] = [];
   let [isStale, looks] = [false, 0];
   let timer: NodeJS.Timeout | undefined;
-  const forward = forwarder(inner);
 
   const neighbourOf = (peer: string): RelayPeer => {
     if (!neighbours.has(peer))
@@ -93,14 +84,15 @@ export function withRelays(inner: Network): Network {
     if (isStale || ++looks % redrawLookCount === 0) routes = drawRoutes(inner.self, neighbours);
     isStale = false;
   };
-  const answering =
-    ({ answer }: NetworkHandlers): NetworkHandlers['answer'] =>
-    async (protocol, body, from) => {
-      if (!isForRelays(protocol, body)) return answer(protocol, body, from);
-      if (body[0] === forwardMark) return forward(body, from);
+  const answering = ({ answer, seatOf }: NetworkHandlers): NetworkHandlers['answer'] => {
+    const forward = forwarder(inner, seatOf);
+    return async (protocol, body, from, sent) => {
+      if (!isForRelays(protocol, body)) return answer(protocol, body, from, sent);
+      if (body[0] === forwardMark) return forward(body, from, sent);
       learn(from, body.subarray(1));
       return utf8(ownList());
     };
+  };
   return {
     ...inner,
     start: async (handlers) => {
@@ -114,16 +106,19 @@ export function withRelays(inner: Network): Network {
       return inner.stop();
     },
     peers: () => [...inner.peers(), ...routes],
-    request: async (name, protocol, body, signal) => {
-      if (!isRoute(name)) return inner.request(name, protocol, body, signal);
-      const [peer, target] = [name.slice(0, name.indexOf('/')), utf8(targetOf(name))];
+    request: async (name, protocol, body, signal, bytesMax) => {
+      if (!isRoute(name)) return inner.request(name, protocol, body, signal, bytesMax);
+      const peer = relayOf(name);
+      const target = utf8(targetOf(name));
       const head = Uint8Array.of(forwardMark, forwarded.indexOf(protocol), target.length);
       const leave = await neighbourOf(peer)
         .sent.take(signal)
         .catch((cause: unknown) => {
           throw new NetworkError({ code: 'NETWORK_TIMEOUT', peer: name, doing: protocol }, cause);
         });
-      return inner.request(peer, 'blob', concatBytes(head, target, body), signal).finally(leave);
+      return inner
+        .request(peer, 'blob', concatBytes(head, target, body), signal, bytesMax)
+        .finally(leave);
     },
   };
 }
@@ -147,23 +142,26 @@ function malformed(expected: string): CodecError {
 }
 
 /** Passes requests on to connected peers; it never dials. */
-function forwarder(network: Network): (body: Uint8Array, from: string) => Promise<Uint8Array> {
-  const askers: string[] = [];
-  return async (body, from) => {
+function forwarder(
+  network: Network,
+  seatOf: NetworkHandlers['seatOf'],
+): (body: Uint8Array, from: string, sent?: Promise<void>) => Promise<Uint8Array> {
+  const reserve = relayQuota();
+  return async (body, from, sent) => {
     mark('W71');
     const [protocol, end] = [forwarded[body[1] ?? -1], 3 + (body[2] ?? 0)];
     const request = body.subarray(end);
     if (protocol === undefined || request.length === 0 || isForRelays(protocol, request))
       throw malformed('a request for a blob or for places');
-    const own = askers.filter((asker) => asker === from).length;
-    if (own >= forwardCountPerPeerMax || askers.length >= forwardCountMax)
-      throw new NetworkError({ code: 'NETWORK_BUSY', peer: from, waitingMax: own });
-    askers.push(from);
+    const bytes = answerBytesMax(protocol, request);
+    const free = reserve({ peer: from, seat: (await seatOf?.(from)) ?? null, bytes });
     try {
       const target = decoder.decode(body.subarray(3, end));
-      return await network.request(target, protocol, request, AbortSignal.timeout(forwardMsMax));
+      const signal = AbortSignal.timeout(forwardMsMax);
+      return await network.request(target, protocol, request, signal, bytes);
     } finally {
-      askers.splice(askers.indexOf(from), 1);
+      // The answer stays in memory for as long as the asker takes to read it.
+      void Promise.resolve(sent).then(free);
     }
   };
 }

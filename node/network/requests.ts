@@ -23,6 +23,8 @@ export const refused = 1;
 type Kept = {
   readonly stream: Stream;
   readonly frames: Frames;
+  /** The longest frame that the current request may be answered with; 0 between requests. */
+  readonly limit: { bytes: number };
   idleSinceMs: number;
   /** Whether it has delivered a response; only then can a failure be due to its age. */
   used: boolean;
@@ -39,6 +41,7 @@ export type Requester = {
     protocol: StreamProtocol,
     body: Uint8Array,
     signal: AbortSignal,
+    bytesMax?: number,
   ) => Promise<Uint8Array>;
   /** Closes idle streams. */
   readonly sweep: () => void;
@@ -53,24 +56,34 @@ export function createAsker(host: Libp2p, names: NetworkNames): Requester {
   const lanes: Lanes = new Map();
   const stopping = new AbortController();
 
-  const ask: Requester['ask'] = async (peer, protocol, body, signal) => {
+  const ask: Requester['ask'] = async (
+    peer,
+    protocol,
+    body,
+    signal,
+    bytesMax = responseBytesMax,
+  ) => {
     if (stopping.signal.aborted) throw new NetworkError({ code: 'NETWORK_STOPPED' });
     if (body.length > requestBytesMax) {
       mark('W14');
-      const bytesMax = requestBytesMax;
-      throw new NetworkError({ code: 'NETWORK_TOO_LARGE', peer, what: 'request', bytesMax });
+      throw new NetworkError({
+        code: 'NETWORK_TOO_LARGE',
+        peer,
+        what: 'request',
+        bytesMax: requestBytesMax,
+      });
     }
     const either = AbortSignal.any([signal, stopping.signal]);
     try {
       either.throwIfAborted();
-      return await exchange(host, lanes, peer, names.protocol(protocol), body, either);
+      return await exchange(host, lanes, peer, names.protocol(protocol), body, either, bytesMax);
     } catch (cause) {
       if (stopping.signal.aborted) throw new NetworkError({ code: 'NETWORK_STOPPED' }, cause);
       if (signal.aborted) {
         mark('W17');
         throw new NetworkError({ code: 'NETWORK_TIMEOUT', peer, doing: protocol }, cause);
       }
-      throw asNetworkError(peer, cause);
+      throw asNetworkError(peer, cause, bytesMax);
     }
   };
 
@@ -102,6 +115,7 @@ async function exchange(
   name: string,
   body: Uint8Array,
   signal: AbortSignal,
+  bytesMax: number,
 ): Promise<Uint8Array> {
   const key = `${name} ${peer}`;
   const lane = lanes.get(key) ?? { idle: [], places: semaphore(outboundStreamCountMax) };
@@ -114,7 +128,9 @@ async function exchange(
     const isOld = kept?.used ?? false;
     try {
       kept ??= await openStream(host, peer, name, signal);
+      kept.limit.bytes = 1 + bytesMax;
       const response = await converse(kept, peer, body, signal);
+      kept.limit.bytes = 0;
       kept.used = true;
       kept.idleSinceMs = performance.now();
       lane.idle.push(kept);
@@ -162,8 +178,13 @@ async function openStream(
     signal,
     maxOutboundStreams: outboundStreamCountMax + 1,
   });
-  const frames = framesOf(stream, 1 + responseBytesMax);
-  return { stream, frames, idleSinceMs: 0, used: false };
+  const limit = { bytes: 1 + responseBytesMax };
+  const frames = framesOf(stream, limit.bytes, limit);
+  // Otherwise a peer could fill the buffer of every idle stream.
+  stream.addEventListener('message', () => {
+    if (limit.bytes === 0) stream.abort(new Error(`${peer} sent bytes without a request`));
+  });
+  return { stream, frames, limit, idleSinceMs: 0, used: false };
 }
 
 async function converse(
@@ -185,12 +206,11 @@ async function converse(
   throw new NetworkError({ code: 'NETWORK_REFUSED', peer, reason });
 }
 
-function asNetworkError(peer: string, cause: unknown): NetworkError {
+function asNetworkError(peer: string, cause: unknown, bytesMax: number): NetworkError {
   if (cause instanceof NetworkError) return cause;
   const { name, message } = cause as Error;
   if (['InvalidDataLengthError', 'InvalidDataLengthLengthError', 'PrefixError'].includes(name)) {
     mark('W18');
-    const bytesMax = responseBytesMax;
     return new NetworkError({ code: 'NETWORK_TOO_LARGE', peer, what: 'response', bytesMax }, cause);
   }
   return new NetworkError({ code: 'NETWORK_CLOSED', peer, reason: message }, cause);
@@ -206,12 +226,21 @@ const prefixBytesMax = 4;
 /**
  * Frames of at most `bytesMax` bytes on a stream. The stream is closed if more than one frame is
  * waiting to be read.
+ * @param limit - A lower limit that can change from frame to frame.
  */
-export function framesOf(stream: Stream, bytesMax: number): Frames {
+export function framesOf(
+  stream: Stream,
+  bytesMax: number,
+  limit: { readonly bytes: number } = { bytes: bytesMax },
+): Frames {
   return lpStream(stream, {
     maxDataLength: bytesMax,
     maxBufferSize: bytesMax + prefixBytesMax,
-    lengthDecoder: decodeLength,
+    lengthDecoder: (prefix) => {
+      const length = decodeLength(prefix);
+      if (length > limit.bytes) throw new PrefixError(`a frame has at most ${limit.bytes} bytes`);
+      return length;
+    },
   });
 }
 
@@ -230,7 +259,7 @@ function decodeLength(prefix: { byteLength: number; get: (index: number) => numb
   throw new PrefixError('a length prefix has at most 4 bytes');
 }
 
-/** An endless prefix. The library continues after a RangeError, but not after this error. */
+/** An endless prefix, or too great a length. The library continues after a RangeError, but not after this error. */
 export class PrefixError extends Error {
   override readonly name = 'PrefixError';
 }

@@ -40,7 +40,7 @@ export async function registerAnswers(
   ): Promise<void> => {
     served.add(stream);
     try {
-      await serve(stream, peer, places, (body) => answer(protocol, body, peer));
+      await serve(stream, peer, places, (body, sent) => answer(protocol, body, peer, sent));
     } catch (cause) {
       stream.abort(cause as Error);
     } finally {
@@ -68,7 +68,7 @@ async function serve(
   stream: Stream,
   peer: string,
   places: AnswerPlaces,
-  answer: (body: Uint8Array) => Promise<Uint8Array>,
+  answer: (body: Uint8Array, sent: Promise<void>) => Promise<Uint8Array>,
 ): Promise<void> {
   const frames = framesOf(stream, requestBytesMax);
   stream.maxWriteBufferLength = responseBytesMax + 1_024;
@@ -81,8 +81,9 @@ async function serve(
       if (body === null) break;
       timer.set(answerMsMax);
       const leave = await places(peer, timer.signal);
+      const sent = Promise.withResolvers<void>();
       try {
-        const frame = await answerFrame(body, answer, timer.signal);
+        const frame = await answerFrame(() => answer(body, sent.promise), timer.signal);
         timer.set(responseBaseMs + frame.length / responseBytesPerMsMin);
         await frames.write(frame, { signal: timer.signal });
         await drained(stream, timer.signal);
@@ -90,6 +91,7 @@ async function serve(
         if (frame[0] === refused) break;
       } finally {
         leave();
+        sent.resolve();
       }
     }
     timer.set(responseBaseMs);
@@ -127,12 +129,11 @@ async function readRequest(
 
 /** A response frame: the answer, or the reason of a refusal. */
 async function answerFrame(
-  body: Uint8Array,
-  answer: (body: Uint8Array) => Promise<Uint8Array>,
+  answer: () => Promise<Uint8Array>,
   signal: AbortSignal,
 ): Promise<Uint8Array> {
   try {
-    const response = await abortable(answer(body), signal);
+    const response = await abortable(answer(), signal);
     if (response.length > responseBytesMax) return refusalFrame('the answer is too long to send');
     const frame = new Uint8Array(1 + response.length);
     frame[0] = answered;

@@ -1,4 +1,5 @@
 /** Learns which peer has which seat's key. The ledger knows seats by their keys, the network by peer ids. */
+import type { Seat } from '../../protocol/account/seat.ts';
 import { mark } from '../../protocol/assert.ts';
 import { concatBytes, type Hex, hex, utf8 } from '../../protocol/brand.ts';
 import type { Digest } from '../../protocol/crypto/hash.ts';
@@ -9,7 +10,7 @@ import { publicKeyBytes, signatureBytes } from '../../protocol/params.ts';
 import { withTimeout } from '../async.ts';
 import type { Network } from '../ports.ts';
 import { seatRequest } from './page-requests.ts';
-import { targetOf } from './relay.ts';
+import { targetOf } from './route.ts';
 
 /** Milliseconds for an answer; after which a peer is asked again, with an answer and without. */
 const answerMsMax = 5_000;
@@ -72,5 +73,21 @@ export function peerKeys(
     );
     await Promise.all(awaited);
     return new Map(entries.map(([peer, { key }]) => [peer, key]));
+  };
+}
+
+/** Like {@link PeerKeys}, but only with the peers whose key is that of one of the seats. */
+export type PeerSeats = (
+  seats: readonly Seat[],
+  waitMs: number,
+) => Promise<ReadonlyMap<string, Hex>>;
+
+export function peerSeats(keysOf: PeerKeys): PeerSeats {
+  return async (seats, waitMs) => {
+    const seated = new Set(seats.map(({ publicKey }) => hex(publicKey)));
+    const found = new Map<string, Hex>();
+    for (const [peer, key] of await keysOf(waitMs))
+      if (key !== null && seated.has(key)) found.set(peer, key);
+    return found;
   };
 }

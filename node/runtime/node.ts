@@ -36,7 +36,7 @@ import { jobLifeMsMax } from '../../protocol/params.ts';
 import { jobFault, openJobs } from '../../protocol/replica/block-content.ts';
 import { boot, type Kept } from '../../protocol/replica/boot.ts';
 import type { Effect } from '../../protocol/replica/effect.ts';
-import { seatIndex } from '../../protocol/replica/epoch.ts';
+import { knownSeats, seatIndex } from '../../protocol/replica/epoch.ts';
 import { pooledJobCountMax } from '../../protocol/replica/mempool.ts';
 import type { Stepped } from '../../protocol/replica/replica.ts';
 import { judgeRules, readGossip } from '../../protocol/replica/validate-gossip.ts';
@@ -224,6 +224,8 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
         if (protocol === 'places') return parts.places.answer(body);
         return isTableRequest(body) ? parts.tables.answer(body) : answerBlob(served, body);
       },
+      seatOf: async (peer) =>
+        (await parts.peerSeats(knownSeats(driver.state()), 0)).get(peer) ?? null,
     });
     // A boot whose words could not be kept is no start, and that is the first thing to be told.
     takeUpSubmissions(parts, driver, submissions);

@@ -18,7 +18,7 @@ import { digestBytes, valueBytesMax } from '../../protocol/params.ts';
 import { nativeSha256 } from '../crypto.ts';
 import { blobRequestCodec, decodeBlobAnswer } from '../network/blob-codec.ts';
 import { fetchBlob } from '../network/blob-fetch.ts';
-import { isRoute } from '../network/relay.ts';
+import { isRoute, relayOf } from '../network/route.ts';
 import type { Network, Store } from '../ports.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import { readEnded } from '../storage/jobs.ts';
@@ -66,6 +66,8 @@ export function servedBlobs(parts: OutputParts): Blobs {
 /** Milliseconds for a peer's answer to whether it has a value, and for the value. */
 const answerMsMax = 5_000;
 const valueMsMax = 45_000;
+/** Milliseconds that a new peer may take to prove that it is a seat. */
+const introductionMs = 1_000;
 /** Peers whose failure is remembered. */
 const failedCountMax = 256;
 
@@ -80,7 +82,18 @@ export type NodeOutputs = {
   readonly areKept: (signal: AbortSignal) => Promise<boolean>;
 };
 
-export function nodeOutputs(parts: OutputParts): NodeOutputs {
+type OutputClaim = {
+  readonly peer: string;
+  /** Whose failure it is if the value does not come: a seat with many peer ids counts once. */
+  readonly party: string;
+  readonly cid: Cid;
+};
+
+/** @param seatsOfPeers - The key of each peer that has proved to be a seat. */
+export function nodeOutputs(
+  parts: OutputParts,
+  seatsOfPeers: (waitMs: number) => Promise<ReadonlyMap<string, string>>,
+): NodeOutputs {
   const { network, blobs } = parts;
   const failed = recent<boolean>(failedCountMax);
   const ask = (peer: string, key: Uint8Array, signal: AbortSignal) => {
@@ -88,20 +101,30 @@ export function nodeOutputs(parts: OutputParts): NodeOutputs {
     const either = AbortSignal.any([signal, AbortSignal.timeout(answerMsMax)]);
     return network.request(peer, 'blob', body, either).then(decodeBlobAnswer, () => null);
   };
-  /** The peers that name a blob, as they answer; those that have failed before come last. */
-  async function* holders(key: Uint8Array, signal: AbortSignal) {
+  /**
+   * The peers that name a blob, in the order in which to fetch from them.
+   * @see spec/protocol/outputs.md O6
+   */
+  async function* holders(key: Uint8Array, signal: AbortSignal): AsyncGenerator<OutputClaim> {
     const named = async (peer: string) => ({ peer, answer: await ask(peer, key, signal) });
-    const asked = new Map(network.peers().map((peer) => [peer, named(peer)]));
-    const doubted: (readonly [peer: string, cid: Cid])[] = [];
-    while (asked.size > 0) {
-      const { peer, answer } = await Promise.race(asked.values());
-      asked.delete(peer);
-      const cid = answer?.kind === 'piece' ? answer.bytes : null;
-      if (cid === null || !isCid(cid) || cidCodec(cid) === listCodec) continue;
-      if (failed.get(peer) === true) doubted.push([peer, cid]);
-      else yield [peer, cid] as const;
+    const answers = new Map(network.peers().map((peer) => [peer, named(peer)]));
+    const seats = await seatsOfPeers(introductionMs);
+    // A relay can slow down the answers of an honest seat.
+    const rank = (peer: string): number => (!seats.has(peer) ? 2 : isRoute(peer) ? 1 : 0);
+    for (const turn of [0, 1, 2]) {
+      const asked = new Map([...answers].filter(([peer]) => rank(peer) === turn));
+      const doubted: OutputClaim[] = [];
+      while (asked.size > 0) {
+        const { peer, answer } = await Promise.race(asked.values());
+        asked.delete(peer);
+        const cid = answer?.kind === 'piece' ? answer.bytes : null;
+        if (cid === null || !isCid(cid) || cidCodec(cid) === listCodec) continue;
+        const party = isRoute(peer) ? relayOf(peer) : (seats.get(peer) ?? peer);
+        if (failed.get(party) === true) doubted.push({ peer, party, cid });
+        else yield { peer, party, cid };
+      }
+      yield* doubted;
     }
-    yield* doubted;
   }
   const value: NodeOutputs['value'] = async (job, valueHash, signal) => {
     const key = outputKey(job, valueHash);
@@ -112,10 +135,10 @@ export function nodeOutputs(parts: OutputParts): NodeOutputs {
     const own = await settledBlob(parts, key);
     const here = own && checked(await blobs.read(own).catch(() => null));
     if (here !== null) return here;
-    for await (const [peer, cid] of holders(key, signal)) {
+    for await (const { peer, party, cid } of holders(key, signal)) {
       const bytes = checked(await blobFrom(network, peer, cid, signal));
       if (bytes === null && signal.aborted) return null;
-      failed.set(peer, bytes === null);
+      failed.set(party, bytes === null);
       if (bytes !== null) return bytes;
     }
     return null;

@@ -1,4 +1,5 @@
 /** The queries of a running node: jobs, blocks, receipts and proofs. */
+
 import { mark } from '../../protocol/assert.ts';
 import { hex, sameBytes } from '../../protocol/brand.ts';
 import { ignore, reject, type Verdict } from '../../protocol/errors.ts';
@@ -8,6 +9,7 @@ import { recordCodec } from '../../protocol/ledger/jobs/record.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { ReceiptError } from '../../protocol/receipt/error.ts';
 import { jobFault } from '../../protocol/replica/block-content.ts';
+import { knownSeats } from '../../protocol/replica/epoch.ts';
 import { pooledJobCountMax } from '../../protocol/replica/mempool.ts';
 import { withTimeout } from '../async.ts';
 import {
@@ -69,7 +71,7 @@ export function faceOf(parts: Parts, driver: Driver, stop: () => Promise<void>):
     dissent: (program) => parts.dissent.view(driver.state().rules.ledger.seats, program),
     machines: parts.machines,
     tables: parts.tables.face,
-    outputs: nodeOutputs(parts),
+    outputs: nodeOutputs(parts, (waitMs) => parts.peerSeats(knownSeats(driver.state()), waitMs)),
     ...transactionAnswers(parts.transactions, driver),
     label: jobLabels(store, blobs),
     block: async (height) => {

@@ -17,6 +17,7 @@ import type { LaneOutcome } from '../../protocol/replica/input.ts';
 import { nativeSuite, rememberingSuite } from '../crypto.ts';
 import { fetchBatch } from '../network/blob-batch.ts';
 import { fetchBlob } from '../network/blob-fetch.ts';
+import { type PeerSeats, peerKeys, peerSeats } from '../network/seat-peers.ts';
 import type { Executor, Network, Store } from '../ports.ts';
 import { type Blobs, openBlobStore } from '../storage/blobs.ts';
 import { type KeptOutputs, openKeptOutputs } from '../storage/kept-outputs.ts';
@@ -102,6 +103,7 @@ export type Parts = {
   readonly journals: LaneJournals;
   readonly outputs: KeptOutputs;
   readonly network: Network;
+  readonly peerSeats: PeerSeats;
   readonly listeners: Set<(event: NodeEvent) => void>;
   /** When each seat of this epoch was heard last, milliseconds since 1970. */
   lastHeard: Map<number, number>;
@@ -175,6 +177,7 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
   parts = {
     ...{ options, rules, store, blobs, network, listeners, origin, outputs, tables },
     journals: await openJournals({ directory: join(directory, 'lanes') }),
+    peerSeats: peerSeats(peerKeys(network, rules)),
     lastHeard: new Map(),
     clocks: createSeatClocks(options.seat),
     pending: new Map(),

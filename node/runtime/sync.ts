@@ -13,7 +13,8 @@ import {
   syncRequestCodec,
   syncResponseCodec,
 } from '../../protocol/replica/wire.ts';
-import { isRoute, shuffled } from '../network/relay.ts';
+import { shuffled } from '../network/relay.ts';
+import { isRoute } from '../network/route.ts';
 import type { Network, Store } from '../ports.ts';
 import { readBlock, readCertificate, readHeight, readOverrun } from '../storage/records.ts';
 import type { DriverInput } from './driver.ts';

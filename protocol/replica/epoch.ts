@@ -36,6 +36,11 @@ export function otherSeats({ map }: ChainState, { seatSet }: LedgerRules): reado
     .map(({ seats }) => [...cursor.seats(seats)!]);
 }
 
+/** The seats of this epoch and of the next, and earlier ones that the state still has. */
+export function knownSeats(state: Pick<ReplicaState, 'rules' | 'otherSeats'>): readonly Seat[] {
+  return [state.rules.ledger.seats, ...state.otherSeats].flat();
+}
+
 /** The constants of consensus in an epoch. */
 export function engineRules(
   ledger: LedgerRules,

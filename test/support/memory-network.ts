@@ -86,10 +86,11 @@ function createMember(world: World, name: string): Network {
     },
     publish: (topic, bytes) => publish(world, member, topic, bytes),
     peers: () => peersOf(world, member).map((peer) => peer.name),
-    request: (peer, protocol, body, signal) =>
+    request: (peer, protocol, body, signal, bytesMax = responseBytesMax) =>
       request(world, member, peer, (handlers) => handlers.answer(protocol, body.slice(), name), {
         doing: protocol,
         bytes: body.length,
+        answerBytesMax: bytesMax,
         signal,
       }),
   };
@@ -158,7 +159,12 @@ async function request(
   member: Member,
   peer: string,
   answer: (handlers: NetworkHandlers) => Promise<Uint8Array>,
-  { doing, bytes, signal }: { doing: string; bytes: number; signal: AbortSignal },
+  {
+    doing,
+    bytes,
+    answerBytesMax,
+    signal,
+  }: { doing: string; bytes: number; answerBytesMax: number; signal: AbortSignal },
 ): Promise<Uint8Array> {
   if (member.handlers === null) throw new NetworkError({ code: 'NETWORK_STOPPED' });
   if (bytes > requestBytesMax) {
@@ -175,6 +181,13 @@ async function request(
     if (other.handlers === null || !world.linked(member.name, peer)) throw broken(peer);
     const response = await answer(other.handlers).catch((cause) => refused(peer, reasonOf(cause)));
     if (response.length > responseBytesMax) refused(peer, 'the answer is too long to send');
+    if (response.length > answerBytesMax)
+      throw new NetworkError({
+        code: 'NETWORK_TOO_LARGE',
+        peer,
+        what: 'response',
+        bytesMax: answerBytesMax,
+      });
     await wait(world.delayMs(peer, member.name));
     if (!connected(world, member, other)) throw broken(peer);
     return response.slice();

@@ -198,6 +198,44 @@ describe('requests against hostile peers', () => {
     expect(performance.now() - begin, 'others are served').toBeLessThan(15_000);
   });
 
+  test('a request can lower the limit of its answer, and the answerer learns when it is sent', async () => {
+    const a = await ours('a');
+    const b = await ours('b');
+    let sentCount = 0;
+    const answer: NetworkHandlers['answer'] = async (_protocol, body, _from, sent) => {
+      void sent!.then(() => sentCount++);
+      return body;
+    };
+    await Promise.all([a.start(quiet), b.start({ ...quiet, answer })]);
+    await a.dial(b.addresses()[0]!);
+    const echo = (bytes: number, bytesMax?: number) =>
+      a.request(b.self, 'blob', new Uint8Array(bytes), soon(), bytesMax);
+    expect(await echo(1_000, 1_000)).toHaveLength(1_000);
+    expect(await echo(2_000), 'the limit does not stay on the stream').toHaveLength(2_000);
+    await eventually('both answers are sent', () => sentCount === 2);
+    await expect(echo(1_001, 1_000)).rejects.toMatchObject({
+      detail: { code: 'NETWORK_TOO_LARGE', what: 'response', bytesMax: 1_000 },
+    });
+  });
+
+  test('a stream is reset if bytes arrive on it between two requests', async () => {
+    const a = await ours('a');
+    await a.start(quiet);
+    const streams: Stream[] = [];
+    const rude = await bare((stream) => {
+      streams.push(stream);
+      void lpStream(stream)
+        .read()
+        .then(() => stream.send(Uint8Array.of(2, 0, 7)));
+    });
+    await rude.dial(addressOf(a));
+    const self = rude.peerId.toString();
+    await eventually('it is a peer', () => a.peers().includes(self));
+    expect(await a.request(self, 'sync', utf8('?'), soon())).toEqual(Uint8Array.of(7));
+    streams[0]!.send(new Uint8Array(1_000));
+    await eventually('the stream is reset', () => streams[0]!.status === 'reset');
+  });
+
   test('an oversized, empty or broken response is an error with a name', async () => {
     const a = await ours('a');
     await a.start(quiet);

@@ -4,11 +4,14 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { fetchBatch } from '../../../node/network/blob-batch.ts';
 import { answerBlob, fetchBlob } from '../../../node/network/blob-fetch.ts';
-import { isRoute, withRelays } from '../../../node/network/relay.ts';
+import { encodePageRequest } from '../../../node/network/page-requests.ts';
+import { withRelays } from '../../../node/network/relay.ts';
+import { isRoute } from '../../../node/network/route.ts';
 import type { Network, NetworkHandlers } from '../../../node/ports.ts';
 import { concatBytes, utf8 } from '../../../protocol/brand.ts';
+import type { Digest } from '../../../protocol/crypto/hash.ts';
 import { accept } from '../../../protocol/errors.ts';
-import type { Cid } from '../../../protocol/merkle/cid.ts';
+import { type Cid, rawCid } from '../../../protocol/merkle/cid.ts';
 import { openMemoryBlobs } from '../../support/memory-blobs.ts';
 import { createMemoryNetworks } from '../../support/memory-network.ts';
 
@@ -18,7 +21,7 @@ afterEach(() => void vi.useRealTimers());
 const never = new AbortController().signal;
 const refusal = (reason: string) => ({ detail: { code: 'NETWORK_REFUSED', reason } });
 
-/** Members whose names begin with `hub` are linked to all, others only to them. */
+/** Members whose names begin with `hub` are linked to all, others only to them. `seat1x` proves the seat `seat1`. */
 function star() {
   const linked = (a: string, b: string): boolean => a.startsWith('hub') || b.startsWith('hub');
   const { create } = createMemoryNetworks({ linked });
@@ -30,7 +33,13 @@ function star() {
     const store = openMemoryBlobs({ quotaBytes: 2 ** 24 });
     const answer: NetworkHandlers['answer'] = async (protocol, body) =>
       protocol === 'blob' ? answerBlob(store, body) : utf8(`${protocol} of ${name}`);
-    await network.start({ judge: () => accept, heard: () => {}, answer: wish.answer ?? answer });
+    const seatOf = async (peer: string) => /^seat\d/.exec(peer)?.[0] ?? null;
+    await network.start({
+      judge: () => accept,
+      heard: () => {},
+      answer: wish.answer ?? answer,
+      seatOf,
+    });
     return { network, store };
   };
 }
@@ -136,4 +145,72 @@ test('a silent target holds few requests of a peer, and a node waits for its tur
   await settle();
   resolve(utf8('late'));
   expect(await answered).toEqual([10, 6]);
+});
+
+const fullPageRequest = encodePageRequest(
+  'pages',
+  new Uint8Array(32),
+  Array.from({ length: 24 }, () => rawCid(new Uint8Array(32) as Digest)),
+);
+
+/** Each asker sends six requests to a silent target. Returns how many of each the relay forwarded. */
+async function forwardedOf(askers: readonly string[], request: Uint8Array): Promise<number[]> {
+  const member = star();
+  const late = Promise.withResolvers<Uint8Array>();
+  await member('hub');
+  await member('b', { isOld: true, answer: () => late.promise });
+  const counts: Promise<number>[] = [];
+  for (const name of askers) {
+    const { network } = await member(name, { isOld: true });
+    const asked = Array.from({ length: 6 }, () => network.request('hub', 'blob', request, never));
+    counts.push(
+      Promise.allSettled(asked).then((all) => all.filter((one) => 'value' in one).length),
+    );
+    await settle();
+  }
+  late.resolve(utf8('late'));
+  return Promise.all(counts);
+}
+
+test('strangers share one quota, and leave room for seats', async () => {
+  const askers = ['x1', 'x2', 'x3', 'x4', 'x5', 'x6', 'seat1', 'seat2'];
+  expect(await forwardedOf(askers, forward(1, utf8('job')))).toEqual([6, 6, 0, 0, 0, 0, 6, 6]);
+});
+
+test('a seat has one quota, however many peer ids it uses', async () => {
+  const askers = ['seat1a', 'seat1b', 'seat2'];
+  expect(await forwardedOf(askers, forward(1, utf8('job')))).toEqual([6, 0, 6]);
+});
+
+test('requests for 6 MiB of pages are limited by bytes: for strangers, a seat, and in total', async () => {
+  const askers = ['x1', 'x2', 'seat1', 'seat2', 'seat3'];
+  expect(await forwardedOf(askers, forward(0, fullPageRequest))).toEqual([2, 0, 4, 4, 0]);
+});
+
+test('an answer that is longer than its request allows is not forwarded', async () => {
+  const member = star();
+  const { network } = await member('a', { isOld: true });
+  await member('hub');
+  await member('b', { isOld: true, answer: async () => new Uint8Array(6 * 2 ** 20) });
+  const ask = (body: Uint8Array) => network.request('hub', 'blob', body, never);
+  expect((await ask(forward(0, fullPageRequest))).length).toBe(6 * 2 ** 20);
+  await expect(ask(forward(1, utf8('job')))).rejects.toMatchObject(refusal('NETWORK_TOO_LARGE'));
+});
+
+test('a request counts until the asker has read its answer', async () => {
+  let answer!: NetworkHandlers['answer'];
+  const inner = {
+    start: async (handlers: NetworkHandlers) => {
+      answer = handlers.answer;
+    },
+    request: async () => utf8('places'),
+  };
+  await withRelays(inner as unknown as Network).start({} as NetworkHandlers);
+  const sent = Promise.withResolvers<void>();
+  const ask = () => answer('blob', forward(1, utf8('job')), 'slow', sent.promise);
+  for (let count = 0; count < 6; count++) await ask();
+  await expect(ask()).rejects.toMatchObject({ code: 'NETWORK_BUSY' });
+  sent.resolve();
+  await sent.promise;
+  expect(await ask()).toEqual(utf8('places'));
 });

@@ -18,6 +18,9 @@ test.each([
         peer.endsWith('old') ? { kind: 'absent' } : { kind: 'piece', bytes: Uint8Array.of(1) },
       ),
   };
-  const outputs = nodeOutputs({ network } as unknown as Parameters<typeof nodeOutputs>[0]);
+  const outputs = nodeOutputs(
+    { network } as unknown as Parameters<typeof nodeOutputs>[0],
+    async () => new Map(),
+  );
   expect(await outputs.areKept(new AbortController().signal)).toBe(areKept);
 });
