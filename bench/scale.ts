@@ -47,7 +47,7 @@ async function run(effort: Effort): Promise<readonly Row[]> {
 }
 
 async function rowsOf(entries: number, runs: number): Promise<readonly Row[]> {
-  const world = new MachineWorld();
+  const world = new MachineWorld(4, 1, { version: 3 });
   const { owner, admin } = world.create(logging);
   world.call(admin, 'publish', { methods: ['add'] });
   const value = mapGet(world.tip.map, machineKeys.machine(owner.to));

@@ -54,6 +54,8 @@ import { proofOf, resigned } from './support/state-proof-scene.ts';
 import { finishJob, switchable, switchRules } from './support/switching.ts';
 import { tableScene } from './support/table-scene.ts';
 
+const firstRules = (seats: number) => devWorld(seats, 1);
+
 const checker = fileURLToPath(new URL('../spec/check.py', import.meta.url));
 const vectors = fileURLToPath(new URL('../spec/vectors/', import.meta.url));
 const released = fileURLToPath(new URL('fixtures/released/', import.meta.url));
@@ -207,11 +209,11 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
         program,
         skip: chance.below(4),
       };
-      return [JSON.stringify(setting), scene({ ...setting, network: devWorld }).bytes];
+      return [JSON.stringify(setting), scene({ ...setting, network: firstRules }).bytes];
     });
     // All but one are silent until each seat was drawn, and the lanes are opened again.
     const silent = (seats: number) => {
-      const world = devWorld(seats);
+      const world = firstRules(seats);
       world.roles.get = (seat) => (world.tip.header.height < 30 && seat > 0 ? 'silent' : 'honest');
       return world;
     };
@@ -455,8 +457,8 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
   });
 
   test('lies that a quorum signed', () => {
-    const quiet = scene({ seats: 7, network: devWorld });
-    const disturbed = scene({ seats: 7, network: devWorld, roles: { 1: 'lie', 3: 'silent' } });
+    const quiet = scene({ seats: 7, network: firstRules });
+    const disturbed = scene({ seats: 7, network: firstRules, roles: { 1: 'lie', 3: 'silent' } });
     const honest: Case[] = [quiet, disturbed].map(({ bytes }, at) => [`honest ${at}`, bytes]);
     expect(compare(honest)).toEqual(['VERIFIED', 'VERIFIED']);
     const forged = (made: typeof quiet, told: ReturnType<typeof lies>): Case[] =>

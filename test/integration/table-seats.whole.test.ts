@@ -20,6 +20,7 @@ import { blobCid } from '../../protocol/merkle/blob.ts';
 import { devGenesis, devSeatSeed } from '../../protocol/receipt/dev.ts';
 import { bucketOf } from '../../protocol/table/holders.ts';
 import { runTransition } from '../../protocol/table/table.ts';
+import { usualRules } from '../../protocol/versions.ts';
 import { createMemoryNetworks } from '../support/memory-network.ts';
 import { createMachines, until } from '../support/nodes.ts';
 import {
@@ -298,7 +299,12 @@ test(
   'the share of a seat that leaves goes to others, and it keeps its pages for two epochs',
   async () => {
     const leaver = nativeKeys(devSeatSeed(4));
-    const { accounts: funded } = devGenesis({ seats: 5, nonce: new Uint8Array(32), timeMs: 0 });
+    const { accounts: funded } = devGenesis({
+      seats: 5,
+      nonce: new Uint8Array(32),
+      timeMs: 0,
+      version: usualRules,
+    });
     const { nodes, start, stop, rootInMemory } = await seatsOf(5, {
       epochMs: 3_000,
       accounts: [{ key: leaver.publicKey, tokens: 1_000_000n }, ...funded],

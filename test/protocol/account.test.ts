@@ -44,6 +44,7 @@ const key = (index: number): Uint8Array => accounts[index]!.publicKey;
 const funds = [1_000n, 7n, 2n, 0n];
 const world = () =>
   hiddenWorld(4, 9, {
+    version: 2,
     leastFee: 2n,
     accounts: funds.map((tokens, index) => ({ key: key(index), tokens })),
   });
@@ -219,7 +220,7 @@ describe('transactions', () => {
   });
 
   test('are malformed items in a network of version 1', () => {
-    const old = fakeWorld(4, 9);
+    const old = fakeWorld(4, 9, { version: 1 });
     const signed = signedTransfer(accounts[0]!, key(1), old.tip);
     const item = { kind: 'transaction', signed } as const;
     const parent = old.tip;
@@ -251,10 +252,10 @@ describe('a replica', () => {
     };
     expect(judge(transfer(1n))).toBe('accept');
     expect(judge({ ...transfer(1n), signature: new Uint8Array(64) })).toBe('TRANSACTION_SIGNATURE');
-    const old = laboratory(4).network.rules;
+    const old = laboratory(4, 1, 1).network.rules;
     expect(judge(transfer(1n, { network: old.network }))).toBe('TRANSACTION_OTHER_NETWORK');
     expect(judge(transfer(1n, { network: old.network }), old)).toBe('GOSSIP_MALFORMED');
-    const one = lone(laboratory(4));
+    const one = lone(laboratory(4, 1, 1));
     const effects = one.feed({ kind: 'submitted-transaction', signed: transfer(1n) });
     expect(only(effects, 'notice')).toMatchObject([
       { notice: { kind: 'transaction-refused', code: 'TRANSACTION_UNSUPPORTED' } },

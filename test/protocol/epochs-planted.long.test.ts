@@ -41,7 +41,7 @@ describe('where an epoch ends', () => {
   /** A job is offered to every block, while seats come and go. */
   function boundaries(seed: number, code: typeof real): void {
     const { below } = chance(seed, 'boundaries');
-    const world = changing(4 + below(4), seed);
+    const world = changing(4 + below(4), seed, 2);
     world.transition = code;
     world.nextRules = () => {
       const { tip, rules } = world;
@@ -144,7 +144,7 @@ describe('handovers', () => {
   /** A seat joins and leaves again. Each forgery passes all checks of a handover but one. */
   function forgeries(seed: number, follow: typeof followHandovers): void {
     const { below } = chance(seed, 'handovers');
-    const world = changing(4 + below(4), seed);
+    const world = changing(4 + below(4), seed, 2);
     for (const action of [join(world, 9), { kind: 'leave', key: keyOf(world, 9) } as const]) {
       order(world, acts(world, 9, action));
       for (let epoch = 0; epoch < 3; epoch++) nextEpoch(world);

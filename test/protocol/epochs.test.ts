@@ -67,7 +67,7 @@ function tokensOf(world: LedgerWorld): bigint {
 
 describe('a seat', () => {
   test('has its vote in the epoch after the next one, and its bond back two epochs after it left', () => {
-    const world = changing();
+    const world = changing(4, 3, 2);
     expect(order(world, acts(world, 7, join(world, 7, 500n)))).toEqual([]);
     const start = cursorOf(world).tokens(keyOf(world, 7));
     expect(start).toBe(funds - 501n);
@@ -87,7 +87,7 @@ describe('a seat', () => {
   });
 
   test('that waits to join can take that back, and has its bond at once', () => {
-    const world = changing();
+    const world = changing(4, 3, 2);
     order(world, acts(world, 7, join(world, 7, 500n)));
     expect(order(world, acts(world, 8, { kind: 'leave', key: keyOf(world, 7) }))).toEqual([
       'SEAT_UNKNOWN',
@@ -121,7 +121,7 @@ describe('a seat', () => {
   });
 
   test('that is silent gives its place to a newcomer; without one it stays', () => {
-    const world = changing();
+    const world = changing(4, 3, 2);
     const mute = (): void => {
       const before = epochOf(world);
       while (epochOf(world) === before) {
@@ -152,7 +152,7 @@ describe('a seat', () => {
   });
 
   test('that was silent keeps its place if its owner replaces the keys', () => {
-    const world = changing();
+    const world = changing(4, 3, 2);
     const block = (...signed: ReturnType<typeof acts>[]): void => {
       const isMute = world.leader(world.tip.header.view + 1) === 2;
       const items = signed.map((one) => ({ kind: 'transaction', signed: one }) as const);
@@ -185,7 +185,7 @@ describe('whatever owners ask for', () => {
   test('no token is made or lost but for prices, and few seats change at a time', () => {
     fc.assert(
       fc.property(fc.array(fc.array(wish, { maxLength: 4 }), { maxLength: 8 }), (epochs) => {
-        const world = changing(5);
+        const world = changing(5, 3, 2);
         for (const wishes of epochs) {
           const before = seated(world);
           const tokens = tokensOf(world);
@@ -332,7 +332,7 @@ describe('refused is', () => {
   });
 
   test('a newcomer where too many wait, unless it stakes more than one of them', () => {
-    const world = changing();
+    const world = changing(4, 3, 2);
     for (let at = 0; at < joinCountMax; at += 16) {
       const some = Array.from({ length: 16 }, (_, one) => 10 + at + one);
       expect(order(world, ...some.map((who) => acts(world, who, join(world, who, 200n))))).toEqual(
@@ -479,7 +479,7 @@ describe('evidence', () => {
   });
 
   test('of two proposals or commits counts as well; of one message, or too late, nothing does', () => {
-    const world = changing(5);
+    const world = changing(5, 3, 2);
     const sealed = [1, 2].map((timeMs) => {
       const header = { ...world.tip.header, view: 3, proposer: 4, timeMs };
       return sealedHeaderCodec.encode({

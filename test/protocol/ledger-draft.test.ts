@@ -27,7 +27,7 @@ reachEveryLine('ledger', linesElsewhere('ledger', [[41, 42]]));
 describe('drafting', () => {
   /** Chains at every height of a lane with two waves, with what is due at each. */
   function stages() {
-    const world = fakeWorld(4, 12);
+    const world = fakeWorld(4, 12, { version: 1 });
     world.block([{ kind: 'job', signed: world.job(smallProgram, { subtasks: 1 }) }]);
     const said: SignedStatement[] = [];
     const dueAt: (readonly SignedStatement[])[] = [];
@@ -191,7 +191,7 @@ describe('drafting', () => {
   });
 
   test('fills a block to its limit and leaves the rest for the next', () => {
-    const full = fakeWorld(64, 2);
+    const full = fakeWorld(64, 2, { version: 1 });
     const open = (count: number): void => {
       const cheap = { lossExponent: 1, adversary: '1/20', subtasks: 16 } as const;
       const made = Array.from({ length: count }, () => full.job(smallProgram, cheap));

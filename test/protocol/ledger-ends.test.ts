@@ -55,13 +55,13 @@ describe('the end of a job', () => {
     world.record(finished(world, [signed])[0]!)!;
 
   test('is settled when all lanes accepted, failed when an item failed', () => {
-    const world = roles(fakeWorld(7, 31), ['lie', 'silent']);
+    const world = roles(fakeWorld(7, 31, { version: 1 }), ['lie', 'silent']);
     const settled = ended(world, world.job(smallProgram));
     expect(settled).toMatchObject({ state: 'settled', reason: 'JOB_SETTLED', escrow: 0n });
     expect(settled.lanes.map(({ outcome }) => outcome)).toEqual(['accepted', 'accepted']);
     expect(settled.lanes.every(({ claim }) => claim!.valueCid !== null)).toBe(true);
     expect(settled.ended).toBe(world.tip.header.height);
-    const failing = fakeWorld(4, 32);
+    const failing = fakeWorld(4, 32, { version: 1 });
     const failed = ended(failing, failing.job({ ...smallProgram, failing: 5 }));
     expect(failed).toMatchObject({ state: 'failed', reason: 'JOB_ITEM_FAILED' });
     // Both lanes are accepted; the lane that failed has no value.
@@ -70,26 +70,31 @@ describe('the end of a job', () => {
   });
 
   test('is expired when a lane is out of waves; one seat too few can do no more', () => {
-    const world = roles(fakeWorld(4, 33), ['silent', 'silent', 'silent']);
+    const world = roles(fakeWorld(4, 33, { version: 1 }), ['silent', 'silent', 'silent']);
     const record = ended(world, world.job(smallProgram));
     expect(record).toMatchObject({ state: 'expired', reason: 'JOB_OUT_OF_WAVES' });
     expect(record.lanes.some(({ outcome }) => outcome === 'expired')).toBe(true);
     expect(Math.max(...record.lanes.map(({ waves }) => waves.length))).toBe(12);
-    const enough = roles(fakeWorld(4, 33), ['silent', 'silent']);
+    const enough = roles(fakeWorld(4, 33, { version: 1 }), ['silent', 'silent']);
     expect(ended(enough, enough.job(smallProgram)).state).toBe('settled');
   });
 
   test('is voided when K + 1 seats of a lane abstain, and not by K', () => {
-    const world = roles(fakeWorld(4, 34), ['abstain', 'abstain', 'abstain', 'abstain']);
+    const world = roles(fakeWorld(4, 34, { version: 1 }), [
+      'abstain',
+      'abstain',
+      'abstain',
+      'abstain',
+    ]);
     const record = ended(world, world.job(smallProgram));
     expect(record).toMatchObject({ state: 'voided', reason: 'PROGRAM_TOO_SLOW' });
-    const one = roles(fakeWorld(4, 34), ['abstain']);
+    const one = roles(fakeWorld(4, 34, { version: 1 }), ['abstain']);
     expect(ended(one, one.job(smallProgram)).state).toBe('settled');
   });
 
   /** The chain of a running job, with its lanes changed as no honest network would. */
   function bent(change: (lane: LaneState, at: number) => LaneState) {
-    const world = fakeWorld(4, 35);
+    const world = fakeWorld(4, 35, { version: 1 });
     const signed = world.job(smallProgram);
     world.block([{ kind: 'job', signed }]);
     world.block();
@@ -163,7 +168,7 @@ describe('the end of a job', () => {
   });
 
   test('leaves of each lane its waves, with their seats, and the root of its log', () => {
-    const world = fakeWorld(4, 37);
+    const world = fakeWorld(4, 37, { version: 1 });
     for (let seat = 0; seat < 4; seat++) world.roles.set(seat, 'silent');
     const signed = world.job(smallProgram, { subtasks: 1 });
     const id = jobId(signed.job);
@@ -201,7 +206,7 @@ describe('the end of a job', () => {
   });
 
   test('leaves a record that nothing changes, and that always fits', () => {
-    const world = fakeWorld(4, 36);
+    const world = fakeWorld(4, 36, { version: 1 });
     const [id] = world.run([world.job(smallProgram)]);
     const record = world.record(id!)!;
     world.block();
@@ -255,7 +260,7 @@ describe('tokens', () => {
     );
     fc.assert(
       fc.property(world, ({ seed, seats, roles, fees: asked }) => {
-        const made = fakeWorld(seats, seed);
+        const made = fakeWorld(seats, seed, { version: 1 });
         for (const [seat, role] of roles.slice(0, seats).entries()) made.roles.set(seat, role);
         const jobs = asked.map((fee) => made.job(smallProgram, { fee }));
         const ids = finished(made, jobs);
@@ -272,7 +277,7 @@ describe('tokens', () => {
     new StateCursor(made.tip.map).tokens(made.keys.seat(seat).publicKey);
 
   test('go to the seats whose claim was accepted, by the fuel that it tells', () => {
-    const made = fakeWorld(4, 41);
+    const made = fakeWorld(4, 41, { version: 1 });
     made.roles.set(3, 'miscount');
     const signed = made.job(smallProgram, { fee: 10n, subtasks: 8 });
     const submitter = (chain: ChainState): bigint =>
@@ -294,7 +299,7 @@ describe('tokens', () => {
   });
 
   test('of a job that expired go to seats with a commit, once, however often they were drawn', () => {
-    const made = fakeWorld(4, 42);
+    const made = fakeWorld(4, 42, { version: 1 });
     for (const seat of [0, 1, 2, 3]) made.roles.set(seat, 'silent');
     // Seat 0 commits in every wave, and never reveals: a `late` seat that is never late enough.
     const signed = made.job(smallProgram, { fee: 10n, subtasks: 1 });
@@ -317,7 +322,7 @@ describe('tokens', () => {
   });
 
   test('of a lane without a result do not go by what a seat alone claims', () => {
-    const made = fakeWorld(4, 46);
+    const made = fakeWorld(4, 46, { version: 1 });
     // One tells the truth; the others commit, and it expires before they show anything.
     made.roles.set(1, 'silent').set(2, 'silent').set(3, 'silent');
     const signed = made.job(smallProgram, { fee: 10n, subtasks: 1 });
@@ -327,7 +332,7 @@ describe('tokens', () => {
   });
 
   test('of an equivocator are none; a contract that does not add up stops the ledger', () => {
-    const made = fakeWorld(4, 43);
+    const made = fakeWorld(4, 43, { version: 1 });
     made.roles.set(0, 'equivocate').set(1, 'silent').set(2, 'silent').set(3, 'silent');
     finished(made, [made.job(smallProgram, { fee: 10n })]);
     expect([0, 1, 2, 3].map((seat) => balance(made, seat))).toEqual([0n, 0n, 0n, 0n]);
@@ -336,14 +341,14 @@ describe('tokens', () => {
       ...fees,
       settle: (end) => ({ ...fees.settle(end), refund: 1n + fees.settle(end).refund }),
     };
-    const { keys, genesis } = fakeWorld(4, 44);
+    const { keys, genesis } = fakeWorld(4, 44, { version: 1 });
     const broken = new LedgerWorld(keys, genesis);
     Object.assign(broken.rules, { contracts: leaky });
     expect(() => broken.run([broken.job(smallProgram)])).toThrow('the whole escrow');
   });
 
   test('are not held where contracts ask for none', () => {
-    const { keys, genesis } = fakeWorld(4, 45);
+    const { keys, genesis } = fakeWorld(4, 45, { version: 1 });
     const unpaid = new LedgerWorld(keys, { ...genesis, contracts: 'none' });
     Object.assign(unpaid.rules, { contracts: none });
     expect(genesisChain(ledgerRules(unpaid.genesis, keys.suite, none)).hash).toEqual(

@@ -113,7 +113,7 @@ test('a block orders 64 jobs, and leaves a further one to the next', () => {
 
 describe('an entry', () => {
   /** A network in which a million units of fuel cost ten tokens at least. */
-  const priced = (): LedgerWorld => hiddenWorld(4, 5, { leastFee: 10n });
+  const priced = (): LedgerWorld => hiddenWorld(4, 5, { version: 2, leastFee: 10n });
   const codeOf = (world: LedgerWorld, changes = {}): string | undefined =>
     world.block([jobItem(world, changes)])[0]?.code;
 

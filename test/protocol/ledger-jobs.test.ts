@@ -1,5 +1,6 @@
 // Goal: each item of a block moves money, draws and records as the ledger lines say, or is refused.
 // Method: cases at every limit on small worlds; all lines of the page but the chain's are reached.
+
 import { describe, expect, test } from 'vitest';
 import type { Contracts } from '../../contracts-sim/contracts.ts';
 import { fees } from '../../contracts-sim/fees.ts';
@@ -13,18 +14,19 @@ import { orderJob, orderSeatStatement } from '../../protocol/ledger/jobs/order.t
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { cutLane, drawId, drawSeats, laneCut } from '../../protocol/sampling/draw.ts';
 import { drawPlan } from '../../protocol/sampling/plan.ts';
+import { usualRules } from '../../protocol/versions.ts';
 import { nextBlock } from '../support/ledger-steps.ts';
-import { fakeWorld, hiddenWorld, type LedgerWorld, smallProgram } from '../support/ledger-world.ts';
+import { fakeWorld, type LedgerWorld, smallProgram } from '../support/ledger-world.ts';
 import { linesElsewhere } from '../support/line-shares.ts';
 import { reachEveryLine } from '../support/lines.ts';
 
 installSha256(nativeSha256);
 reachEveryLine('ledger', linesElsewhere('ledger', [[19, 33]]));
 
-const worlds = [
-  { rules: 1, newWorld: fakeWorld },
-  { rules: 2, newWorld: hiddenWorld },
-];
+const worlds = [1, 2, usualRules].map((rules) => ({
+  rules,
+  newWorld: (seats: number, seed: number) => fakeWorld(seats, seed, { version: rules }),
+}));
 
 describe.each(worlds)('ordering a job, under rules $rules', ({ newWorld }) => {
   const order = (
@@ -224,7 +226,7 @@ describe('the draw', () => {
   });
 
   test('of a later wave pays for all views that lapsed since the commits were closed', () => {
-    const world = fakeWorld(4, 27);
+    const world = fakeWorld(4, 27, { version: 1 });
     for (let seat = 0; seat < 4; seat++) world.roles.set(seat, 'silent');
     const signed = world.job(smallProgram, { subtasks: 1 });
     world.block([{ kind: 'job', signed }]);
@@ -238,7 +240,7 @@ describe('the draw', () => {
   });
 
   test('of a later wave follows the block that closed the one before, and pays for its views', () => {
-    const world = fakeWorld(7, 24);
+    const world = fakeWorld(7, 24, { version: 1 });
     for (let seat = 0; seat < 7; seat++) world.roles.set(seat, 'silent');
     const signed = world.job(smallProgram, { subtasks: 1 });
     const id = jobId(signed.job);

@@ -22,7 +22,7 @@ test('jobs at their limits are drawn and end, in each way that a job can', () =>
 });
 
 test('more lanes can be due in one tick than one block can draw', () => {
-  const world = hiddenWorld(4);
+  const world = hiddenWorld(4, 1, { version: 2 });
   const signed = world.job(smallProgram, { subtasks: 1, slowItemMs: 0 });
   world.block([{ kind: 'job', signed }]);
   const { header, map } = world.tip;

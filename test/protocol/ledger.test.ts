@@ -218,7 +218,7 @@ describe('applying a block', () => {
   });
 
   test('refuses items that are missing, doubled, reordered past their sense, or foreign', () => {
-    const { world, parent, draft, seal } = busy();
+    const { world, parent, draft, seal } = busy(1);
     const { rules } = world;
     const reroot = (items: readonly Uint8Array[]) =>
       applyBlock(parent, { ...draft.header, itemsRoot: itemsRoot(items) }, items, rules);

@@ -14,7 +14,7 @@ await installHashes();
 function wrongShare(seats: number, lives: number, twin?: MachineWorld['transition']): number {
   let wrong = 0;
   for (let seed = 0; seed < lives; seed++) {
-    const world = new MachineWorld(seats, seed);
+    const world = new MachineWorld(seats, seed, { version: 3 });
     world.transition = twin ?? world.transition;
     for (let seat = 0; seat < faultyMax(seats); seat++) world.roles.set(seat, 'lie');
     const { owner } = world.create(() => idle, { lossExponent: 1, adversary: 'max' });

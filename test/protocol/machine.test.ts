@@ -171,7 +171,7 @@ test('a machine that floods itself comes to an end', () => {
 });
 
 test('a machine that floods its neighbour delays others by one turn, and its administrator stops it', () => {
-  const world = new MachineWorld();
+  const world = new MachineWorld(4, 1, { version: 3 });
   const victim = world.create(({ reply, value }) => ({
     ...idle,
     sends: reply ? [{ to: reply, method: 'answer', value }] : [],
@@ -200,7 +200,7 @@ test('a machine that floods its neighbour delays others by one turn, and its adm
 });
 
 test("a full inbox returns the flood, and serves the other sender's message first", () => {
-  const world = new MachineWorld();
+  const world = new MachineWorld(4, 1, { version: 3 });
   const { owner, admin } = world.create(({ reply, value }) => ({
     ...idle,
     sends: [{ to: reply, method: 'answer', value }],

@@ -32,9 +32,9 @@ import { elsewhere, rendered, type Scene, scene } from '../support/receipt-scene
 
 reachEveryLine('receipt', elsewhere('forgery'));
 
-const quiet = scene({ seats: 7 });
-const disturbed = scene({ seats: 7, roles: { 1: 'lie', 3: 'silent' } });
-const failed = scene({ seats: 4, program: { failing: 5 } });
+const quiet = scene({ version: 1, seats: 7 });
+const disturbed = scene({ version: 1, seats: 7, roles: { 1: 'lie', 3: 'silent' } });
+const failed = scene({ version: 1, seats: 4, program: { failing: 5 } });
 
 type Made = ReturnType<typeof scene>;
 
@@ -59,7 +59,7 @@ describe('a lie, signed by a quorum', () => {
   });
 
   test('what the same seats said of another job of the block', () => {
-    const world = fakeWorld(4);
+    const world = fakeWorld(4, 1, { version: 1 });
     world.block();
     const [own, other] = world
       .run([world.job(smallProgram), world.job(smallProgram, { parameters: utf8('other') })])
@@ -139,7 +139,7 @@ describe('nonsense on which all seats of a lane agree', () => {
       job: { subtasks: 4, input: { kind: 'generated', items: 16 } },
       program: { bend },
     };
-    const made = scene(setting);
+    const made = scene({ ...setting, version: 1 });
     expect(concludeAudit(made.audit(), rendered)).toMatchObject({ code: 'AUDIT_LEAVES' });
   });
 });
@@ -159,7 +159,7 @@ describe('damage', () => {
   });
 
   test('no leaf of the structure is free: changed and written canonically, it is not verified', () => {
-    for (const made of [failed, scene({ seats: 4, job: { subtasks: 2 } })]) {
+    for (const made of [failed, scene({ version: 1, seats: 4, job: { subtasks: 2 } })]) {
       const wire = dagCbor.decode<Wire>(made.bytes);
       let count = 0;
       for (const changed of mutations(wire)) {

@@ -1,5 +1,6 @@
 // Goal: a receipt is read only as it was written, and trusted only as far as the reader's trust goes.
 // Method: one receipt, many readers; real keys once, for the development network.
+
 import { readFileSync } from 'node:fs';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { utf8 } from '../../protocol/brand.ts';
@@ -28,6 +29,7 @@ import {
   parseTrust,
   type Trust,
 } from '../../protocol/receipt/trust.ts';
+import { usualRules } from '../../protocol/versions.ts';
 import { fakeWorld, LedgerWorld, smallProgram } from '../support/ledger-world.ts';
 import { reachEveryLine } from '../support/lines.ts';
 import { codeOf, elsewhere, rendered, scene, statuses } from '../support/receipt-scene.ts';
@@ -155,7 +157,12 @@ describe('development networks', () => {
       seat: (index: number) => seatKeys[index]!,
       account: () => devAccount(0),
     };
-    const genesis = devGenesis({ seats: 4, nonce: hash('dev', 'nonce'), timeMs: 1_000_000 });
+    const genesis = devGenesis({
+      seats: 4,
+      nonce: hash('dev', 'nonce'),
+      timeMs: 1_000_000,
+      version: usualRules,
+    });
     const world = new LedgerWorld(keys, genesis);
     world.block();
     const [id] = world.run([world.job(smallProgram, { subtasks: 2, fee: 3n })]);
@@ -209,7 +216,7 @@ describe('reading', () => {
 
 describe('issuing', () => {
   test('is refused by name', () => {
-    const { world, id } = scene({ seats: 4 });
+    const { world, id } = scene({ seats: 4, version: 1 });
     const pieces = world.pieces(id);
     const refused = (changes: Partial<typeof pieces>): string =>
       codeOf(() => issueReceipt({ ...pieces, ...changes }));

@@ -48,7 +48,11 @@ test('after a further draw, the bound is that of the first draw alone, and the p
 
 test('votes of later draws alone prove nothing, unless they are more than K', () => {
   // The first draw is silent, and the later ones are as kind to a result as liars could make them.
-  const timed = redrawnScene({ silent: 'all', world: hiddenWorld(256), lossExponent: 1 });
+  const timed = redrawnScene({
+    silent: 'all',
+    world: hiddenWorld(256, 1, { version: 2 }),
+    lossExponent: 1,
+  });
   const assurance = timed.audit('1e-1').assurance!;
   expect(assurance.validators[0]).toBeLessThanOrEqual(assurance.adversarial);
   expect(formatRatio(assurance.bound!)).toBe('1');

@@ -170,7 +170,7 @@ describe('faulty seats', () => {
     ['a seat that tells another fuel', { seats: 7, roles: { 2: 'miscount' } }, { dissenting: 1 }],
     ['a lane of liars', { seats: 13, roles: { 2: 'lie', 3: 'lie', 11: 'lie', 1: 'lie' } }, {}],
   ])('%s: named in the finding, and a later wave settles', (_, setting, expected) => {
-    const { audit } = scene(setting);
+    const { audit } = scene({ ...setting, version: 1 });
     const found = audit();
     const conclusion = concludeAudit(found, rendered);
     expect(conclusion.findings.filter(({ status }) => status !== 'ok')).toEqual([]);

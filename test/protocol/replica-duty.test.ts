@@ -25,7 +25,7 @@ import { reachEveryLine } from '../support/lines.ts';
 
 reachEveryLine('replica', linesBut(46, 54));
 
-const lab = laboratory(7);
+const lab = laboratory(7, 1, 1);
 const { network, genesis, block } = lab;
 const signed = simulatedJob(network, genesis.header, { subtasks: 1 });
 const id = jobId(signed.job);
@@ -280,6 +280,7 @@ test('seats of later waves open what a later beacon picks, and count only then',
       seed,
       seats: 4,
       role: 'silent',
+      version: 1,
       weather: 'calm',
     });
     expect(violations).toEqual([]);

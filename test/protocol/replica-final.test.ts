@@ -1,6 +1,7 @@
 // Goal: what is certified becomes final, what waits is bounded and offered, and a leader proposes
 // once, in time, on the best parent.
 // Method: one replica in a laboratory that holds all keys; the test plays all peers.
+
 import { describe, expect, test } from 'vitest';
 import { hex } from '../../protocol/brand.ts';
 import { certificateId } from '../../protocol/consensus/message.ts';
@@ -11,18 +12,20 @@ import {
   signedStatementCodec,
   statementMessage,
 } from '../../protocol/job/statement.ts';
+import { devParameters } from '../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { Effect } from '../../protocol/replica/effect.ts';
 import { pooledStatementsOfSeatMax } from '../../protocol/replica/mempool.ts';
 import { takeLead } from '../../protocol/replica/propose.ts';
 import { readGossip } from '../../protocol/replica/validate-gossip.ts';
+import { usualRules } from '../../protocol/versions.ts';
 import { type ComputedValue, laboratory, linesBut, lone, only } from '../simulation/lone.ts';
 import { simulatedJob, strangerJob } from '../simulation/network.ts';
 import { reachEveryLine } from '../support/lines.ts';
 
 reachEveryLine('replica', linesBut(32, 44));
 
-const lab = laboratory(4);
+const lab = laboratory(4, 1, usualRules, { parameters: devParameters });
 const { network, genesis, leader, block, certificate } = lab;
 const { stepMinMs, stepMaxMs, heartbeatMs } = network.rules.genesis.parameters;
 
@@ -189,8 +192,10 @@ describe('the pool', () => {
     expect([statements.size, ofSeat.size, ofSubject.size]).toEqual([0, 0, 0]);
   });
 
-  test('ignores what the final chain has no place for', () => {
-    const signed = job(1n);
+  test('ignores what the final chain has no place for, under rules 1', () => {
+    const lab = laboratory(4, 1, 1);
+    const { network, genesis, leader, block } = lab;
+    const signed = simulatedJob(network, genesis.header);
     const first = block(genesis, 1, { items: [{ kind: 'job', signed }] });
     const drawn = block(first.chain, 2);
     const one = lone(lab, { seat: leader(3) });
@@ -216,8 +221,10 @@ describe('the pool', () => {
     expect(one.state().pool.statements.size).toBe(size + 1);
   });
 
-  test('drops what a draft shows to have no place on any chain', () => {
-    const signed = job(1n, { subtasks: 1 });
+  test('drops what a draft shows to have no place on any chain, under rules 1', () => {
+    const lab = laboratory(4, 1, 1);
+    const { network, genesis, leader, block } = lab;
+    const signed = simulatedJob(network, genesis.header, { subtasks: 1 });
     const first = block(genesis, 1, { items: [{ kind: 'job', signed }] });
     const drawn = block(first.chain, 2);
     const id = jobId(signed.job);

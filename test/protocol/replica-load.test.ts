@@ -1,7 +1,9 @@
 // Goal: load does not feed itself: repeats back off, a busy leader lets work gather, and transactions
 // that are dear to apply take a bounded share of each block and of each pruning.
 // Method: one replica alone; a real ledger with machines, whose work is counted and not timed.
+
 import { describe, expect, test } from 'vitest';
+import { devParameters } from '../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { draftBlock } from '../../protocol/ledger/transition.ts';
 import { emptyUpdate, type Message, plainMessage } from '../../protocol/machine/value.ts';
@@ -16,6 +18,7 @@ import {
   retriedWorkMax,
   tryTransaction,
 } from '../../protocol/replica/transactions.ts';
+import { usualRules } from '../../protocol/versions.ts';
 import { laboratory, linesBut, lone, only } from '../simulation/lone.ts';
 import { simulatedJob } from '../simulation/network.ts';
 import { reachEveryLine } from '../support/lines.ts';
@@ -24,7 +27,7 @@ import { signedTransfer } from '../support/transactions.ts';
 
 reachEveryLine('replica', linesBut(81, 81));
 
-const lab = laboratory(4);
+const lab = laboratory(4, 1, usualRules, { parameters: devParameters });
 const { network, genesis } = lab;
 const signed = simulatedJob(network, genesis.header, {});
 const saysJob = (effects: readonly Effect[]): boolean =>
@@ -67,7 +70,7 @@ test('a leader waits twice the time of a block, but at most a fifth of a timeout
 });
 
 describe('transactions that are dear to apply', () => {
-  const world = new MachineWorld(4, 1, { leastFee: 1n });
+  const world = new MachineWorld(4, 1, { version: 3, leastFee: 1n });
   const { tip, rules } = world;
   const nothing = { text: '', capabilities: [] };
   const message: Message = { ...plainMessage(builtIn('null'), 'a', nothing), budget: 4n };

@@ -1,6 +1,7 @@
 // Goal: a replica says what it has to say until it is heard, serves what it has, follows any clock,
 // and starts again from its disk as the one it was.
 // Method: one replica in a laboratory that holds all keys; properties over random inputs.
+
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { hex } from '../../protocol/brand.ts';
@@ -9,6 +10,7 @@ import { quorum } from '../../protocol/consensus/seats.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
 import { type SignedJob, signedJobCodec } from '../../protocol/job/job.ts';
 import { statementMessage } from '../../protocol/job/statement.ts';
+import { devParameters } from '../../protocol/ledger/genesis.ts';
 import { gossipBytesMax } from '../../protocol/params.ts';
 import { publishBallot } from '../../protocol/replica/consensus-effects.ts';
 import type { Effect } from '../../protocol/replica/effect.ts';
@@ -16,13 +18,14 @@ import type { Topic } from '../../protocol/replica/input.ts';
 import { serveFromMemory } from '../../protocol/replica/sync.ts';
 import { readGossip } from '../../protocol/replica/validate-gossip.ts';
 import { ballotCodec } from '../../protocol/replica/wire.ts';
+import { usualRules } from '../../protocol/versions.ts';
 import { type ComputedValue, laboratory, linesBut, lone, only } from '../simulation/lone.ts';
 import { simulatedJob } from '../simulation/network.ts';
 import { reachEveryLine } from '../support/lines.ts';
 
 reachEveryLine('replica', linesBut(55, 68));
 
-const lab = laboratory(4);
+const lab = laboratory(4, 1, usualRules, { parameters: devParameters });
 const { network, genesis, leader, block, certificate } = lab;
 const { viewTimeoutMs, heartbeatMs } = network.rules.genesis.parameters;
 

@@ -240,7 +240,7 @@ test('delete fails the inbox, and returns deposits and capabilities without copi
     'MACHINE_DELETED',
     'MACHINE_DELETED',
   ]);
-  const old = new MachineWorld();
+  const old = new MachineWorld(4, 1, { version: 3 });
   expect(old.call(old.create(echo).admin, 'delete')).toBe('MESSAGE_INVALID');
 });
 

@@ -77,7 +77,7 @@ describe('keys as text', () => {
 });
 
 describe('what is held', () => {
-  const world = fakeWorld(4);
+  const world = fakeWorld(4, 1, { version: 1 });
   world.block();
   const jobs = [world.job(smallProgram), world.job(smallProgram)];
   const [first] = world.run([jobs[0]!]);

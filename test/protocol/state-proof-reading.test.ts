@@ -90,7 +90,8 @@ describe('bytes', () => {
 
 describe('issuing', () => {
   test('is refused without a certificate, for a long key, and without the history', () => {
-    const whole = piecesOf(world, account);
+    // Rules with machines allow longer keys.
+    const whole = piecesOf(emptyWorld(4, 6, 1, 2), account);
     const codes = (change: Partial<typeof whole> | { certificate: null }): string =>
       codeOf(() => issueStateProof({ ...whole, ...change }));
     expect(codes({})).toBe('nothing');

@@ -186,7 +186,7 @@ test.each([1, 2, 3])('a network of rules %i without epochs cannot change', (vers
 test.each([1, 2, 3])(
   'turns go on, each once, if rules 3 become 4 %i blocks after a message',
   (blocks) => {
-    const world = new MachineWorld(4, 1, { epochMs: 20_000 });
+    const world = new MachineWorld(4, 1, { version: 3, epochMs: 20_000 });
     const { owner } = world.create(logging);
     const { endMs } = new StateCursor(world.tip.map).epoch()!;
     while (world.tip.header.timeMs + (blocks + 1) * 1_000 < endMs) world.step();

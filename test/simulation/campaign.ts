@@ -3,6 +3,7 @@
 import { type Job, jobId, type SignedJob } from '../../protocol/job/job.ts';
 import { sameClaim } from '../../protocol/lane/revealed/lane.ts';
 import type { JobRecord } from '../../protocol/ledger/jobs/record.ts';
+import { usualRules } from '../../protocol/versions.ts';
 import type { Role } from './adversaries.ts';
 import { type Behaviour, modelClaim } from './lane.ts';
 import { simulatedJob } from './network.ts';
@@ -89,7 +90,7 @@ function workOf(world: World, { seed, seats, role }: Case): readonly Work[] {
  * @param plan - Replaces parts of the plan: rules taken out, disks that forget.
  */
 export function runCase(one: Case, plan: Partial<Plan> = {}, until = /./): Outcome {
-  const { seed, seats, weather, version = 1 } = one;
+  const { seed, seats, weather, version = usualRules } = one;
   const world = new World({
     seed,
     seats,
@@ -149,9 +150,16 @@ function stuckAt(world: World, ids: readonly Uint8Array[]): string {
 }
 
 /** What runs a case again alone, and what it is like. */
-export function nameOf({ seed, seats, role, weather, crashes, version = 1 }: Case): string {
+export function nameOf({
+  seed,
+  seats,
+  role,
+  weather,
+  crashes,
+  version = usualRules,
+}: Case): string {
   const file = crashes === true ? 'crash' : `n${seats}`;
-  return `SEED=${seed}${version === 1 ? '' : ` RULES=${version}`} npx vitest run test/simulation/${file}.test.ts (${seats} seats, ${role}, ${weather})`;
+  return `SEED=${seed}${version === usualRules ? '' : ` RULES=${version}`} npx vitest run test/simulation/${file}.test.ts (${seats} seats, ${role}, ${weather})`;
 }
 
 /** Cases of a campaign by what they are like; `SEED` in the environment names a single one. */
@@ -164,7 +172,11 @@ export function casesOf(
   const seeds = asked === undefined ? Array.from({ length: count }, (_, i) => i) : [Number(asked)];
   const groups = new Map<string, Case[]>();
   for (const seed of seeds) {
-    const one = { ...caseOf(seed, seats), crashes, version: Number(process.env.RULES ?? 1) };
+    const one = {
+      ...caseOf(seed, seats),
+      crashes,
+      version: Number(process.env.RULES ?? usualRules),
+    };
     const title = `${one.role === 'none' ? 'nobody faulty' : `f ${one.role}`}, ${one.weather}`;
     groups.set(title, [...(groups.get(title) ?? []), one]);
   }

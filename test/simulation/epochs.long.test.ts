@@ -129,7 +129,7 @@ test.each(bugs)('a planted bug is caught: $bug', async ({ told, world, ...cut })
       crashes: false,
       ...world,
     };
-    found += runEpochs(one, epochWorld(one, { machine })).violations.join();
+    found += runEpochs(one, epochWorld(one, { machine, version: 2 })).violations.join();
   }
   expect(found).toMatch(told);
 });

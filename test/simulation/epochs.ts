@@ -51,7 +51,7 @@ export function epochWorld(one: EpochCase, plan: Partial<Plan> = {}): World {
   const chaos = { untilMs: epochs * epochMs, crashPerEffects: 4, triggerPercent: 10 };
   const faulty = role === 'none' ? 0 : Math.floor((seats - 1) / 3);
   const { newcomers = 4 } = plan;
-  const { keys } = simulatedNetwork(seats, seed, 2);
+  const { keys } = simulatedNetwork(seats, seed);
   const machines = Array.from({ length: seats + newcomers }, (_, index) => index);
   const accounts = [submitter, ...machines].map((index) => ({
     key: keys(index).publicKey,
@@ -59,7 +59,7 @@ export function epochWorld(one: EpochCase, plan: Partial<Plan> = {}): World {
   }));
   const groups = [0, 1].map((half) => machines.filter((index) => index % 2 === half));
   return new World({
-    ...{ seed, seats, newcomers, weather: weathers[weather], version: 2 },
+    ...{ seed, seats, newcomers, weather: weathers[weather] },
     roles: new Map(machines.slice(seats - faulty, seats).map((seat) => [seat, role as Role])),
     genesis: { epochMs, leastFee: 0n, leastBond: bond, accounts },
     ...(crashes ? { chaos, skewMs: 200 } : {}),
@@ -169,11 +169,11 @@ export function replaceDying(
   plan: Partial<Plan> = {},
 ): readonly string[] {
   const seed = 1;
-  const { keys } = simulatedNetwork(seats, seed, 2);
+  const { keys } = simulatedNetwork(seats, seed);
   const machines = Array.from({ length: seats + dying }, (_, index) => index);
   const accounts = machines.map((index) => ({ key: keys(index).publicKey, tokens: 10n ** 6n }));
   const world = new World({
-    ...{ seed, seats, newcomers: dying, weather: weathers.calm, version: 2 },
+    ...{ seed, seats, newcomers: dying, weather: weathers.calm },
     genesis: { epochMs: 20_000, leastFee: 0n, leastBond: bond, accounts },
     ...plan,
   });
@@ -207,10 +207,10 @@ export function replaceDying(
 export function joinInAbsence(): number {
   const seed = 5;
   const [seats, strangers] = [4, [4, 5]];
-  const { keys } = simulatedNetwork(seats, seed, 2);
+  const { keys } = simulatedNetwork(seats, seed);
   const accounts = strangers.map((index) => ({ key: keys(index).publicKey, tokens: 10n ** 6n }));
   const world = new World({
-    ...{ seed, seats, newcomers: strangers.length, weather: weathers.calm, version: 2 },
+    ...{ seed, seats, newcomers: strangers.length, weather: weathers.calm },
     genesis: { epochMs: 20_000, leastFee: 0n, leastBond: bond, accounts },
   });
   world.run(2_000, () => false);
@@ -227,7 +227,7 @@ export function joinInAbsence(): number {
 /** Accusations that honest nodes still repeat, long after a seat of seven was convicted. */
 export function repeatedAccusations(): number {
   const world = new World({
-    ...{ seed: 5, seats: 7, weather: weathers.calm, version: 2 },
+    ...{ seed: 5, seats: 7, weather: weathers.calm },
     roles: new Map([[6, 'equivocating']]),
     genesis: { epochMs: 20_000, leastFee: 0n, leastBond: bond },
   });

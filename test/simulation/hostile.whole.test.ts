@@ -21,7 +21,8 @@ test.each([
 ])('a flood on $seats seats, judged $judged, leaves little behind', ({ seats, judged }) => {
   const faulty = Array.from({ length: Math.floor((seats - 1) / 3) }, (_, i) => seats - 1 - i);
   const roles = new Map(faulty.map((seat): [number, Role] => [seat, 'silent']));
-  const world = new World({ seed: 5, seats, weather: weathers.delayed, roles });
+  // The flood is made of the statements of rules 1.
+  const world = new World({ seed: 5, seats, weather: weathers.delayed, roles, version: 1 });
   const next = flood(world.network, faulty, 5);
   const ids = [1n, 2n, 3n].map((nonce) => {
     const signed = simulatedJob(world.network, world.nodes[0]!.state!.final.header, { nonce });

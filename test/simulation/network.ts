@@ -1,4 +1,5 @@
 /** Build a simulated network's genesis and jobs, with keys that only the world can use. */
+
 import { fees } from '../../contracts-sim/fees.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
 import { signedMessage } from '../../protocol/crypto/signature.ts';
@@ -11,6 +12,7 @@ import { headerHash } from '../../protocol/ledger/header.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { rawCid } from '../../protocol/merkle/cid.ts';
 import { costTableVersion, rewriterVersion } from '../../protocol/params.ts';
+import { usualRules } from '../../protocol/versions.ts';
 import { simulatedCrypto } from './crypto.ts';
 import { simulatedLimits } from './lane.ts';
 
@@ -48,7 +50,7 @@ function seatBook(first: readonly Seat[]): SeatBook {
 export function simulatedNetwork(
   seats: number,
   seed: number,
-  version = 1,
+  version = usualRules,
   changes: Partial<Genesis> = {},
 ): SimulatedNetwork {
   const { suite, keys } = simulatedCrypto(hash('dev', 'world', seed));

@@ -22,7 +22,7 @@ import type { LaneOutcome } from '../../protocol/replica/input.ts';
 import { judgeGossip } from '../../protocol/replica/validate-gossip.ts';
 import { loadCutFile } from '../support/cut-file.ts';
 import { HiddenScene } from '../support/hidden-scene.ts';
-import { fakeWorld, hiddenWorld, type LedgerWorld, smallProgram } from '../support/ledger-world.ts';
+import { fakeWorld, type LedgerWorld, smallProgram } from '../support/ledger-world.ts';
 import { simulatedJob, simulatedNetwork, strangerJob } from './network.ts';
 import { chance } from './random.ts';
 
@@ -30,7 +30,7 @@ installSha256(nativeSha256);
 
 const seeds = Array.from({ length: 12 }, (_, seed) => seed);
 const worldOf = (version: number, seats: number, seed: number): LedgerWorld =>
-  (version === 1 ? fakeWorld : hiddenWorld)(seats, seed);
+  fakeWorld(seats, seed, { version });
 
 /** A job of one lane, just drawn. */
 function drawnJob(world: LedgerWorld) {

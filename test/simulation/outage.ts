@@ -1,6 +1,8 @@
 /** A world whose links are all cut while a job is open. */
+
 import { jobId } from '../../protocol/job/job.ts';
 import { genesisChain } from '../../protocol/ledger/chain.ts';
+import { usualRules } from '../../protocol/versions.ts';
 import { type Machine, realMachine } from './machine.ts';
 import { simulatedJob } from './network.ts';
 import { weathers } from './weather.ts';
@@ -15,7 +17,7 @@ export type Outage = {
 
 /** How a job of 1.5 s a lane ends, and how long after an outage that came before or after its draw. */
 export function endOf(
-  { seats, seconds, drawn, version = 1 }: Outage,
+  { seats, seconds, drawn, version = usualRules }: Outage,
   machine: Machine = realMachine,
 ) {
   const world = new World({ seed: 1, seats, weather: weathers.calm, machine, version });

@@ -40,8 +40,8 @@ test('leaders that let chain time catch up at once lose it', async () => {
   expect(endOf(outage, hasty)).toMatchObject({ state: 'expired', waves: 12 });
 });
 
-test('seats that need longer than three waves settle the job in the fourth', () => {
-  const world = new World({ seed: 1, seats: 4, weather: weathers.calm });
+test('under rules 1, seats that need longer than three waves settle the job in the fourth', () => {
+  const world = new World({ seed: 1, seats: 4, weather: weathers.calm, version: 1 });
   const signed = simulatedJob(world.network, genesisChain(world.network.rules).header);
   const id = jobId(signed.job);
   world.submit(0, signed, { runMs: 20_000 });

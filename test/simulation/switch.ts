@@ -30,6 +30,7 @@ export type SwitchWorld = {
   readonly violations: () => readonly string[];
 };
 
+/** The genesis has rules 2, unless the plan names others. */
 export function switchWorld(
   one: Partial<EpochCase>,
   plan: Partial<Plan>,
@@ -69,7 +70,7 @@ export function switchWorld(
     step: (state, input) =>
       asRelease(operatorAt(state.rules).release, () => base.step(state, input)),
   };
-  const world = epochWorld(whole, { ...plan, newcomers, machine });
+  const world = epochWorld(whole, { version: 2, ...plan, newcomers, machine });
   const [stopped, proposed] = [new Map<number, number>(), [] as Header[]];
   world.watchers.push((node, effect) => {
     if (effect.kind === 'store-block' && effect.block.header.version !== undefined)

@@ -31,7 +31,7 @@ export function measured({ lossPercent, crashed }: Conditions, worlds: number, l
   for (let seed = 0; seed < worlds; seed++) {
     const roles = new Map(Array.from({ length: liars }, (_, at) => [1 + at, 'lying'] as const));
     const weather = { ...weathers.calm, lossPercent };
-    const world = new World({ seed: seed + 100 * lossPercent, seats, weather, roles, version: 4 });
+    const world = new World({ seed: seed + 100 * lossPercent, seats, weather, roles });
     for (const node of world.nodes.slice(seats - crashed)) world.bury(node);
     const anchor = genesisChain(world.network.rules).header;
     const jobs = Array.from({ length: jobCount }, (_, at) => {

@@ -1,7 +1,9 @@
 /** Grow a ledger whose seats change from epoch to epoch, and ask for such changes. */
+
 import { offerSeat, publicSeat } from '../../protocol/account/seat.ts';
 import type { Action, ActionOf, SignedTransaction } from '../../protocol/account/transaction.ts';
 import type { Genesis, Seat } from '../../protocol/ledger/genesis.ts';
+import { usualRules } from '../../protocol/versions.ts';
 import { hiddenWorld, type LedgerWorld } from './ledger-world.ts';
 import { signedTransfer } from './transactions.ts';
 
@@ -17,8 +19,8 @@ export function changingGenesis({ keys }: Pick<LedgerWorld, 'keys'>): Partial<Ge
   return { epochMs: 10_000, leastBond: 100n, accounts };
 }
 
-export function changing(seats = 4, seed = 3): LedgerWorld {
-  return hiddenWorld(seats, seed, changingGenesis(hiddenWorld(seats, seed)));
+export function changing(seats = 4, seed = 3, version = usualRules): LedgerWorld {
+  return hiddenWorld(seats, seed, { version, ...changingGenesis(hiddenWorld(seats, seed)) });
 }
 
 let nonce = 1n;

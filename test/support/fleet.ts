@@ -1,4 +1,5 @@
 /** Run a network of real processes, and do to them what machines do: kill, start again, ask. */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -20,6 +21,7 @@ import { hex, unhex } from '../../protocol/brand.ts';
 import { jobId } from '../../protocol/job/job.ts';
 import { type NetworkParameters, networkId } from '../../protocol/ledger/genesis.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
+import { usualRules } from '../../protocol/versions.ts';
 import { script } from './anwansi-process.ts';
 import { primesItems, primesProgram, signPrimes } from './nodes.ts';
 
@@ -58,7 +60,7 @@ export type FleetWish = {
   readonly to?: number;
   /** What differs from the parameters of development networks. */
   readonly parameters?: Partial<NetworkParameters>;
-  /** Version of the network's rules; 2 unless given. */
+  /** Version of the network's rules; the default unless given. */
   readonly rules?: number;
   /** Length of its epochs, so that seats can change. */
   readonly epochMs?: number;
@@ -70,7 +72,7 @@ export type FleetWish = {
 
 /** Lays out a network of `seats` and starts them. */
 export async function startFleet(seats: number, wish: FleetWish = {}): Promise<Fleet> {
-  const { to = 100_000, parameters = {}, rules = 2, epochMs, readyMsMax = 60_000 } = wish;
+  const { to = 100_000, parameters = {}, rules = usualRules, epochMs, readyMsMax = 60_000 } = wish;
   const root = await mkdtemp(join(tmpdir(), 'anwansi-fleet-'));
   const nonce = randomBytes(32);
   const layout = await layDevNetwork({

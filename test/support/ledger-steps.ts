@@ -11,6 +11,7 @@ import type { BlockContext } from '../../protocol/ledger/context.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { type BlockSeal, draftBlock } from '../../protocol/ledger/transition.ts';
 import { beaconInput, nextBeacon } from '../../protocol/sampling/beacon.ts';
+import { usualRules } from '../../protocol/versions.ts';
 import { fakeWorld, type LedgerWorld, smallProgram } from './ledger-world.ts';
 
 /** The seal of a block after the tip, by the leader of its view. */
@@ -31,13 +32,13 @@ export function sealAt(
 }
 
 /** A chain with a job that is being executed, and a block that orders its commits and another job. */
-export function busy(): {
+export function busy(version = usualRules): {
   readonly world: LedgerWorld;
   readonly parent: ChainState;
   readonly seal: BlockSeal;
   readonly draft: ReturnType<typeof draftBlock>;
 } {
-  const world = fakeWorld(4, 3);
+  const world = fakeWorld(4, 3, { version });
   world.block();
   world.block([{ kind: 'job', signed: world.job(smallProgram) }]);
   world.block();

@@ -54,6 +54,7 @@ import { devAccount, devGenesis, devSeatSeed } from '../../protocol/receipt/dev.
 import { type Handover, proveHandover } from '../../protocol/receipt/handover.ts';
 import type { LanePiece, ReceiptPieces } from '../../protocol/receipt/issue.ts';
 import { beaconInput, nextBeacon } from '../../protocol/sampling/beacon.ts';
+import { featuresOf, usualRules } from '../../protocol/versions.ts';
 import { simulatedCrypto } from '../simulation/crypto.ts';
 import { type Lie, simulatedLimits, simulatedSum } from '../simulation/lane.ts';
 import { laneTranscript, subtaskWork } from './work.ts';
@@ -498,7 +499,7 @@ function pieceKey(id: Uint8Array, { laneRoot: root, valueCid }: LaneClaim): stri
   return `${hex(id)}/${hex(root)}/${valueCid === null ? '' : hex(valueCid)}`;
 }
 
-/** A world with fake keys. */
+/** A world with fake keys. It has the default rules, without a minimum fee and with fixed seats. */
 export function fakeWorld(seats: number, seed = 1, changes: Partial<Genesis> = {}): LedgerWorld {
   const keys = fakeKeys(seed);
   const listed = Array.from({ length: seats }, (_, index) => {
@@ -506,26 +507,33 @@ export function fakeWorld(seats: number, seed = 1, changes: Partial<Genesis> = {
     const possession = vrfPossession({ publicKey, vrfPublicKey, vrfProve });
     return { publicKey, vrfPublicKey, possession };
   });
+  const { version = usualRules } = changes;
   return new LedgerWorld(keys, {
-    version: protocolVersion,
+    version,
     nonce: hash('dev', 'nonce', seed),
     timeMs: startMs,
     parameters: devParameters,
     seats: listed,
     accounts: [{ key: keys.account(0).publicKey, tokens: 10n ** 15n }],
     contracts: 'fees',
+    ...(featuresOf(version).entryFees && { leastFee: 0n, epochMs: 0, leastBond: 0n }),
     ...changes,
   });
 }
 
-/** The same with the rules of version 2. */
+/** The same, for tests that need hidden lanes. */
 export function hiddenWorld(seats: number, seed = 1, changes: Partial<Genesis> = {}): LedgerWorld {
-  const free = { leastFee: 0n, epochMs: 0, leastBond: 0n };
-  return fakeWorld(seats, seed, { version: 2, ...free, ...changes });
+  const world = fakeWorld(seats, seed, changes);
+  if (!world.rules.features.hiddenLanes) throw new Error('these rules have no hidden lanes');
+  return world;
 }
 
 /** A development network with its real keys, whose receipts any auditor can check. */
-export function devWorld(seats: number, version = 1, changes: Partial<Genesis> = {}): LedgerWorld {
+export function devWorld(
+  seats: number,
+  version = usualRules,
+  changes: Partial<Genesis> = {},
+): LedgerWorld {
   const signers = new Map<number, SeatKeys>();
   const seat = (index: number): SeatKeys => {
     const keys = signers.get(index) ?? nativeKeys(devSeatSeed(index));

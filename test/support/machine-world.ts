@@ -1,4 +1,4 @@
-/** A bare ledger of version 3 or 4, whose programs are functions from the JSON of a step to its answer. */
+/** A bare ledger with machines, whose programs are functions from the JSON of a step to its answer. */
 
 import { expect } from 'vitest';
 import { replyTo, unpacking } from '../../node/program/machine.ts';
@@ -98,7 +98,7 @@ export class MachineWorld extends LedgerWorld {
       key: keys.account(at).publicKey,
       tokens: funds,
     }));
-    const { genesis } = hiddenWorld(seats, seed, { version: 3, accounts, ...changes });
+    const { genesis } = hiddenWorld(seats, seed, { accounts, ...changes });
     super(keys, { ...genesis, seats: genesis.seats.map((_, at) => publicSeat(keys.seat(at))) });
   }
 

@@ -1,4 +1,5 @@
 /** Run whole nodes on one machine: real disks, real sandboxes, a network in memory. */
+
 import { randomBytes } from 'node:crypto';
 import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -18,6 +19,7 @@ import type { Digest } from '../../protocol/crypto/hash.ts';
 import { signedMessage } from '../../protocol/crypto/signature.ts';
 import { type Job, jobCodec, type SignedJob } from '../../protocol/job/job.ts';
 import type { Genesis } from '../../protocol/ledger/genesis.ts';
+import { devParameters } from '../../protocol/ledger/genesis.ts';
 import { headerHash } from '../../protocol/ledger/header.ts';
 import {
   costTableVersion,
@@ -29,6 +31,7 @@ import {
   waveCountMin,
 } from '../../protocol/params.ts';
 import { devAccountSeed, devGenesis, devSeatSeed } from '../../protocol/receipt/dev.ts';
+import { usualRules } from '../../protocol/versions.ts';
 import { packageRoot } from './anwansi-process.ts';
 import { createMemoryNetworks, type MemoryFaults } from './memory-network.ts';
 
@@ -71,8 +74,9 @@ export async function createMachines(
   }: MachineOptions = {},
 ): Promise<Machines> {
   const root = await mkdtemp(join(tmpdir(), 'anwansi-machines-'));
-  const dev = devGenesis({ seats, nonce: randomBytes(32), timeMs: genesisMs });
-  const parameters = { ...dev.parameters, stepMinMs: 50, heartbeatMs: 500, commitWindowMs: 2_000 };
+  const { version = usualRules } = changes;
+  const dev = devGenesis({ seats, nonce: randomBytes(32), timeMs: genesisMs, version });
+  const parameters = { ...devParameters, stepMinMs: 50, heartbeatMs: 500, commitWindowMs: 2_000 };
   const genesis = { ...dev, parameters, ...changes };
   const directoryOf = (seat: number): string => join(root, `node-${seat}`);
   const scratch = join(root, 'scratch');

@@ -1,4 +1,5 @@
 /** Set a scene: a ledger on which one job has ended, with its receipt and an auditor at hand. */
+
 import { utf8 } from '../../protocol/brand.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 import { type Job, jobId } from '../../protocol/job/job.ts';
@@ -9,6 +10,7 @@ import { type Audit, type AuditOptions, auditReceipt } from '../../protocol/rece
 import { issueReceipt } from '../../protocol/receipt/issue.ts';
 import { receiptCodec } from '../../protocol/receipt/receipt.ts';
 import { checkpointOf, devPolicy, type Trust } from '../../protocol/receipt/trust.ts';
+import { usualRules } from '../../protocol/versions.ts';
 import {
   fakeWorld,
   hiddenWorld,
@@ -30,6 +32,8 @@ export type Scene = {
   readonly skip?: number;
   /** Blocks before the job's. */
   readonly before?: number;
+  /** Of the rules; the default unless given. */
+  readonly version?: number;
   /** With fake keys, which cost less, if not said otherwise. */
   readonly network?: (seats: number) => LedgerWorld;
 };
@@ -42,7 +46,8 @@ export function scene({
   job = {},
   skip = 0,
   before = 3,
-  network = fakeWorld,
+  version = usualRules,
+  network = (count) => fakeWorld(count, 1, { version }),
 }: Scene): {
   readonly world: LedgerWorld;
   readonly id: Uint8Array;
@@ -65,7 +70,7 @@ export function scene({
 /** A job of one lane under rules 2, of whose first draw so many seats are silent. */
 export function redrawnScene({
   silent,
-  world = hiddenWorld(64),
+  world = hiddenWorld(64, 1, { version: 2 }),
   ...job
 }: { readonly silent: number | 'all'; readonly world?: LedgerWorld } & Partial<Job>): {
   readonly bytes: Uint8Array;

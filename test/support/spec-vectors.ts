@@ -344,7 +344,11 @@ function algebraVectors(): Readonly<Record<string, Vectors>> {
 
 /** A receipt of a job with a liar, a silent seat and later waves, and every hash on the way. */
 function receiptVectors(): Json {
-  const made = scene({ seats: 7, network: devWorld, roles: { 1: 'lie', 3: 'silent' } });
+  const made = scene({
+    seats: 7,
+    network: (seats) => devWorld(seats, 1),
+    roles: { 1: 'lie', 3: 'silent' },
+  });
   const receipt = parseReceipt(made.bytes);
   const { genesis } = made.world;
   const { final, votes, headers, job, lanes, program } = receipt;

@@ -1,4 +1,5 @@
 /** Set a scene for state proofs: a chain whose last header carries any state, signed by anybody. */
+
 import { type VoteKind, voteMessage } from '../../protocol/consensus/message.ts';
 import { quorum } from '../../protocol/consensus/seats.ts';
 import { type Header, headerHash } from '../../protocol/ledger/header.ts';
@@ -13,6 +14,7 @@ import {
   stateProofCodec,
 } from '../../protocol/receipt/state-proof.ts';
 import { checkpointOf, devPolicy, type Trust } from '../../protocol/receipt/trust.ts';
+import { usualRules } from '../../protocol/versions.ts';
 import { fakeWorld, type LedgerWorld } from './ledger-world.ts';
 import { specLines } from './lines.ts';
 
@@ -74,8 +76,13 @@ export function auditOf(
 }
 
 /** A world of a few blocks with nothing in them. */
-export function emptyWorld(seats: number, heights: number, seed = 1): LedgerWorld {
-  const world = fakeWorld(seats, seed);
+export function emptyWorld(
+  seats: number,
+  heights: number,
+  seed = 1,
+  version = usualRules,
+): LedgerWorld {
+  const world = fakeWorld(seats, seed, { version });
   for (let height = 0; height < heights; height++) world.block();
   return world;
 }

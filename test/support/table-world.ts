@@ -54,7 +54,7 @@ export class TableWorld extends LedgerWorld {
       key: keys.account(at).publicKey,
       tokens: funds,
     }));
-    const { genesis } = hiddenWorld(seats, seed, { version: 4, accounts, ...changes });
+    const { genesis } = hiddenWorld(seats, seed, { accounts, ...changes });
     super(keys, { ...genesis, seats: genesis.seats.map((_, at) => publicSeat(keys.seat(at))) });
   }
 

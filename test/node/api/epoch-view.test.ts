@@ -1,6 +1,7 @@
 // Goal: what a node says of its epoch comes true: who votes, from when on and until when.
 // Method: whole ledgers in which owners ask for things; then nobody does any more, and each epoch is
 // compared with what was foretold. The log of a seat is held against the same epochs.
+
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { bondsOf, epochOf, seatsOwnedBy } from '../../../node/api/epoch-view.ts';
@@ -11,6 +12,7 @@ import { seatWords } from '../../../node/operator/seat-log.ts';
 import type { Action } from '../../../protocol/account/transaction.ts';
 import { hex } from '../../../protocol/brand.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
+import { usualRules } from '../../../protocol/versions.ts';
 import { join, keyOf, rekey } from '../../support/changing-world.ts';
 import { hiddenWorld, type LedgerWorld } from '../../support/ledger-world.ts';
 import { signedTransfer } from '../../support/transactions.ts';
@@ -20,12 +22,12 @@ import { viewNode } from '../../support/view-node.ts';
 const epochMs = 30_000;
 
 /** Seats that change every 30 seconds; keys 0 to 99 have an account each. */
-function changing(seats: number): LedgerWorld {
+function changing(seats: number, version = usualRules): LedgerWorld {
   const { keys } = hiddenWorld(seats, 3);
   const accounts = Array.from({ length: 100 }, (_, index) => ({
     ...{ key: keys.seat(index).publicKey, tokens: 1_000_000n },
   }));
-  return hiddenWorld(seats, 3, { epochMs, leastBond: 100n, accounts });
+  return hiddenWorld(seats, 3, { version, epochMs, leastBond: 100n, accounts });
 }
 
 let nonce = 1n;
@@ -102,7 +104,7 @@ test('law: seats vote from and until the epochs that were foretold', () => {
 }, 60_000);
 
 test('a bond is shown in every epoch until it comes back, in the one that was foretold', () => {
-  const world = changing(4);
+  const world = changing(4, 2);
   const owner = keyOf(world, 7);
   const cursor = () => new StateCursor(world.tip.map);
   const bonds = () => bondsOf(cursor(), view(world), owner);

@@ -27,7 +27,7 @@ const roles = ['honest', 'lie', 'silent', 'abstain', 'equivocate', 'unopened', '
 
 /** A world in which one job was ordered at height 2. */
 function worldOf(seats: number, seed: number, wished: readonly SeatRole[]) {
-  const world = fakeWorld(seats, seed);
+  const world = fakeWorld(seats, seed, { version: 1 });
   for (const [seat, role] of wished.entries()) world.roles.set(seat, role);
   world.block();
   const input = { kind: 'generated', items: 8 } as const;

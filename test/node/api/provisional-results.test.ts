@@ -34,7 +34,7 @@ const subtasks = 3;
 
 /** A chain with one job, ordered at height 2, and all that its seats said about it. */
 function runWith(seed: number, wished: readonly SeatRole[], program: WorldProgram = smallProgram) {
-  const world = fakeWorld(7, seed);
+  const world = fakeWorld(7, seed, { version: 1 });
   for (const [seat, role] of wished.entries()) world.roles.set(seat, role);
   world.block();
   const input = { kind: 'generated', items } as const;
@@ -239,7 +239,7 @@ function readerOf(world: LedgerWorld, onDisk: () => number = () => world.chains.
 
 /** A world whose job runs, and what leads in its lanes. */
 async function running(program: WorldProgram = smallProgram) {
-  const world = fakeWorld(7, 3);
+  const world = fakeWorld(7, 3, { version: 1 });
   // Lanes of three seats with one that says nothing never come to an end here.
   for (const seat of [4, 5, 6]) world.roles.set(seat, 'silent');
   world.block();

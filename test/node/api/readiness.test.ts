@@ -11,7 +11,7 @@ import { hiddenWorld } from '../../support/ledger-world.ts';
 import { viewNode } from '../../support/view-node.ts';
 
 /** @param versions - That each seat is ready for; 0 for none. */
-async function seen(versions: readonly number[], world = changing(7)) {
+async function seen(versions: readonly number[], world = changing(7, 3, 2)) {
   const node = viewNode({
     ...{ rules: world.rules, chain: world.tip, seat: 6 },
     change: (state) => {
@@ -31,7 +31,7 @@ async function seen(versions: readonly number[], world = changing(7)) {
 
 test('nothing is said without epochs, or of versions that are no step up', async () => {
   const nothing = { texts: [], warnings: [], finding: undefined };
-  expect(await seen([4], hiddenWorld(7))).toEqual(nothing);
+  expect(await seen([4], hiddenWorld(7, 1, { version: 2 }))).toEqual(nothing);
   expect(await seen([1, 2])).toEqual(nothing);
 });
 

@@ -33,7 +33,7 @@ import { type NodeWish, viewNode } from '../../support/view-node.ts';
 
 installSha256(nativeSha256);
 
-const { world, draft } = busy();
+const { world, draft } = busy(1);
 const run = runOf(world);
 const { rules, tip } = world;
 const chainMs = tip.header.timeMs;

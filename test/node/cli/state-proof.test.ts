@@ -1,6 +1,7 @@
 // Goal: what a node issues from its store, `anwansi verify` tells apart by exit code and words.
 // Method: a ledger with real dev keys whose headers lie in a real store; the command line in made-up
 // surroundings; each file that passes has twins that must not.
+
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -33,7 +34,12 @@ import { openMemoryStore } from '../../support/memory-store.ts';
 const directory = mkdtempSync(join(tmpdir(), 'anwansi-state-proof-'));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-const genesis = devGenesis({ seats: 4, nonce: hash('dev', 'state proofs'), timeMs: 1.7e12 });
+const genesis = devGenesis({
+  seats: 4,
+  nonce: hash('dev', 'state proofs'),
+  timeMs: 1.7e12,
+  version: 1,
+});
 const keys = {
   suite: nativeSuite,
   seat: (index: number) => nativeKeys(devSeatSeed(index)),

@@ -1,6 +1,7 @@
 // Goal: an invitation has one spelling and tells each typing error; a sealed context opens only where it
 // was made; a client believes no node about an address.
 // Method: seeded invitations with each single edit; sealers that differ in one part; a lying node.
+
 import { expect, test } from 'vitest';
 import { addressOfKey, findAddress } from '../../../node/client/addresses.ts';
 import { createClient } from '../../../node/client/http.ts';
@@ -19,6 +20,7 @@ import { networkId } from '../../../protocol/ledger/genesis.ts';
 import { madeBy } from '../../../protocol/machine/capability.ts';
 import { capabilityUses } from '../../../protocol/machine/value.ts';
 import { devGenesis } from '../../../protocol/receipt/dev.ts';
+import { usualRules } from '../../../protocol/versions.ts';
 
 const bytes = (word: string): Uint8Array => sha256(utf8(word));
 const [alice, bob] = [nativeKeys(bytes('alice')), nativeKeys(bytes('bob'))];
@@ -76,7 +78,7 @@ test('what a context fixes, a sender cannot choose', () => {
 });
 
 test('a record that a node forges, swaps or keeps too long is not believed', async () => {
-  const genesis = devGenesis({ seats: 4, nonce: bytes('nonce'), timeMs: 0 });
+  const genesis = devGenesis({ seats: 4, nonce: bytes('nonce'), timeMs: 0, version: usualRules });
   const find = (named = alice, signer = named, seenMs = Date.now()) => {
     const resource = { key: named.publicKey, metadata: [] };
     const record = { resource, places: [], replicas: [], seenMs, expiresMs: seenMs + 600_000 };

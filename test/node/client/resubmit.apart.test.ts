@@ -2,6 +2,7 @@
 // id of its own; and no job ever while the one before may still be ordered (nothing runs twice).
 // Method: a law over random networks that lag, forget and are put back, with two careless clients
 // that break it, and the ends of trying. Four real nodes do it in resubmit.long.test.ts.
+
 import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { immediate } from '../../../node/async.ts';
@@ -21,10 +22,11 @@ import { hex } from '../../../protocol/brand.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import type { JobRecord } from '../../../protocol/ledger/jobs/record.ts';
 import { devAccountSeed, devGenesis } from '../../../protocol/receipt/dev.ts';
+import { usualRules } from '../../../protocol/versions.ts';
 import { signPrimes } from '../../support/nodes.ts';
 
 const keys = nativeKeys(devAccountSeed(0));
-const genesis = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 0 });
+const genesis = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 0, version: usualRules });
 const network = new Uint8Array(32);
 
 function preparedAt(height: number, timeMs: number): PreparedJob {

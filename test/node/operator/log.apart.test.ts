@@ -1,5 +1,6 @@
 // Goal: a log says each thing once, in time and in one sentence; what was opened is closed.
 // Method: real log lines into a list; a made-up clock, network and node in front of them.
+
 import { expect, test, vi } from 'vitest';
 import { defineCommand } from '../../../node/cli/frame/command.ts';
 import { type Interruption, runCommandLine } from '../../../node/cli/frame/frame.ts';
@@ -21,6 +22,7 @@ import { hash } from '../../../protocol/crypto/hash.ts';
 import { genesisChain, ledgerRules } from '../../../protocol/ledger/chain.ts';
 import { contractsOf } from '../../../protocol/ledger/pricing.ts';
 import { devGenesis } from '../../../protocol/receipt/dev.ts';
+import { usualRules } from '../../../protocol/versions.ts';
 import { runWords } from '../../support/command-line.ts';
 
 function recording(level = 'debug', isTTY = false) {
@@ -113,7 +115,12 @@ test('a missing peer is told once for each reason, and again after it was here',
   expect(read().map(({ reason }) => reason)).toEqual(['refused', 'no route', 'no route']);
 });
 
-const genesis = devGenesis({ seats: 4, nonce: hash('dev', 'report'), timeMs: 1_000 });
+const genesis = devGenesis({
+  seats: 4,
+  nonce: hash('dev', 'report'),
+  timeMs: 1_000,
+  version: usualRules,
+});
 const rules = ledgerRules(genesis, nativeSuite, contractsOf(genesis));
 const chain = genesisChain(rules);
 

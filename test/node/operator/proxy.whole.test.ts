@@ -1,6 +1,7 @@
 // Goal: whatever lets other machines reach a server of a node makes it ask for the token, and the
 // operator's own commands still work.
 // Method: real nodes on loopback with several settings; requests with the headers of a proxy.
+
 import { readFileSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { join } from 'node:path';
@@ -14,6 +15,7 @@ import { startValidator, type Validator } from '../../../node/operator/start.ts'
 import { removeTemporaryFolder, temporaryFolder } from '../../../node/temporary.ts';
 import { genesisCodec } from '../../../protocol/ledger/genesis.ts';
 import { devGenesis } from '../../../protocol/receipt/dev.ts';
+import { usualRules } from '../../../protocol/versions.ts';
 import { runWords } from '../../support/command-line.ts';
 
 const folder = temporaryFolder('proxy');
@@ -27,7 +29,12 @@ afterAll(async () => {
 async function start(lines: string) {
   const paths = await operatorPaths(join(folder, `${started.length}`));
   await makeKeys(paths);
-  const genesis = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: Date.now() });
+  const genesis = devGenesis({
+    seats: 4,
+    nonce: new Uint8Array(32),
+    timeMs: Date.now(),
+    version: usualRules,
+  });
   writeFileSync(paths.genesis, genesisCodec.encode(genesis));
   writeFileSync(paths.config, `[api]\n${lines}\n`);
   const flags = { 'network.listen': ['127.0.0.1:0'], 'api.port': 0, 'metrics.port': 0 };

@@ -1,6 +1,7 @@
 // Goal: a driver whose store fails takes nothing more, whether it fails at the start or later; what
 // is read of it for peers is on the disk.
 // Method: a real replica, and a store whose disk is full, or slow, from a write on.
+
 import { expect, test } from 'vitest';
 import { immediate } from '../../../node/async.ts';
 import { nativeKeys, nativeSha256 } from '../../../node/crypto.ts';
@@ -13,6 +14,7 @@ import { ledgerRules } from '../../../protocol/ledger/chain.ts';
 import { contractsOf } from '../../../protocol/ledger/pricing.ts';
 import { devGenesis, devSeatSeed } from '../../../protocol/receipt/dev.ts';
 import { boot, nothingKept } from '../../../protocol/replica/boot.ts';
+import { usualRules } from '../../../protocol/versions.ts';
 import { openMemoryStore } from '../../support/memory-store.ts';
 
 installSha256(nativeSha256);
@@ -21,7 +23,12 @@ const change: StoreChange = { bucket: 'meta', key: Uint8Array.of(1), value: Uint
 const paces = { repeatMs: 1_000, retryMs: 200, standstillMs: 3_000 };
 
 function seatOne() {
-  const genesis = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 1_000_000 });
+  const genesis = devGenesis({
+    seats: 4,
+    nonce: new Uint8Array(32),
+    timeMs: 1_000_000,
+    version: usualRules,
+  });
   const ledger = ledgerRules(genesis, suite, contractsOf(genesis));
   return { ledger, keys: nativeKeys(devSeatSeed(0)) };
 }

@@ -64,7 +64,7 @@ test('jobs of one block share a permutation: cuts that they share count once', (
 });
 
 test('a summary adds up to the chain, and tells a dry hour from an unlikely one', async () => {
-  const world = fakeWorld(13, 2);
+  const world = fakeWorld(13, 2, { version: 1 });
   world.roles.set(2, 'silent');
   const ids: Uint8Array[] = [];
   world.block();

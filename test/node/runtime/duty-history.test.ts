@@ -50,7 +50,7 @@ type Wish = {
 
 /** Grows a chain so many heights; jobs are left open where that is too few. */
 function grow(wish: Wish): LedgerWorld {
-  const world = fakeWorld(wish.seats, wish.seed);
+  const world = fakeWorld(wish.seats, wish.seed, { version: 1 });
   for (const [seat, role] of wish.roles.entries()) world.roles.set(seat, role);
   for (let height = 0; height < wish.heights; height++) {
     const jobs = wish.jobs
@@ -176,6 +176,7 @@ describe('law', () => {
       seats: 4,
       role: (['none', 'silent', 'equivocating', 'lying'] as const)[seed]!,
       weather: 'delayed',
+      version: 1,
     });
     expect(violations).toEqual([]);
     const { rules } = world.network;

@@ -29,7 +29,7 @@ const openBlocks = 1_000;
 
 /** A world in which one job is open for a thousand blocks, and another comes and goes meanwhile. */
 function longJob(): { readonly world: LedgerWorld; readonly id: Uint8Array } {
-  const world = fakeWorld(7);
+  const world = fakeWorld(7, 1, { version: 1 });
   for (const [seat, role] of [
     [0, 'lie'],
     [3, 'silent'],

@@ -114,7 +114,7 @@ describe('pins of jobs', () => {
     await pins.settled();
     await flush(blobs, quotaBytes);
     expect(await blobs.has(program)).toBe(true);
-    const other = fakeWorld(7, 31);
+    const other = fakeWorld(7, 31, { version: 1 });
     const ended = other.job({ ...smallProgram, program: items[0]! });
     const later = jobPins(blobs);
     await later.hold(ended.job);

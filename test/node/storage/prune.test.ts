@@ -34,7 +34,7 @@ test('votes and blocks far below the final view go, and nothing near or above it
 });
 
 test('statements go when their job has ended, and stay while it is open or unknown', async () => {
-  const world = fakeWorld(7, 31);
+  const world = fakeWorld(7, 31, { version: 1 });
   const first = world.job(smallProgram);
   const [ended] = finished(world, [first]);
   const open = world.job(smallProgram);
