@@ -16,6 +16,7 @@ import {
   type TransactionView,
   transactionSchema,
 } from '../api-schema/schemas.ts';
+import { batchMissingCode } from '../runtime/batch-gate.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { type Backlog, preferHeader } from './backlog.ts';
 import { type BodyLimits, bodyPaces, readBody } from './body.ts';
@@ -69,13 +70,20 @@ export function accountRoutes({ node }: ApiParts, backlog: Backlog): readonly Ro
           actions.every(isWork) &&
           latestMs >= node.state().final.header.timeMs &&
           node.transaction(id) === null;
-        const submit = () => node.submitTransaction(signed);
+        const submit = async () => {
+          const first = node.submitTransaction(signed);
+          // The batch may have been uploaded to another node.
+          const isMissing = first.verdict === 'reject' && first.code === batchMissingCode;
+          return isMissing && (await node.fetchInputs(signed))
+            ? node.submitTransaction(signed)
+            : first;
+        };
         const isAhead = (): boolean => {
           const { final, pool, rules } = node.state();
           const { transactions } = pool;
           return overtakes(transactions, signed, tryTransaction(final, signed, rules.ledger));
         };
-        const verdict = isNewWork ? await backlog.admit(request, submit, isAhead) : submit();
+        const verdict = await (isNewWork ? backlog.admit(request, submit, isAhead) : submit());
         if (verdict.verdict !== 'accept') throw refused(verdict);
         const location = `/v1/transactions/${hex(id)}`;
         return json(transactionView(node, id), 202, { location });

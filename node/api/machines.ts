@@ -60,7 +60,9 @@ export function machineRoutes({ node }: ApiParts): readonly Route[] {
       answers: answer('A page of machines.', pageOf(machineSchema)),
       problems: [],
       handle: ({ query }) =>
-        pageFrom(machines.addresses(), query, (address) => machineView(machines.store(), address)),
+        pageFrom(machines.addresses(query.cursor), query, (address) =>
+          machineView(machines.store(), address),
+        ),
     }),
     route({
       method: 'get',
@@ -80,7 +82,7 @@ export function machineRoutes({ node }: ApiParts): readonly Route[] {
       answers: answer('A page of holders.', pageOf(holderSchema)),
       problems: [],
       handle: ({ params: { address }, query }) =>
-        pageFrom(machines.holders(address), query, (place): HolderView => {
+        pageFrom(machines.holders(address, query.cursor), query, (place): HolderView => {
           const store = machines.store();
           const [holder, key] = [place.slice(0, address.length), place.slice(address.length)];
           const capabilities = heldIn(store.entry(unhex(holder)!, key).get())
@@ -103,7 +105,10 @@ export function machineRoutes({ node }: ApiParts): readonly Route[] {
         const task = turn && (store.task(turn).get() as SharedTask | TurnTask);
         const begun = new Set(task ? turnsOf(task).flatMap(({ batches }) => batches) : []);
         return pageFrom(
-          waitingAt(store, unhex(address)!).map(({ batch }) => sortable(batch)),
+          sortedFrom(
+            waitingAt(store, unhex(address)!).map(({ batch }) => sortable(batch)),
+            query,
+          ),
           query,
           (number): WaitingView => {
             const { from, messages, budget } = store.batch(Number(number)).get()!;
@@ -134,7 +139,7 @@ export function machineRoutes({ node }: ApiParts): readonly Route[] {
           const { state, includedHeight: height, ended } = store.cursor.job(unhex(job)!)!;
           turns.set(sortable(heightMax - height), { job, state, height, endedHeight: ended });
         }
-        return pageFrom(turns.keys(), query, (place) => turns.get(place));
+        return pageFrom(sortedFrom([...turns.keys()], query), query, (place) => turns.get(place));
       },
     }),
     route({
@@ -145,8 +150,8 @@ export function machineRoutes({ node }: ApiParts): readonly Route[] {
       query: z.strictObject({ ...paging, prefix: name.default('') }),
       answers: answer('A page of entries.', pageOf(entrySchema)),
       problems: [],
-      handle: ({ params: { key: owner }, query: { prefix, ...page } }) => {
-        const keys = [...machines.keys(owner)].filter((key) => key.startsWith(prefix));
+      handle: ({ params: { key: owner }, query: { prefix, cursor = '', ...page } }) => {
+        const keys = withPrefix(machines.keys(owner, cursor > prefix ? cursor : prefix), prefix);
         return pageFrom(keys, page, (key) => entryView(machines.store(), unhex(owner)!, key));
       },
     }),
@@ -182,14 +187,14 @@ function inboxRoute({ machines, watch }: ApiParts['node']): Route {
       let least = Number(cursor ?? 0);
       const look = (): Response | null => {
         const store = machines.store();
-        const found = [...machines.received(key)].filter((serial) => {
-          if (serial < least) return false;
+        const found: number[] = [];
+        for (const serial of machines.received(key, least)) {
           const sent = store.entry(address, `inbox/${serial}`).get()!.envelope!;
-          return (
+          const isWanted =
             sent.context === (context ?? sent.context) &&
-            (from === undefined || hex(sent.from) === from)
-          );
-        });
+            (from === undefined || hex(sent.from) === from);
+          if (isWanted && found.push(serial) > limit) break;
+        }
         least = Math.max(least, store.counts().next);
         if (found.length === 0) return null;
         return pageFrom(found.map(sortable), { limit }, (serial) =>
@@ -219,14 +224,30 @@ function sortable(number: number): string {
   return `${number}`.padStart(16, '0');
 }
 
+function sortedFrom(
+  names: readonly string[],
+  { cursor = '' }: { readonly cursor?: string | undefined },
+): readonly string[] {
+  return names.filter((one) => one >= cursor).sort();
+}
+
+/** @param keys - In rising order, and none below the prefix. */
+function* withPrefix(keys: Iterable<string>, prefix: string): Generator<string, void, undefined> {
+  for (const key of keys) {
+    if (!key.startsWith(prefix)) return;
+    yield key;
+  }
+}
+
+/** @param names - In rising order, from the cursor on. Only those of the page are read. */
 function pageFrom<T>(
   names: Iterable<string>,
-  { cursor = '', limit }: { readonly cursor?: string | undefined; readonly limit: number },
+  { limit }: { readonly limit: number },
   view: (name: string) => T,
 ): Response {
   const data: T[] = [];
   let length = 0;
-  for (const next of [...names].filter((one) => one >= cursor).sort()) {
+  for (const next of names) {
     if (data.length === limit || length > pageLengthMax) return json({ data, next });
     data.push(view(next));
     length += JSON.stringify(data.at(-1)).length;

@@ -97,14 +97,12 @@ function headRoutes({ node }: ApiParts): readonly Route[] {
       answers: answer('A page of tables.', pageOf(tableSchema)),
       problems: [],
       handle: ({ query: { cursor, limit, owner } }) => {
-        const found = node.tables
-          .list()
-          .filter((one) => owner === undefined || hex(one.owner) === owner)
-          .map(({ address }) => hex(address))
-          .filter((address) => address >= cursor)
-          .sort();
-        const data = found.slice(0, limit).map((address) => tableView(tableAt(node, address)));
-        return json({ data, next: found[limit] ?? null });
+        const data: TableView[] = [];
+        for (const address of node.tables.addresses(cursor, owner)) {
+          if (data.length === limit) return json({ data, next: address });
+          data.push(tableView(tableAt(node, address)));
+        }
+        return json({ data, next: null });
       },
     }),
     route({

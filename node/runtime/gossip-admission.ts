@@ -1,15 +1,27 @@
 /** Judges jobs and transactions from gossip: who can pay for them, and how many a peer sends. */
-import type { Transaction } from '../../protocol/account/transaction.ts';
+import type { SignedTransaction, Transaction } from '../../protocol/account/transaction.ts';
 import { mark } from '../../protocol/assert.ts';
 import { ignore, type Verdict } from '../../protocol/errors.ts';
 import { blockBytesMax } from '../../protocol/params.ts';
 import { paymentFault } from '../../protocol/replica/block-content.ts';
 import type { Topic } from '../../protocol/replica/input.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
-import { isWaiting, transactionFault } from '../../protocol/replica/transactions.ts';
+import {
+  actionFault,
+  isWaiting,
+  poolRefusal,
+  transactionFault,
+  tryTransaction,
+} from '../../protocol/replica/transactions.ts';
 import { readGossip } from '../../protocol/replica/validate-gossip.ts';
+import { type BatchGate, batchMissingCode } from './batch-gate.ts';
 
 export type GossipValidator = (topic: Topic, bytes: Uint8Array, from: string) => Verdict;
+
+export type GossipInputs = Pick<BatchGate, 'lacks' | 'bring'> & {
+  /** Takes a message that was ignored until its inputs were here, and passes it on. */
+  readonly arrived: (bytes: Uint8Array, from: string) => void;
+};
 
 /** Bytes of jobs and transactions that a peer may bring in a second, and at once: more than a network can order. */
 export const jobBytesPerSecondMax = blockBytesMax;
@@ -36,12 +48,13 @@ const peerCountMax = 1_024;
  * refused: the peer may know a later block, or pass on what others flood.
  * @param judge - What can be said of a message by itself.
  * @param now - A clock in milliseconds that only goes forward.
- * @see spec/protocol/network.md W52 to W55, W62
+ * @see spec/protocol/network.md W52 to W55, W62; storage.md B26
  */
 export function judgeByChain(
   judge: GossipValidator,
   state: () => ReplicaState,
   now: () => number,
+  inputs?: GossipInputs,
 ): GossipValidator {
   const jobs = budgetOfPeers(jobBytesPerSecondMax, jobBytesAtOnceMax, now);
   const strangers = budgetOfPeers(strangersPerSecondMax, strangersAtOnceMax, now);
@@ -90,10 +103,28 @@ export function judgeByChain(
       item.kind === 'job'
         ? paymentFault(state(), item.signed.job)
         : transactionFault(final, item.signed, rules.ledger);
-    if (fault === null) return verdict;
+    if (fault === null)
+      return item.kind === 'transaction' && inputs?.lacks(item.signed)
+        ? awaitInputs(inputs, item.signed, bytes, from)
+        : verdict;
     mark('W52');
     wasted(from, item.kind === 'job' ? 1 : checksOf(item.signed.transaction));
     return ignore(fault);
+  }
+
+  function awaitInputs(
+    { bring, arrived }: GossipInputs,
+    signed: SignedTransaction,
+    bytes: Uint8Array,
+    from: string,
+  ): Verdict {
+    const { final, rules, pool } = state();
+    const trial = tryTransaction(final, signed, rules.ledger);
+    const isWorthFetching =
+      poolRefusal(pool.transactions, signed, trial) === null &&
+      actionFault(final, signed, rules.ledger) === null;
+    if (isWorthFetching) void bring(signed, from).then((isHere) => isHere && arrived(bytes, from));
+    return ignore(batchMissingCode);
   }
 }
 

@@ -27,18 +27,19 @@ import {
 import { digestBytes } from '../../protocol/params.ts';
 import type { Store, StoreChange } from '../ports.ts';
 import { machineOf, serialOf } from '../program/machine.ts';
+import { noteMember, SortedSet } from '../sorted-set.ts';
 import { readRows, replaceRows, rowChanges } from '../storage/machine-rows.ts';
 
-/** Addresses are hexadecimal. */
+/** Addresses are hexadecimal. Each list is in rising order, and begins at `least`. */
 export type MachineLists = {
   /** The state that it lists. */
   readonly store: () => MachineStore;
-  readonly addresses: () => Iterable<string>;
-  readonly keys: (owner: string) => Iterable<string>;
+  readonly addresses: (least?: string) => Iterable<string>;
+  readonly keys: (owner: string, least?: string) => Iterable<string>;
   /** Of each entry with a capability for a machine: its owner's address, and its key behind it. */
-  readonly holders: (machine: string) => Iterable<string>;
+  readonly holders: (machine: string, least?: string) => Iterable<string>;
   /** The N of each entry `inbox/N`. */
-  readonly received: (account: string) => Iterable<number>;
+  readonly received: (account: string, least?: number) => Iterable<number>;
   /** The jobs of a machine's turns, while the state has their records. */
   readonly turns: (machine: string) => Iterable<string>;
 };
@@ -60,9 +61,11 @@ export function createMachineIndex(
   replaced: (before: Uint8Array | null, after: Uint8Array | null) => void,
 ): MachineIndex {
   let map = emptyMap;
-  const addresses = new Set<string>();
-  const [keys, holders] = [new Map<string, Set<string>>(), new Map<string, Set<string>>()];
-  const [received, turns] = [new Map<string, Set<number>>(), new Map<string, Set<string>>()];
+  const addresses = new SortedSet<string>();
+  const keys = new Map<string, SortedSet<string>>();
+  const holders = new Map<string, SortedSet<string>>();
+  const received = new Map<string, SortedSet<number>>();
+  const turns = new Map<string, SortedSet<string>>();
   /** The rows of jobs: the state forgets the machines of a shared lane when it ends. */
   const lanes = new Map<string, Uint8Array>();
   /** What `changes` has found and `follow` has not yet taken, by the later state. */
@@ -71,8 +74,8 @@ export function createMachineIndex(
 
   const noteEntry = (key: Uint8Array, isIn: boolean): void => {
     const [owner, name] = [ownerOf(key), nameOf(key)];
-    note(keys, owner, name, isIn);
-    if (name.startsWith('inbox/')) note(received, owner, serialOf(name), isIn);
+    noteMember(keys, owner, name, isIn);
+    if (name.startsWith('inbox/')) noteMember(received, owner, serialOf(name), isIn);
   };
   const noteRow = (key: Uint8Array, before: Row, after: Row): void => {
     if (begins(key, fronts.machine)) {
@@ -81,13 +84,13 @@ export function createMachineIndex(
     } else if (begins(key, fronts.job)) {
       const job = hex(key.subarray(fronts.job.length));
       for (const machine of targetsIn(after ?? lanes.get(job) ?? null))
-        note(turns, machine, job, after !== null);
+        noteMember(turns, machine, job, after !== null);
       if (after === null) lanes.delete(job);
       else lanes.set(job, after);
     } else {
       const place = ownerOf(key) + nameOf(key);
-      for (const target of targetsIn(before)) note(holders, target, place, false);
-      for (const target of targetsIn(after)) note(holders, target, place, true);
+      for (const target of targetsIn(before)) noteMember(holders, target, place, false);
+      for (const target of targetsIn(after)) noteMember(holders, target, place, true);
     }
   };
   const take = ({ entries, rows }: Differences): void => {
@@ -96,11 +99,11 @@ export function createMachineIndex(
   };
   return {
     store: () => machineStore(new StateCursor(map)),
-    addresses: () => addresses,
-    keys: (owner) => keys.get(owner) ?? [],
-    holders: (machine) => holders.get(machine) ?? [],
-    received: (account) => received.get(account) ?? [],
-    turns: (machine) => turns.get(machine) ?? [],
+    addresses: (least) => addresses.from(least),
+    keys: (owner, least) => keys.get(owner)?.from(least) ?? [],
+    holders: (machine, least) => holders.get(machine)?.from(least) ?? [],
+    received: (account, least) => received.get(account)?.from(least) ?? [],
+    turns: (machine) => turns.get(machine)?.from() ?? [],
     noteKey: (key) => {
       if (begins(key, fronts.entry)) noteEntry(key, true);
     },
@@ -210,12 +213,4 @@ function ownerReader(): (key: Uint8Array) => string {
     }
     return owner;
   };
-}
-
-function note<T>(sets: Map<string, Set<T>>, name: string, member: T, isIn: boolean): void {
-  const set = sets.get(name);
-  if (set === undefined) {
-    if (isIn) sets.set(name, new Set([member]));
-  } else if (isIn) set.add(member);
-  else if (set.delete(member) && set.size === 0) sets.delete(name);
 }

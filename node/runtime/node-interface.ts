@@ -101,6 +101,8 @@ export type AnwansiNode = {
    * node stops. The same one again changes nothing.
    */
   readonly submitTransaction: (signed: SignedTransaction) => Verdict;
+  /** After `TABLE_BATCH_MISSING`: fetches the transaction's inputs from peers. Whether they are here now. */
+  readonly fetchInputs: (signed: SignedTransaction) => Promise<boolean>;
   /** What became of a transaction; null if this node has not heard of it since it started. */
   readonly transaction: (id: Uint8Array) => TransactionStatus | null;
   /** What was submitted here, whatever became of it; null for jobs that came from elsewhere. */

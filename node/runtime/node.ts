@@ -60,7 +60,7 @@ import { createSeatClocks } from './clocks.ts';
 import { createKeeper, type Driver, drive, systemClock } from './driver.ts';
 import { type Duties, startDuties } from './duties.ts';
 import { dutyChanges } from './duty-history.ts';
-import { judgeByChain } from './gossip-admission.ts';
+import { type GossipInputs, judgeByChain } from './gossip-admission.ts';
 import { installHashes } from './hashes.ts';
 import type { AnwansiNode } from './node-interface.ts';
 import { servedBlobs } from './outputs.ts';
@@ -212,7 +212,12 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   driver.failed.catch(halt);
   try {
     await network.start({
-      judge: judgeByChain(judge, driver.state, () => performance.now()),
+      judge: judgeByChain(
+        judge,
+        driver.state,
+        () => performance.now(),
+        gossipInputs(parts, driver),
+      ),
       heard: (topic, bytes, from, sentMs) => {
         const vote = hear(parts, driver, { topic, bytes, from, sentMs });
         if (vote !== null && vote.seat === driver.state().rules.seat)
@@ -240,6 +245,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
     await duties.stop();
     await fleet?.stop();
     await parts.programs.stop();
+    await parts.batches.stop();
     await parts.tables.stop();
     await network.stop();
     await parts.tables.close();
@@ -248,6 +254,17 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
     await store.close();
     await blobs.close();
   });
+}
+
+function gossipInputs({ batches, network }: Parts, driver: Driver): GossipInputs {
+  return {
+    lacks: batches.lacks,
+    bring: batches.bring,
+    arrived: (bytes, from) => {
+      driver.take({ kind: 'heard', topic: 'jobs', bytes, from });
+      network.publish('jobs', bytes);
+    },
+  };
 }
 
 /** A network without machines gains them if it changes its rules. */

@@ -72,7 +72,8 @@ export function faceOf(parts: Parts, driver: Driver, stop: () => Promise<void>):
     machines: parts.machines,
     tables: parts.tables.face,
     outputs: nodeOutputs(parts, (waitMs) => parts.peerSeats(knownSeats(driver.state()), waitMs)),
-    ...transactionAnswers(parts.transactions, driver),
+    ...transactionAnswers(parts.transactions, driver, parts.batches.lacks),
+    fetchInputs: (signed) => parts.batches.bring(signed, null),
     label: jobLabels(store, blobs),
     block: async (height) => {
       const block = await readBlock(store, height);

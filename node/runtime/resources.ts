@@ -25,6 +25,7 @@ import { type LaneJournals, openJournals } from '../storage/lane-journal.ts';
 import { openLevelStore } from '../storage/level.ts';
 import { type JobPins, jobPins } from '../storage/retention.ts';
 import type { StoreAccess } from '../stores/stores.ts';
+import { type BatchGate, createBatchGate } from './batch-gate.ts';
 import { createSeatClocks, type SeatClocks } from './clocks.ts';
 import { createDissentCounter, type DissentCounter } from './dissent.ts';
 import type { LaneParts } from './execute.ts';
@@ -115,6 +116,7 @@ export type Parts = {
   readonly dissent: DissentCounter;
   readonly programs: KeptPrograms;
   readonly tables: TableKeeping;
+  readonly batches: BatchGate;
   readonly places: JobPlaces;
   /** Protects the inputs of jobs that were submitted here from eviction. */
   readonly pins: JobPins;
@@ -183,6 +185,11 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
     pending: new Map(),
     transactions: createTransactionBook(),
     programs,
+    batches: createBatchGate({
+      blobs,
+      fetch: ({ cid, bytesMax }, first, signal) =>
+        fetch({ network, blobs }, cid, bytesMax, signal, { first, absentMsMax: 1_000 }),
+    }),
     places: jobPlaces(store, network, failed),
     machines: createMachineIndex(programs.replace),
     dissent: createDissentCounter(rules),

@@ -1,4 +1,8 @@
-/** Makes a seat hold its share of every table, and says `stored` for a new version when it does. */
+/**
+ * Makes a seat hold its share of every table, and says `stored` for a new version when it does.
+ *
+ * It works on a table only when it is told to look at it, so tables that do not change cost nothing.
+ */
 
 import { randomBytes } from 'node:crypto';
 import {
@@ -18,14 +22,13 @@ import { jobLifeMsMax } from '../../protocol/params.ts';
 import { seatIndex } from '../../protocol/replica/epoch.ts';
 import { bucketOf } from '../../protocol/table/holders.ts';
 import { emptyTableList } from '../../protocol/table/page.ts';
-import type { TableShelf } from '../storage/table-shelf.ts';
-import type { ListedPage, TableSupply } from './table-supply.ts';
+import type { TableSize } from '../../protocol/table/round.ts';
+import type { TableNeeds, TableShelf } from '../storage/table-shelf.ts';
+import { scheduleTables } from './table-schedule.ts';
+import type { ListedPage, PageListing, TableSupply } from './table-supply.ts';
 
-/** Tables that are worked on at once. Those that wait for `stored` have as many places again. */
-const tableCountMax = 4;
-/** Milliseconds for which peers may lack a page in one try, and between two tries. */
+/** Milliseconds for which peers may lack a page in one try. */
 const patienceMs = 1_000;
-const retryMs = { min: 250, max: 60_000 };
 /** Milliseconds before a `stored` that is in no pool and in no block is signed again. */
 const repeatMs = 1_000;
 
@@ -48,7 +51,9 @@ export type TableHolder = {
   readonly look: (table: Uint8Array) => void;
   /** The same, and what it had of the table may be lost. */
   readonly doubt: (table: Uint8Array) => void;
-  /** To be called after each final block: repeats what has failed or was lost. */
+  /** Looks at the tables of which it still holds pages that have passed to other seats. */
+  readonly lookAtHandovers: () => void;
+  /** To be called after each final block: repeats each `stored` that was lost. */
   readonly tick: () => void;
   readonly stop: () => Promise<void>;
 };
@@ -64,35 +69,35 @@ export function shareOf(
   return pages.filter(({ prefix }) => isOwn[bucketOf(table, prefix)]);
 }
 
-/** @see spec/protocol/storage.md B23 */
-export function startHolder(parts: HolderParts): TableHolder {
-  const { shelf, supply, keys } = parts;
-  const stopped = new AbortController();
-  const limits = { signal: stopped.signal, patienceMs };
-  const due = new Set<Hex>();
-  const running = new Map<Hex, Promise<void>>();
-  const retries = new Map<Hex, { readonly atMs: number; readonly pauseMs: number }>();
-  /** By table, the epoch and the roots that it has settled last. */
-  const settled = new Map<Hex, string>();
+/** The new version of a table that waits for `stored`, or null. */
+function storingOf({ chain }: FinalView, table: Uint8Array) {
+  const stage = tableStore(new StateCursor(chain.map)).run(table).get()?.stage;
+  return stage?.kind === 'storing' ? stage : null;
+}
+
+type Confirmations = {
+  /** Notes that the seat holds its share of a new version, among the seats of `seatSet`. */
+  readonly add: (name: Hex, root: Uint8Array, seatSet: Uint8Array) => void;
+  readonly repeat: () => void;
+};
+
+/** Says `stored`, and again until the state shows it. */
+function startConfirmations(parts: HolderParts): Confirmations {
+  const { keys } = parts;
   /** By table, the new version that it holds, and what it has said of that. */
   const words = new Map<
     Hex,
-    { readonly root: Uint8Array; readonly epoch: number; id?: Hex; atMs?: number }
+    { readonly root: Uint8Array; readonly seatSet: Uint8Array; id?: Hex; atMs?: number }
   >();
-
-  const storingOf = ({ chain }: FinalView, table: Uint8Array) => {
-    const stage = tableStore(new StateCursor(chain.map)).run(table).get()?.stage;
-    return stage?.kind === 'storing' ? stage : null;
-  };
   const say = (name: Hex): void => {
     const [final, table, word] = [parts.final(), unhex(name)!, words.get(name)!];
     const stage = storingOf(final, table);
-    // In another epoch it has other buckets.
-    if (stage === null || !sameBytes(stage.root, word.root) || final.rules.epoch !== word.epoch) {
+    const { seatSet } = final.rules;
+    // Among other seats it has other buckets.
+    if (stage === null || !sameBytes(stage.root, word.root) || !sameBytes(seatSet, word.seatSet)) {
       words.delete(name);
       return;
     }
-    const { seatSet } = final.rules;
     const said = sameBytes(stage.seatSet, seatSet) ? stage.stored : [];
     if (said.some((key) => sameBytes(key, keys!.publicKey))) return;
     const now = performance.now();
@@ -107,39 +112,75 @@ export function startHolder(parts: HolderParts): TableHolder {
     [word.id, word.atMs] = [hex(transactionId(transaction)), now];
     parts.submit({ transaction, signature: keys!.sign(transactionMessage(transaction)) });
   };
+  return {
+    add: (name, root, seatSet) => {
+      words.set(name, { root, seatSet });
+      say(name);
+    },
+    repeat: () => {
+      for (const name of words.keys()) say(name);
+    },
+  };
+}
 
-  /** Fetches and holds its share of a version. Null if its list cannot be had. */
-  const holdVersion = async (
-    table: Uint8Array,
-    head: TableHead,
-    root: Uint8Array,
-    rules: LedgerRules,
-  ) => {
-    const listing = await supply.list(root, limits);
-    if (listing === null) return null;
-    const own = shareOf(
-      table,
-      tableHolders(head, rules),
-      seatIndex(rules.seats, keys),
-      listing.pages,
-    );
-    if (!sameBytes(root, emptyTableList.cid))
-      await shelf.pin(table, root, listing.bytes, { isHeld: true });
-    await supply.fetch(
-      { table, adversary: head.adversary },
-      shelf.lacking(table, own),
-      limits,
-      (pages) => shelf.put(table, pages, { isHeld: true }),
-    );
-    const names = own.map(({ name }) => name);
-    return {
-      all: listing.pages,
-      own: [hex(root), ...names],
-      isWhole: await shelf.hold(table, names),
-    };
+/** The deposit is paid for the size in the state, which a captured gather can make up. */
+function hasSize({ pages, count }: PageListing, size: TableSize): boolean {
+  const sum = (field: 'rows' | 'bytes'): number =>
+    pages.reduce((all, page) => all + page[field], 0);
+  return count === size.pages && sum('rows') === size.rows && sum('bytes') === size.bytes;
+}
+
+type HeldVersion = {
+  readonly all: readonly ListedPage[];
+  /** The names of its list and of the seat's pages. */
+  readonly own: readonly Hex[];
+  readonly isWhole: boolean;
+};
+
+/** Fetches and holds the seat's share of a version. */
+async function holdVersion(
+  { shelf, supply, keys }: HolderParts,
+  { table, head, size }: { table: Uint8Array; head: TableHead; size: TableSize },
+  rules: LedgerRules,
+  signal: AbortSignal,
+): Promise<HeldVersion | 'unavailable' | 'false-size'> {
+  const { root } = size;
+  if (sameBytes(root, emptyTableList.cid)) return { all: [], own: [], isWhole: true };
+  const limits = { signal, patienceMs };
+  const listing = await supply.list(root, limits);
+  if (listing === null) return 'unavailable';
+  if (!hasSize(listing, size)) return 'false-size';
+  const seat = seatIndex(rules.seats, keys);
+  const own = shareOf(table, tableHolders(head, rules), seat, listing.pages);
+  await shelf.pin(table, root, listing.bytes, { isHeld: true });
+  const lacking = shelf.lacking(table, own);
+  const listedBytes = new Map(lacking.map(({ name, bytes }) => [name, bytes]));
+  await supply.fetch({ table, adversary: head.adversary }, lacking, limits, (pages) => {
+    const asListed = pages.filter(({ cid, bytes }) => listedBytes.get(hex(cid)) === bytes.length);
+    return shelf.put(table, asListed, { isHeld: true });
+  });
+  const names = own.map(({ name }) => name);
+  return {
+    all: listing.pages,
+    own: [hex(root), ...names],
+    isWhole: await shelf.hold(table, names),
+  };
+}
+
+/** @see spec/protocol/storage.md B23 */
+export function startHolder(parts: HolderParts): TableHolder {
+  const { shelf, keys } = parts;
+  const stopped = new AbortController();
+  const confirmations = startConfirmations(parts);
+  /** By table, the epoch and the roots that it has settled last. */
+  const settled = new Map<Hex, string>();
+  const handovers = new Set<Hex>();
+  const settle = async (table: Uint8Array, needs: TableNeeds): Promise<void> => {
+    if (await shelf.settle(table, needs)) handovers.add(hex(table));
+    else handovers.delete(hex(table));
   };
 
-  /** Returns whether it has all that it should. */
+  /** Returns false if it lacks something that a later try may bring. */
   const reconcile = async (name: Hex): Promise<boolean> => {
     const [final, table] = [parts.final(), unhex(name)!];
     const { chain, rules } = final;
@@ -149,6 +190,7 @@ export function startHolder(parts: HolderParts): TableHolder {
     if (head === null) return true;
     if (head.isDeleted) {
       settled.delete(name);
+      handovers.delete(name);
       await shelf.drop(table);
       return true;
     }
@@ -158,92 +200,60 @@ export function startHolder(parts: HolderParts): TableHolder {
       epoch: rules.epoch,
       timeMs,
     };
-    const next = storingOf(final, table)?.root;
-    const roots = next === undefined ? [head.root] : [next, head.root];
-    const state = `${rules.epoch} ${roots.map(hex)}`;
+    const next = storingOf(final, table);
+    const versions: readonly TableSize[] = next === null ? [head] : [next, head];
+    const state = `${rules.epoch} ${versions.map(({ root }) => hex(root))}`;
     const isSeat = seatIndex(rules.seats, keys) !== null;
     const isNeedless = !isSeat && shelf.bytes(table).held === 0;
+    const own = new Set<Hex>();
+    const all = new Set<Hex>();
     if (settled.get(name) === state || isNeedless) {
-      const nothing = new Set<Hex>();
-      await shelf.settle(table, {
-        ...needs,
-        versions: isNeedless ? { own: nothing, all: nothing } : null,
-      });
+      await settle(table, { ...needs, versions: isNeedless ? { own, all } : null });
       return true;
     }
     settled.delete(name);
-    const [own, all] = [new Set<Hex>(), new Set<Hex>()];
-    let [isKnown, isWhole] = [true, true];
-    for (const root of roots) {
-      const held = await holdVersion(table, head, root, rules);
-      isKnown &&= held !== null;
-      isWhole &&= held?.isWhole === true;
-      for (const one of held?.own ?? []) own.add(one);
-      for (const page of held?.all ?? []) all.add(page.name);
-      if (root === next && held?.isWhole && isSeat) {
-        words.set(name, { root, epoch: rules.epoch });
-        say(name);
+    let isKnown = true;
+    let isWhole = true;
+    for (const size of versions) {
+      const held = await holdVersion(parts, { table, head, size }, rules, stopped.signal);
+      if (typeof held === 'string') {
+        isKnown = false;
+        isWhole &&= held === 'false-size';
+        continue;
       }
+      isWhole &&= held.isWhole;
+      for (const one of held.own) own.add(one);
+      for (const page of held.all) all.add(page.name);
+      if (size === next && held.isWhole && isSeat)
+        confirmations.add(name, size.root, rules.seatSet);
     }
-    await shelf.settle(table, { ...needs, versions: isKnown ? { own, all } : null });
+    await settle(table, { ...needs, versions: isKnown ? { own, all } : null });
     if (isWhole) settled.set(name, state);
     return isWhole;
   };
 
-  const begin = (name: Hex): void => {
-    due.delete(name);
-    const pauseMs = Math.min(2 * (retries.get(name)?.pauseMs ?? retryMs.min / 2), retryMs.max);
-    retries.delete(name);
-    const work = reconcile(name)
-      .catch((reason: unknown) => {
+  const work = scheduleTables(stopped.signal, {
+    isUrgent: (name) => storingOf(parts.final(), unhex(name)!) !== null,
+    run: (name) =>
+      reconcile(name).catch((reason: unknown) => {
         if (!stopped.signal.aborted) parts.failed(reason);
         return false;
-      })
-      .then((isWhole) => {
-        if (!isWhole) retries.set(name, { atMs: performance.now() + pauseMs, pauseMs });
-        running.delete(name);
-        fill();
-      });
-    running.set(name, work);
-  };
-  const fill = (): void => {
-    for (const name of due) {
-      if (stopped.signal.aborted || running.size >= 2 * tableCountMax) return;
-      if (running.has(name)) continue;
-      if (running.size < tableCountMax || storingOf(parts.final(), unhex(name)!) !== null)
-        begin(name);
-    }
-  };
-  const look: TableHolder['look'] = (table) => {
-    due.add(hex(table));
-    queueFill();
-  };
-  let isQueued = false;
-  const queueFill = (): void => {
-    if (isQueued) return;
-    isQueued = true;
-    queueMicrotask(() => {
-      isQueued = false;
-      fill();
-    });
-  };
+      }),
+  });
   return {
-    look,
+    look: (table) => work.add(hex(table)),
     doubt: (table) => {
       // Work that is under way would note the table as settled.
-      void Promise.resolve(running.get(hex(table))).then(() => {
+      void work.ended(hex(table)).then(() => {
         settled.delete(hex(table));
-        look(table);
+        work.add(hex(table));
       });
     },
-    tick: () => {
-      for (const name of words.keys()) say(name);
-      const now = performance.now();
-      for (const [name, { atMs }] of retries) if (atMs <= now) look(unhex(name)!);
-    },
+    lookAtHandovers: () => handovers.forEach(work.add),
+    tick: confirmations.repeat,
     stop: async () => {
       stopped.abort();
-      await Promise.all(running.values());
+      await work.drained();
     },
   };
 }

@@ -4,6 +4,7 @@ import { StateCursor } from '../../protocol/ledger/state.ts';
 import { type TableStore, tableKeys, tableStore } from '../../protocol/ledger/tables/store.ts';
 import { emptyMap, mapChanges, type StateMap } from '../../protocol/merkle/map.ts';
 import { digestBytes } from '../../protocol/params.ts';
+import { noteMember, SortedSet } from '../sorted-set.ts';
 
 export type ListedTable = {
   readonly address: Uint8Array;
@@ -20,6 +21,8 @@ export type TableIndex = {
   readonly follow: (map: StateMap) => readonly Uint8Array[];
   /** Those that are not deleted. */
   readonly list: () => readonly ListedTable[];
+  /** Their addresses in rising order, from `least` on: of one owner, or of all. All are hexadecimal. */
+  readonly addresses: (least: string, owner?: string) => Iterable<string>;
   /** The state that it lists. */
   readonly store: () => TableStore;
 };
@@ -39,6 +42,8 @@ export function createTableIndex(): TableIndex {
   let map = emptyMap;
   const noted = new Set<Hex>();
   const listed = new Map<Hex, ListedTable>();
+  const all = new SortedSet<string>();
+  const ofOwner = new Map<string, SortedSet<string>>();
   const store = () => tableStore(new StateCursor(map));
   const noteKey = (key: Uint8Array): void => {
     const table = tableOf(key);
@@ -50,13 +55,26 @@ export function createTableIndex(): TableIndex {
     noted.clear();
     for (const address of changed) {
       const head = store().head(address).get();
-      if (head === null || head.isDeleted) listed.delete(hex(address));
-      else listed.set(hex(address), { address, owner: head.owner, name: head.name });
+      if (head === null) continue;
+      const name = hex(address);
+      noteMember(ofOwner, hex(head.owner), name, !head.isDeleted);
+      if (head.isDeleted) {
+        listed.delete(name);
+        all.delete(name);
+      } else {
+        listed.set(name, { address, owner: head.owner, name: head.name });
+        all.add(name);
+      }
     }
     return changed;
   };
   return {
-    ...{ noteKey, store, restore: take, list: () => [...listed.values()] },
+    noteKey,
+    store,
+    restore: take,
+    list: () => [...listed.values()],
+    addresses: (least, owner) =>
+      (owner === undefined ? all : ofOwner.get(owner))?.from(least) ?? [],
     follow: (next) => {
       for (const { key } of mapChanges(map, next)) noteKey(key);
       return take(next);

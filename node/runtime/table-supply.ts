@@ -61,7 +61,12 @@ export type TableSupply = {
 };
 
 export type ListedPage = TablePage & { readonly name: Hex };
-export type PageListing = { readonly pages: readonly ListedPage[]; readonly bytes: number };
+export type PageListing = {
+  readonly pages: readonly ListedPage[];
+  readonly bytes: number;
+  /** The entries of the list, with those of empty pages. */
+  readonly count: number;
+};
 
 export function tableSupply(parts: TableSupplyParts): TableSupply {
   const { shelf, blobs } = parts;
@@ -145,5 +150,5 @@ function* listingOf(root: Uint8Array, bytes: Uint8Array): Resumable<PageListing 
     if (page.rows > 0) pages.push({ ...page, name: hex(page.cid) });
     if (at % stretchHashCount === 0) yield;
   }
-  return { pages, bytes: bytes.length };
+  return { pages, bytes: bytes.length, count: entries.count };
 }

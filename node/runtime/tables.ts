@@ -3,7 +3,8 @@
  *
  * - `table-lane.ts` runs the gathers and steps that the own seat is drawn for. What they write is kept
  *   until their transition has ended.
- * - `table-holder.ts` fetches the seat's share of each version, and says `stored`.
+ * - `table-holder.ts` fetches the seat's share of each version, and says `stored`; `table-schedule.ts`
+ *   orders that work.
  * - `table-supply.ts` gets pages and lists for both and for readers, through `../network/page-fetch.ts`.
  * - `../storage/table-shelf.ts` has the pages, and knows why each is kept.
  * - `table-index.ts` lists the tables of the final state.
@@ -30,7 +31,7 @@ import { openTableShelf } from '../storage/table-shelf.ts';
 import type { Driver } from './driver.ts';
 import type { KeptPrograms } from './machine-programs.ts';
 import { type FinalView, shareOf, startHolder } from './table-holder.ts';
-import { createTableIndex, type ListedTable } from './table-index.ts';
+import { createTableIndex, type ListedTable, type TableIndex } from './table-index.ts';
 import type { TableLaneParts } from './table-lane.ts';
 import { type TableSupplyParts, tableSupply } from './table-supply.ts';
 
@@ -59,6 +60,7 @@ export type TableHolding = {
 export type NodeTables = {
   /** The tables of the final state that are not deleted, in no order. */
   readonly list: () => readonly ListedTable[];
+  readonly addresses: TableIndex['addresses'];
   /** From the disk, else from holders; checked. Null if nobody gives it. @throws the signal's reason */
   readonly read: (
     table: Uint8Array,
@@ -192,7 +194,7 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
     );
 
   return {
-    face: { list: index.list, read, holdings, bytes: shelf.bytes },
+    face: { list: index.list, addresses: index.addresses, read, holdings, bytes: shelf.bytes },
     lane: { shelf, supply, wrote: holder.look, running: new Map() },
     noteKey: index.noteKey,
     restore: (chain) => {
@@ -214,8 +216,9 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
         keepInputs(table);
         holder.look(table);
       }
-      if (next.rules.epoch !== before.rules.epoch)
+      if (!sameBytes(next.rules.seatSet, before.rules.seatSet))
         for (const { address } of index.list()) holder.look(address);
+      else if (next.rules.epoch !== before.rules.epoch) holder.lookAtHandovers();
       holder.tick();
       shelf.expire(next.chain.header.timeMs).catch(failed);
     },

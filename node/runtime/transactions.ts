@@ -18,6 +18,7 @@ import {
   tryTransaction,
 } from '../../protocol/replica/transactions.ts';
 import type { SealedBlock } from '../../protocol/replica/wire.ts';
+import { batchMissingCode } from './batch-gate.ts';
 import type { Driver } from './driver.ts';
 import type { AnwansiNode } from './node-interface.ts';
 
@@ -76,6 +77,7 @@ export function createTransactionBook(): TransactionTracker {
 export function transactionAnswers(
   { find, add, chain }: TransactionTracker,
   driver: Pick<Driver, 'state' | 'take'>,
+  lacksInputs: (signed: SignedTransaction) => boolean = () => false,
 ): Pick<AnwansiNode, 'submitTransaction' | 'transaction'> {
   const judge = (signed: SignedTransaction): Verdict => {
     const { final, pool, rules } = driver.state();
@@ -88,7 +90,7 @@ export function transactionAnswers(
     const fault = trial.code ?? actionFault(final, signed, rules.ledger);
     if (fault !== null) return reject(fault);
     const refusal = poolRefusal(pool.transactions, signed, trial);
-    if (refusal === null) return verdict;
+    if (refusal === null) return lacksInputs(signed) ? reject(batchMissingCode) : verdict;
     return (refusal === 'full' ? ignore : reject)(poolRefusals[refusal]);
   };
   return {

@@ -106,16 +106,26 @@ export function submissionOf(bytes: Uint8Array): Submission {
   };
 }
 
-/** Submissions since a time by this machine's clock, oldest first. */
-export async function readSubmissionsSince(store: Store, ms: number): Promise<Submission[]> {
-  const found: Submission[] = [];
+/** The submissions between two keys of the list by time, oldest first. */
+export async function* listedSubmissions(
+  store: Store,
+  from: Uint8Array,
+  to?: Uint8Array,
+): AsyncGenerator<{ readonly key: Uint8Array; readonly submission: Submission }> {
   // Reads in pages, because the list contains the jobs of all submitters.
-  for await (const page of pages(store, 'ordered', uint64(Math.max(0, ms))))
+  for await (const page of pages(store, 'ordered', from, to))
     for (const [key] of page) {
       if (key.at(-1) !== entryKinds.submitted) continue;
       const submission = await readSubmission(store, idOf(key));
-      if (submission !== null) found.push(submission);
+      if (submission !== null) yield { key, submission };
     }
+}
+
+/** Submissions since a time by this machine's clock, oldest first. */
+export async function readSubmissionsSince(store: Store, ms: number): Promise<Submission[]> {
+  const found: Submission[] = [];
+  for await (const { submission } of listedSubmissions(store, uint64(Math.max(0, ms))))
+    found.push(submission);
   return found;
 }
 

@@ -53,6 +53,7 @@ type JobOutputs = { readonly keys: Hex[]; bytes: number; writtenMs: number };
 /** @see spec/protocol/outputs.md O4, O5 */
 export async function openKeptOutputs(options: KeptOutputsOptions): Promise<KeptOutputs> {
   const { directory, blobs, bytesMax, isOpen, now = Date.now } = options;
+  /** The one that was written longest ago comes first. */
   const jobs = new Map<Hex, JobOutputs>();
   const values = new Map<Hex, { readonly job: Hex; readonly cid: Uint8Array }>();
   let total = 0;
@@ -60,6 +61,7 @@ export async function openKeptOutputs(options: KeptOutputsOptions): Promise<Kept
   const add = (job: Hex, key: Hex, cid: Uint8Array, bytes: number, writtenMs: number): void => {
     if (values.has(key)) return;
     const own = jobs.get(job) ?? { keys: [], bytes: 0, writtenMs };
+    jobs.delete(job);
     jobs.set(job, own);
     own.keys.push(key);
     own.bytes += bytes;
@@ -77,21 +79,29 @@ export async function openKeptOutputs(options: KeptOutputsOptions): Promise<Kept
     jobs.delete(job);
     return rm(join(directory, job), { force: true }).catch(() => undefined);
   };
-  /** The jobs that have ended, the oldest first. */
-  const ended = (): (readonly [Hex, JobOutputs])[] =>
-    [...jobs].filter(([job]) => !isOpen(job)).sort(([, a], [, b]) => a.writtenMs - b.writtenMs);
   /** Drops nothing unless that makes the room. */
   const makeRoom = (bytes: number, own: Hex | null): boolean => {
     if (total + bytes <= bytesMax) return true;
     mark('O5');
-    const others = ended().filter(([job]) => job !== own);
-    if (others.reduce((left, [, one]) => left - one.bytes, total) + bytes > bytesMax) return false;
-    for (const [job] of others) if (total + bytes > bytesMax) void drop(job);
+    const victims: Hex[] = [];
+    let excess = total + bytes - bytesMax;
+    for (const [job, one] of jobs) {
+      if (excess <= 0) break;
+      if (job === own || isOpen(job)) continue;
+      victims.push(job);
+      excess -= one.bytes;
+    }
+    if (excess > 0) return false;
+    for (const job of victims) void drop(job);
     return true;
   };
   const prune: KeptOutputs['prune'] = async (named = []) => {
-    const old = [...jobs].filter(([job, one]) => now() - one.writtenMs > keptMsMax && !isOpen(job));
-    for (const job of [...named, ...old.map(([job]) => job)]) if (jobs.has(job)) await drop(job);
+    const old: Hex[] = [];
+    for (const [job, { writtenMs }] of jobs) {
+      if (now() - writtenMs <= keptMsMax) break;
+      if (!isOpen(job)) old.push(job);
+    }
+    for (const job of [...named, ...old]) if (jobs.has(job)) await drop(job);
   };
 
   for (const name of await readdir(directory).catch(() => [])) {
@@ -110,6 +120,10 @@ export async function openKeptOutputs(options: KeptOutputsOptions): Promise<Kept
     } catch {
       // Other seats have these outputs too.
     }
+  }
+  for (const [job, one] of [...jobs].sort(([, a], [, b]) => a.writtenMs - b.writtenMs)) {
+    jobs.delete(job);
+    jobs.set(job, one);
   }
   makeRoom(0, null);
 

@@ -9,6 +9,7 @@ export const uploadMsMax = 3_600_000;
 export type Quota = {
   readonly bytes: () => number;
   readonly has: (name: string) => boolean;
+  readonly size: (name: string) => number | null;
   readonly add: (name: string, bytes: number) => void;
   /** Records that a blob was used, if it exists. */
   readonly touch: (name: string) => void;
@@ -116,6 +117,7 @@ export function openQuota(
   return {
     bytes: () => total,
     has: (name) => sizes.has(name),
+    size: (name) => sizes.get(name) ?? null,
     add: (name, bytes) => {
       stale.delete(name);
       change(name, () => sizes.set(name, bytes));

@@ -13,7 +13,7 @@ import { immediate, unhurried } from '../async.ts';
 import type { Bucket, Store, StoreChange } from '../ports.ts';
 import type { Blobs } from './blobs.ts';
 import type { Submission } from './jobs.ts';
-import { placeKey, readPlaces, readSubmission, submissionOf } from './jobs.ts';
+import { listedSubmissions, readPlaces, readSubmission } from './jobs.ts';
 import { pages } from './records.ts';
 
 /** Pins the blobs of jobs until the jobs end. */
@@ -220,15 +220,29 @@ export async function prune(store: Store, { header, map }: ChainState): Promise<
       ended.map(([key]) => key),
     );
   }
-  for await (const page of pages(store, 'submission', new Uint8Array(0)))
-    for (const [id, bytes] of page) {
-      const { signed, at } = submissionOf(bytes);
-      const late = signed.job.includeByMs + keptSubmissionMs < header.timeMs;
-      if (!late || cursor.job(id) !== null) continue;
-      await remove('submission', [id]);
-      for (const bucket of ['name', 'places'] as const)
-        if ((await store.get(bucket, id)) !== null) await remove(bucket, [id]);
-      await remove('ordered', [placeKey(at, id, 'submitted')]);
-    }
+  for await (const { id, key } of expiredSubmissions(store, cursor, header.timeMs)) {
+    await remove('submission', [id]);
+    for (const bucket of ['name', 'places'] as const)
+      if ((await store.get(bucket, id)) !== null) await remove(bucket, [id]);
+    await remove('ordered', [key]);
+  }
   return removed;
+}
+
+/** By store: the key in its list of jobs up to which this process has pruned submissions. */
+const prunedUpTo = new WeakMap<Store, Uint8Array>();
+
+/** Reads only the part of the list by time that has become a week old since the last pruning. */
+async function* expiredSubmissions(store: Store, cursor: StateCursor, timeMs: number) {
+  const from = prunedUpTo.get(store) ?? new Uint8Array(0);
+  const to = uint64(Math.max(0, timeMs - keptSubmissionMs));
+  if (compareBytes(from, to) >= 0) return;
+  let firstKept: Uint8Array | null = null;
+  for await (const { key, submission } of listedSubmissions(store, from, to)) {
+    const { job } = submission.signed;
+    const id = jobId(job);
+    if (job.includeByMs + keptSubmissionMs >= timeMs) firstKept ??= key;
+    else if (cursor.job(id) === null) yield { id, key };
+  }
+  prunedUpTo.set(store, firstKept ?? to);
 }

@@ -66,6 +66,8 @@ export type StoredBlob = { readonly cid: Uint8Array; readonly bytes: number };
 
 /** What a blob store does for many small blobs together. */
 export type SmallBlobs = {
+  /** Bytes of a blob, packed or not, without a look at the disk; null if it is missing. */
+  readonly storedBytes: (cid: Uint8Array) => number | null;
   /**
    * Stores blobs of at most {@link smallBlobBytesMax} bytes together, which is much faster than one by
    * one, and returns their content ids. They count as uploads if a client has brought them.
@@ -234,6 +236,7 @@ export function withPacks(files: BlobsOfFiles, { quota, packs, store, checked }:
       }
       return found;
     },
+    storedBytes: (cid) => (isCid(cid) ? (find(cid)?.bytes ?? quota.size(formatCid(cid))) : null),
     has: async (cid) => find(cid) !== null || files.has(cid),
     read: async (cid) => {
       const place = find(cid);

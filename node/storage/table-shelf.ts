@@ -90,8 +90,11 @@ export type TableShelf = {
   ) => Promise<void>;
   /** Holds those of some pages that are here, durably. Returns whether all are. */
   readonly hold: (table: Uint8Array, names: Iterable<Hex>) => Promise<boolean>;
-  /** Ends the reasons that have passed. What was held stays for a day. */
-  readonly settle: (table: Uint8Array, needs: TableNeeds) => Promise<void>;
+  /**
+   * Ends the reasons that have passed. What was held stays for a day.
+   * Returns whether pages are being handed over, so that a later epoch will release them.
+   */
+  readonly settle: (table: Uint8Array, needs: TableNeeds) => Promise<boolean>;
   /** Removes all of a table. */
   readonly drop: (table: Uint8Array) => Promise<void>;
   /** Removes what has no reason left, and the oldest of what is retired where that has no room. */
@@ -257,18 +260,22 @@ export async function openTableShelf(options: TableShelfOptions): Promise<TableS
       });
       return isWhole;
     },
-    settle: (table, needs) =>
-      inTurn(async () => {
+    settle: async (table, needs) => {
+      let isHandingOver = false;
+      await inTurn(async () => {
         const [changed, ended]: [Lease[], Lease[]] = [[], []];
         for (const lease of tables.get(hex(table))?.active ?? []) {
           const next = settledLease(lease, needs);
+          isHandingOver ||= next.leftEpoch !== null;
           if (!next.isHeld && next.runMs === null && next.untilMs <= needs.timeMs)
             ended.push(lease);
           else if (next !== lease) changed.push(next);
         }
         await write(changed);
         await remove(ended);
-      }),
+      });
+      return isHandingOver;
+    },
     drop: (table) => inTurn(() => remove([...(tables.get(hex(table))?.all.values() ?? [])])),
     expire: (timeMs) =>
       inTurn(() => {

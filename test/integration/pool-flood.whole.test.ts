@@ -7,10 +7,16 @@ import { accountSend } from '../../node/cli/commands/account.ts';
 import { createClient } from '../../node/client/http.ts';
 import { transact } from '../../node/client/transaction.ts';
 import { nativeKeys } from '../../node/crypto.ts';
+import type { Network } from '../../node/ports.ts';
 import { type AnwansiNode, startNode } from '../../node/runtime/node.ts';
-import { type Action, signedTransactionCodec } from '../../protocol/account/transaction.ts';
+import {
+  type Action,
+  signedTransactionCodec,
+  transactionId,
+} from '../../protocol/account/transaction.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
+import { blobCid } from '../../protocol/merkle/blob.ts';
 import { devAccount, devGenesis, devSeatSeed } from '../../protocol/receipt/dev.ts';
 import { pooledTransactionCountMax } from '../../protocol/replica/transactions.ts';
 import { tableAddress } from '../../protocol/table/change.ts';
@@ -21,6 +27,7 @@ import { createMachines, type Machines, until } from '../support/nodes.ts';
 import { accountsBatch, recordAt, tableOwner } from '../support/table-owner.ts';
 import { signedTransfer } from '../support/transactions.ts';
 
+const timeoutMs = 240_000;
 const floodPrice = 20n;
 const strangers = Array.from({ length: 64 }, (_, at) => nativeKeys(hash('dev', 'stranger', at)));
 const nothing: Action = { kind: 'table', change: { kind: 'delete', table: hash('dev', 'none') } };
@@ -28,6 +35,7 @@ const nothing: Action = { kind: 'table', change: { kind: 'delete', table: hash('
 let machines: Machines;
 let nodes: readonly AnwansiNode[];
 let api: Listening;
+let peer: Network;
 let stopFlood: () => Promise<void>;
 const poolSize = (node: AnwansiNode): number => node.state().pool.transactions.waiting.size;
 const tokensOf = (key: Uint8Array): bigint =>
@@ -62,7 +70,7 @@ beforeAll(async () => {
   const node = nodes[0]!;
   const { app, parts } = testApi({ node, executor, scratch });
   api = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log: parts.log });
-  const peer = networks.create('stranger');
+  peer = networks.create('stranger');
   await peer.start({
     judge: () => ({ verdict: 'ignore', code: 'NONE' }),
     heard: () => {},
@@ -70,7 +78,7 @@ beforeAll(async () => {
   });
   let nonce = 0;
   const timer = setInterval(() => {
-    const count = Math.min(40, 2 + pooledTransactionCountMax - Math.min(...nodes.map(poolSize)));
+    const count = Math.min(80, 2 + pooledTransactionCountMax - Math.min(...nodes.map(poolSize)));
     for (let sent = 0; sent < count; sent++) {
       const keys = strangers[nonce % strangers.length]!;
       const signed = signedTransfer(keys, keys.publicKey, node.state().final, {
@@ -83,13 +91,13 @@ beforeAll(async () => {
       });
       peer.publish('jobs', signedTransactionCodec.encode(signed));
     }
-  }, 50);
+  }, 100);
   stopFlood = async () => {
     clearInterval(timer);
     await peer.stop();
   };
-  await until('the pool is full', () => poolSize(node) >= pooledTransactionCountMax, 60_000);
-}, 90_000);
+  await until('the pool is full', () => poolSize(node) >= pooledTransactionCountMax, timeoutMs);
+}, timeoutMs);
 
 afterAll(async () => {
   await stopFlood?.();
@@ -98,51 +106,69 @@ afterAll(async () => {
   await machines.remove();
 });
 
-test('account send outbids the flood and pays once', async () => {
-  const before = tokensOf(devAccount(0).publicKey);
-  const words = ['account', 'send', '--to', 'dev1', '--tokens', '5', '--json'];
-  const { document } = await runWords([accountSend], [...words, '--api', api.address]);
-  const price = BigInt(document.data.price);
-  expect(price).toBeLessThanOrEqual(floodPrice + 1n);
-  expect(before - tokensOf(devAccount(0).publicKey)).toBe(5n + price);
-  expect(poolSize(nodes[0]!)).toBeGreaterThan(900);
-}, 60_000);
+async function expectFlood(): Promise<void> {
+  const { entryPrice } = await createClient({ url: api.address }).status();
+  expect(BigInt(entryPrice!)).toBeGreaterThan(floodPrice);
+}
 
-test('a table is created and completes a transition', async () => {
-  const node = nodes[0]!;
-  const client = createClient({ url: api.address });
-  const table = tableAddress(node.rules.network, tableOwner.publicKey, 'bank');
-  const batch = accountsBatch(10);
-  const actions: readonly Action[] = [
-    {
-      kind: 'table',
-      change: {
-        kind: 'create',
-        name: 'bank',
-        program: null,
-        writers: null,
-        lossExponent: 9,
-        adversary: 'max',
-      },
-    },
-    {
-      kind: 'table',
-      change: {
-        kind: 'apply',
-        table,
-        tag: 1n,
-        batch: { cid: await client.putBlob(batch), bytes: batch.length },
-        each: null,
-        isEdit: true,
-        program: null,
-        fuel: 1n,
-        rounds: 1,
-        expected: null,
-        budget: 10n ** 6n,
-      },
-    },
-  ];
-  expect(await transact({ node: client, actions })).toMatchObject({ state: 'ordered' });
-  expect((await recordAt(node, table, 0)).outcome.kind).toBe('done');
-  expect(poolSize(node)).toBeGreaterThan(900);
-}, 90_000);
+test(
+  'account send outbids the flood and pays once',
+  async () => {
+    const before = tokensOf(devAccount(0).publicKey);
+    const words = ['account', 'send', '--to', 'dev1', '--tokens', '5', '--json'];
+    const { document } = await runWords([accountSend], [...words, '--api', api.address]);
+    const price = BigInt(document.data.price);
+    expect(price).toBeLessThanOrEqual(floodPrice + 1n);
+    expect(before - tokensOf(devAccount(0).publicKey)).toBe(5n + price);
+    await expectFlood();
+  },
+  timeoutMs,
+);
+
+const editOf = (table: Uint8Array, batch: Uint8Array): Action => ({
+  kind: 'table',
+  change: {
+    kind: 'apply',
+    table,
+    tag: 1n,
+    batch: { cid: blobCid(batch), bytes: batch.length },
+    each: null,
+    isEdit: true,
+    program: null,
+    fuel: 1n,
+    rounds: 1,
+    expected: null,
+    budget: 10n ** 6n,
+  },
+});
+
+test(
+  'a table completes a transition, and a batch that nobody has enters no pool',
+  async () => {
+    const node = nodes[0]!;
+    const client = createClient({ url: api.address });
+    const order = (action: Action) => transact({ node: client, actions: [action] });
+    const table = tableAddress(node.rules.network, tableOwner.publicKey, 'bank');
+    const settings = { program: null, writers: null, lossExponent: 9, adversary: 'max' } as const;
+    await order({ kind: 'table', change: { kind: 'create', name: 'bank', ...settings } });
+    const bogus = signedTransfer(tableOwner, table, node.state().final, {
+      price: 1_000n,
+      priceMax: 1_000n,
+      actions: [editOf(table, accountsBatch(11))],
+    });
+    peer.publish('jobs', signedTransactionCodec.encode(bogus));
+    await expect(client.submitTransaction(bogus)).rejects.toMatchObject({
+      code: 'TABLE_BATCH_MISSING',
+    });
+    // The node that takes the transaction fetches the batch from the one that has it.
+    const batch = accountsBatch(10);
+    await nodes[2]!.blobs.put(batch);
+    expect(await order(editOf(table, batch))).toMatchObject({ state: 'ordered' });
+    expect(await recordAt(node, table, 0, timeoutMs)).toMatchObject({
+      outcome: { kind: 'done', rows: 10 },
+    });
+    for (const one of nodes) expect(one.transaction(transactionId(bogus.transaction))).toBeNull();
+    await expectFlood();
+  },
+  timeoutMs,
+);

@@ -3,7 +3,7 @@
 // Method: the library over HTTP, a network of four in this process, the example bank, Chromium.
 
 import { randomBytes } from 'node:crypto';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { type Listening, startApi } from '../../node/api/server.ts';
 import { loadProgram } from '../../node/authoring/load-program.ts';
 import { type Client, createClient } from '../../node/client/http.ts';
@@ -199,6 +199,12 @@ test('the owner names writers, cancels their batches, and deletes', slow, async 
   });
   const configured = await tables.configure('shared', { writers: [keys.publicKey] });
   expect(configured).toMatchObject({ writers: [hex(keys.publicKey)], program: expect.any(String) });
+  await expect(guest.apply(address, { messages })).rejects.toMatchObject({
+    code: 'TABLE_BATCH_MISSING',
+  });
+  // A faulty leader orders it all the same.
+  const faulty = vi.spyOn(network.nodes[0]!.blobs, 'storedBytes').mockReturnValue(0);
+  onTestFinished(() => faulty.mockRestore());
   const stuck = guest.apply(address, { messages }).catch(({ code }) => code);
   await expect.poll(async () => (await tables.status('shared')).run?.stage, slow).toBe('gather');
   await tables.cancel('shared', BigInt((await tables.status('shared')).run!.tag), keys.publicKey);

@@ -50,6 +50,7 @@ export function openMemoryBlobs({ quotaBytes, now }: MemoryBlobOptions): MemoryB
   };
   return {
     has: async (cid) => held.has(nameText(cid) ?? ''),
+    storedBytes: (cid) => held.get(nameText(cid) ?? '')?.length ?? null,
     put: async (bytes) => {
       const { cid } = nameBlob(bytes);
       store(cid, bytes);

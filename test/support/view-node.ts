@@ -61,6 +61,7 @@ export function viewNode(wish: NodeWish): AnwansiNode {
     machines: createMachineIndex(() => undefined),
     tables: {
       ...{ list: () => [], read: async () => null, holdings: async () => null },
+      addresses: () => [],
       bytes: () => ({ held: 0, all: 0 }),
     },
     startedAt: wish.startedAt ?? rules.genesis.timeMs,
@@ -76,6 +77,7 @@ export function viewNode(wish: NodeWish): AnwansiNode {
     storeFailures: notForViews,
     submit: notForViews,
     submitTransaction: notForViews,
+    fetchInputs: notForViews,
     transaction: notForViews,
     cancel: notForViews,
     signedJob: notForViews,

@@ -34,6 +34,7 @@ reachEveryLine('storage', {
   B20: 'test/node/runtime/execute.test.ts',
   B23: 'test/integration/table-seats.whole.test.ts',
   B24: 'test/integration/table-seats.whole.test.ts',
+  B26: 'test/node/runtime/batch-gate.test.ts',
   B25: 'test/node/runtime/table-pages.test.ts',
 });
 

@@ -1,6 +1,6 @@
 // Goal: what is forgotten is what no start needs; the rest stays.
 // Method: a store in memory with votes, blocks and statements on both sides of each line.
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { jobNameChange, submissionChanges } from '../../../node/storage/jobs.ts';
 import { prune } from '../../../node/storage/retention.ts';
 import { concatBytes } from '../../../protocol/brand.ts';
@@ -68,4 +68,26 @@ test('a job that nobody ordered goes a week later, with its name', async () => {
   expect(await prune(store, { ...world.tip, header: { ...header, timeMs } })).toBe(3);
   for (const bucket of ['submission', 'ordered', 'name'] as const)
     expect(await store.range(bucket, {})).toHaveLength(1);
+});
+
+test('a pruning reads no submission that is younger than a week, and an older one once', async () => {
+  const world = fakeWorld(4, 33);
+  const ordered = world.job(smallProgram);
+  world.block([{ kind: 'job', signed: ordered }]);
+  const store = openMemoryStore();
+  const at = world.tip.header.timeMs;
+  await store.batch(submissionChanges({ signed: ordered, state: 'pending', at }), {
+    durable: false,
+  });
+  const get = vi.spyOn(store, 'get');
+  const range = vi.spyOn(store, 'range');
+  const reads: number[] = [];
+  for (const days of [6, 8, 9]) {
+    get.mockClear();
+    const header = { ...world.tip.header, timeMs: at + days * 24 * 3_600_000 };
+    await prune(store, { ...world.tip, header });
+    reads.push(get.mock.calls.length);
+  }
+  expect(reads).toEqual([0, 1, 0]);
+  expect(range.mock.calls.map(([bucket]) => bucket)).not.toContain('submission');
 });

@@ -1,0 +1,104 @@
+/**
+ * Keeps an `apply` out of the pool until this node has its batch and its program.
+ *
+ * All tables share 128 places for their jobs, and a job whose input nobody has keeps its place until
+ * its seats give up. A leader that has the input can serve it to them. A node passes such a transaction
+ * on only once it has the input, so the peer that brought it is the one to ask, and to limit.
+ * @see spec/protocol/storage.md B26
+ */
+import { type SignedTransaction, transactionId } from '../../protocol/account/transaction.ts';
+import { mark } from '../../protocol/assert.ts';
+import { hex } from '../../protocol/brand.ts';
+import { isCid } from '../../protocol/merkle/blob.ts';
+import { jobLifeMsMax, programBytesMax } from '../../protocol/params.ts';
+import { type Semaphore, semaphore } from '../async.ts';
+import type { Blobs } from '../storage/blobs.ts';
+
+export const batchMissingCode = 'TABLE_BATCH_MISSING';
+
+/** Transactions of one source whose inputs are fetched at once, and that may wait for that. */
+const sourceFetchCountMax = 2;
+const sourceWaitingCountMax = 64;
+/** A fetch holds its blob in memory, so all sources together get only a few above this size. */
+const smallBytesMax = 1024 * 1024;
+const largeFetchCountMax = 4;
+
+type NamedInput = { readonly cid: Uint8Array; readonly bytesMax: number };
+
+export type BatchGateParts = {
+  readonly blobs: Pick<Blobs, 'storedBytes'>;
+  /** Asks `first` before other peers. Rejects if nobody gives the blob. */
+  readonly fetch: (input: NamedInput, first: string | null, signal: AbortSignal) => Promise<void>;
+};
+
+export type BatchGate = {
+  /** Whether a transaction names a batch or a program that is not here, or is longer than it may be. */
+  readonly lacks: (signed: SignedTransaction) => boolean;
+  /**
+   * Fetches what it lacks. False if that fails, or if the source has too many waiting or this one already.
+   * @param source - The peer that brought it; null for a client.
+   */
+  readonly bring: (signed: SignedTransaction, source: string | null) => Promise<boolean>;
+  readonly stop: () => Promise<void>;
+};
+
+function inputsOf({ transaction }: SignedTransaction): readonly NamedInput[] {
+  const inputs: NamedInput[] = [];
+  for (const action of transaction.actions) {
+    if (action.kind !== 'table' || action.change.kind !== 'apply') continue;
+    const { batch, program } = action.change;
+    if (batch !== null) inputs.push({ cid: batch.cid, bytesMax: batch.bytes });
+    if (program !== null) inputs.push({ cid: program, bytesMax: programBytesMax });
+  }
+  return inputs;
+}
+
+export function createBatchGate({ blobs, fetch }: BatchGateParts): BatchGate {
+  const stopped = new AbortController();
+  const large = semaphore(largeFetchCountMax);
+  const sources = new Map<
+    string | null,
+    { places: Semaphore; waiting: Map<string, Promise<void>> }
+  >();
+  const isMissing = ({ cid, bytesMax }: NamedInput): boolean =>
+    (blobs.storedBytes(cid) ?? Number.POSITIVE_INFINITY) > bytesMax;
+  const lacks: BatchGate['lacks'] = (signed) => inputsOf(signed).some(isMissing);
+
+  const fetchAll = async (signed: SignedTransaction, source: string | null, places: Semaphore) => {
+    const signal = AbortSignal.any([stopped.signal, AbortSignal.timeout(jobLifeMsMax)]);
+    const give = await places.take(signal);
+    try {
+      for (const input of inputsOf(signed).filter(isMissing)) {
+        if (!isCid(input.cid)) return;
+        const giveLarge = input.bytesMax > smallBytesMax ? await large.take(signal) : undefined;
+        await fetch(input, source, signal).finally(giveLarge);
+      }
+    } finally {
+      give();
+    }
+  };
+  return {
+    lacks,
+    bring: async (signed, source) => {
+      mark('B26');
+      const id = hex(transactionId(signed.transaction));
+      const own = sources.get(source) ?? {
+        places: semaphore(sourceFetchCountMax),
+        waiting: new Map(),
+      };
+      if (own.waiting.has(id) || own.waiting.size >= sourceWaitingCountMax) return false;
+      // Why a fetch failed does not matter: the result is whether the inputs are here.
+      const work = fetchAll(signed, source, own.places).catch(() => undefined);
+      sources.set(source, own);
+      own.waiting.set(id, work);
+      await work;
+      own.waiting.delete(id);
+      if (own.waiting.size === 0) sources.delete(source);
+      return !stopped.signal.aborted && !lacks(signed);
+    },
+    stop: async () => {
+      stopped.abort();
+      await Promise.all([...sources.values()].flatMap(({ waiting }) => [...waiting.values()]));
+    },
+  };
+}
