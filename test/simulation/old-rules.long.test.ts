@@ -131,7 +131,13 @@ describe('a program with one item in each subtask', () => {
       syncBuiltinESMExports();
     });
     const nothing = () => undefined;
-    const blobs = { pin: nothing, release: nothing, putAs: nothing, path: () => 'a', put: blobCid };
+    const blobs = {
+      pin: nothing,
+      release: nothing,
+      putAs: async () => {},
+      path: () => 'a',
+      put: async (bytes: Uint8Array) => blobCid(bytes),
+    };
     const parts: LaneParts = {
       ...{ blobs: blobs as never, executor: executorOf(seed, combine), fetch: async () => {} },
       ...{ progress: nothing, keep: nothing, lie: false, refused: foldsAgain ? nothing : null },
