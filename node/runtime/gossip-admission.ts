@@ -1,7 +1,7 @@
 /** Judges jobs and transactions from gossip: who can pay for them, and how many a peer sends. */
 import type { SignedTransaction, Transaction } from '../../protocol/account/transaction.ts';
 import { mark } from '../../protocol/assert.ts';
-import { ignore, type Verdict } from '../../protocol/errors.ts';
+import { accept, ignore, type Verdict } from '../../protocol/errors.ts';
 import { blockBytesMax } from '../../protocol/params.ts';
 import { paymentFault } from '../../protocol/replica/block-content.ts';
 import type { Topic } from '../../protocol/replica/input.ts';
@@ -10,6 +10,7 @@ import {
   actionFault,
   isWaiting,
   poolRefusal,
+  poolRefusals,
   transactionFault,
   tryTransaction,
 } from '../../protocol/replica/transactions.ts';
@@ -103,27 +104,21 @@ export function judgeByChain(
       item.kind === 'job'
         ? paymentFault(state(), item.signed.job)
         : transactionFault(final, item.signed, rules.ledger);
-    if (fault === null)
-      return item.kind === 'transaction' && inputs?.lacks(item.signed)
-        ? awaitInputs(inputs, item.signed, bytes, from)
-        : verdict;
+    if (fault === null) return item.kind === 'job' ? verdict : judgePlace(item.signed, bytes, from);
     mark('W52');
     wasted(from, item.kind === 'job' ? 1 : checksOf(item.signed.transaction));
     return ignore(fault);
   }
 
-  function awaitInputs(
-    { bring, arrived }: GossipInputs,
-    signed: SignedTransaction,
-    bytes: Uint8Array,
-    from: string,
-  ): Verdict {
+  /** What this node would not keep is not passed on: it would cost every node time, and its sender nothing. */
+  function judgePlace(signed: SignedTransaction, bytes: Uint8Array, from: string): Verdict {
     const { final, rules, pool } = state();
     const trial = tryTransaction(final, signed, rules.ledger);
-    const isWorthFetching =
-      poolRefusal(pool.transactions, signed, trial) === null &&
-      actionFault(final, signed, rules.ledger) === null;
-    if (isWorthFetching) void bring(signed, from).then((isHere) => isHere && arrived(bytes, from));
+    const refusal = poolRefusal(pool.transactions, signed, trial);
+    if (refusal !== null) return ignore(poolRefusals[refusal]);
+    if (!inputs?.lacks(signed)) return accept;
+    if (actionFault(final, signed, rules.ledger) === null)
+      void inputs.bring(signed, from).then((isHere) => isHere && inputs.arrived(bytes, from));
     return ignore(batchMissingCode);
   }
 }

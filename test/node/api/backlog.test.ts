@@ -73,3 +73,16 @@ test('jobs that are long, by their word or by their age, keep nobody out', async
   for (const { backlog, room } of [declared, aged, unseen])
     expect([backlog.ms(), await room()]).toEqual([0, 64]);
 });
+
+test('a submission that outbids the waiting work needs no room', async () => {
+  const { backlog, block } = scene();
+  block(0, idsFrom(0, 100));
+  const admit = (isAhead: boolean) =>
+    backlog.admit(
+      eager,
+      () => 'taken',
+      () => isAhead,
+    );
+  await expect(admit(false)).rejects.toMatchObject({ code: 'API_OVERLOADED' });
+  expect(await admit(true)).toBe('taken');
+});

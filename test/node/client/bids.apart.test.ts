@@ -3,6 +3,7 @@
 // Method: `transact` against a scripted node, with a fake clock.
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { Client } from '../../../node/client/http.ts';
+import { type Submitting, submissionQueue } from '../../../node/client/overload.ts';
 import { type TransactionRequest, transact } from '../../../node/client/transaction.ts';
 import { ApiError } from '../../../node/program/error.ts';
 import {
@@ -92,4 +93,32 @@ test('reports an earlier bid that a block ordered after it was replaced', async 
 test('does not say "gone" when the node has forgotten an earlier bid', async () => {
   const { outcome } = await run({ quote: 50n, ordered: 0, forgets: true });
   expect(outcome.state).toBe('unknown');
+});
+
+test.each([
+  ['POOL_FULL', 0],
+  ['API_OVERLOADED', 3_000],
+])('a bid that is refused with %s is raised after %i ms', async (code, waitMs) => {
+  const refusal = new ApiError(
+    { code, status: 503, title: code, remedy: '', retryable: true },
+    code,
+  );
+  const inTurn = submissionQueue();
+  const startedAt = performance.now();
+  let acceptedMs = -1;
+  const node = {
+    genesis: async () => genesis,
+    status: async () => ({ final: { timeMs: 1 }, transactionPrice: '1', entryPrice: '9' }),
+    account: async () => ({ tokens: '1000', entryPrice: '9' }),
+    submitTransaction: ({ transaction }: SignedTransaction, options: Submitting) =>
+      inTurn(async () => {
+        if (transaction.price < 9n) throw refusal;
+        acceptedMs = performance.now() - startedAt;
+        return { state: 'ordered', height: 7 };
+      }, options),
+  } as unknown as Client;
+  const outcome = transact({ node, actions });
+  await vi.advanceTimersByTimeAsync(waitMs + 1_500);
+  expect(await outcome).toMatchObject({ state: 'ordered', price: 9n });
+  expect(acceptedMs).toBeGreaterThanOrEqual(waitMs);
 });

@@ -4,15 +4,18 @@
 import { expect, test } from 'vitest';
 import { nativeSha256 } from '../../../node/crypto.ts';
 import { jobBytesPerSecondMax, judgeByChain } from '../../../node/runtime/gossip-admission.ts';
+import { signedTransactionCodec } from '../../../protocol/account/transaction.ts';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { accept, ignore } from '../../../protocol/errors.ts';
 import { type Job, signedJobCodec } from '../../../protocol/job/job.ts';
 import { genesisChain } from '../../../protocol/ledger/chain.ts';
 import { boot, nothingKept } from '../../../protocol/replica/boot.ts';
 import { judgeGossip } from '../../../protocol/replica/validate-gossip.ts';
+import { laboratory, lone } from '../../simulation/lone.ts';
 import { simulatedJob, simulatedNetwork, strangerJob } from '../../simulation/network.ts';
 import { linesElsewhere } from '../../support/line-shares.ts';
 import { reachEveryLine } from '../../support/lines.ts';
+import { signedTransfer } from '../../support/transactions.ts';
 
 installSha256(nativeSha256);
 reachEveryLine(
@@ -125,4 +128,20 @@ test.each([
   flood(20);
   expect(flood(20)).toBeLessThanOrEqual(mostMs + 1);
   expect(slowly('jobs', quick, 'honest')).toBe(accept);
+});
+
+test('a transaction that the pool would not keep is not passed on', () => {
+  const lab = laboratory(4, 1, 2);
+  const replica = lone(lab);
+  const judgeOne = judgeByChain(
+    () => accept,
+    replica.state,
+    () => 0,
+  );
+  const keys = lab.network.keys(1_000);
+  const bid = (price: bigint): Uint8Array =>
+    signedTransactionCodec.encode(signedTransfer(keys, keys.publicKey, lab.genesis, { price }));
+  replica.hear('jobs', bid(80n));
+  const verdicts = [80n, 81n, 91n].map((price) => judgeOne('jobs', bid(price), 'a'));
+  expect(verdicts).toEqual([accept, ignore('TRANSACTION_UNDERBID'), accept]);
 });

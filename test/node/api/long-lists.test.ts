@@ -1,0 +1,48 @@
+// Goal: a page of a list costs the same however long the list is.
+// Method: the real routes over indexes that repeat one real member 10,000 times, and count what is read.
+import { expect, test } from 'vitest';
+import { serialOf } from '../../../node/program/machine.ts';
+import { hex } from '../../../protocol/brand.ts';
+import { ask, testApi } from '../../support/api.ts';
+import { builtIn, logging, MachineWorld } from '../../support/machine-world.ts';
+import { TableWorld } from '../../support/table-world.ts';
+
+const tableWorld = new TableWorld();
+const table = hex(tableWorld.create());
+const world = new MachineWorld();
+const machine = hex(world.create(logging).owner.to);
+world.call(builtIn('clock'), 'unknown method');
+const account = hex(world.address(0));
+const { key } = world.entries(world.address(0)).find(({ envelope }) => envelope !== null)!;
+
+test.each([
+  'tables',
+  'machines',
+  `machines/${machine}/holders`,
+  `accounts/${account}/entries`,
+  `accounts/${account}/inbox`,
+])('list %# reads one member more than its page has', async (path) => {
+  let reads = 0;
+  const repeating = <T>(member: T) =>
+    function* (): Generator<T> {
+      while (reads < 10_000) {
+        reads++;
+        yield member;
+      }
+    };
+  const node = {
+    rules: tableWorld.rules,
+    state: () => ({ final: tableWorld.tip }),
+    tables: { addresses: repeating(table) },
+    machines: {
+      store: () => world.store,
+      addresses: repeating(machine),
+      holders: repeating(account + key),
+      keys: repeating(key),
+      received: repeating(serialOf(key)),
+    },
+  };
+  const response = await ask(testApi({ node } as never).app, `/v1/${path}?limit=3`);
+  expect(await response.json()).toMatchObject({ data: { length: 3 }, next: expect.any(String) });
+  expect(reads).toBe(4);
+});
