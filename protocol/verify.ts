@@ -34,7 +34,7 @@ export type { LaneReport } from './receipt/lane.ts';
 export type { InputCopy, Question } from './receipt/question.ts';
 export { parseReceipt, type Receipt, receiptBytesMax, receiptCodec } from './receipt/receipt.ts';
 export type { ReexecutedSubtask, ReexecutionTask, ReexecutionWish } from './receipt/reexecution.ts';
-export { renewTrust } from './receipt/renewal.ts';
+export { confirmTrust, renewTrust } from './receipt/renewal.ts';
 export { type Signers, signerSentences } from './receipt/signers.ts';
 export {
   auditStateProof,

@@ -97,7 +97,7 @@ const verifyValues = [
   ...['failureSentence', 'formatCid', 'formatRatio', 'formatStateKey', 'formatTrust', 'hex'],
   ...['installSha256', 'nothingRun', 'parseCid', 'parseReceipt'],
   ...['parseStateProof', 'parseTrust', 'portableSuite', 'proofKindOf', 'readStateEntry'],
-  ...['receiptBytesMax', 'receiptCodec', 'renewTrust'],
+  ...['receiptBytesMax', 'receiptCodec', 'renewTrust', 'confirmTrust'],
   ...['stateChecks', 'stateProofBytesMax', 'stateProofCodec'],
   ...['unhex', 'auditTableProof', 'isTableProof'],
 ].sort();

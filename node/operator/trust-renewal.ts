@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { sameBytes } from '../../protocol/brand.ts';
 import { stateKeys } from '../../protocol/ledger/state.ts';
-import { otherSuccession, renewTrust } from '../../protocol/receipt/renewal.ts';
+import { confirmTrust, otherSuccession, renewTrust } from '../../protocol/receipt/renewal.ts';
 import { parseStateProof } from '../../protocol/receipt/state-proof.ts';
 import { formatTrust, parseTrust } from '../../protocol/receipt/trust.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
@@ -36,6 +36,7 @@ async function renew(node: AnwansiNode, file: string): Promise<void> {
   if (!sameBytes(trust.network, node.rules.network)) throw new Error('it is of another network');
   const other = otherSuccession(trust, proof);
   if (other !== null) throw new Error(`this node follows another chain: ${other}`);
-  const later = renewTrust(trust, proof, Date.now());
+  // This node has checked every block itself, so it needs no second source.
+  const later = confirmTrust(renewTrust(trust, proof, Date.now()), proof);
   if (later !== trust) await writeWhole(file, formatTrust(later));
 }

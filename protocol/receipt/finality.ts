@@ -25,7 +25,7 @@ import { followHandovers, type SeatSet } from './handover.ts';
 import { neededHeights } from './heights.ts';
 import { genesisHeader } from './network.ts';
 import type { Receipt } from './receipt.ts';
-import { otherSuccession, staleSeats } from './renewal.ts';
+import { confirmedRenewal, otherSuccession, staleSeats } from './renewal.ts';
 import { type Signers, signersOf } from './signers.ts';
 import { isDevGenesis, sameSeats, type Trust } from './trust.ts';
 import { finalVotesFault } from './votes.ts';
@@ -146,8 +146,14 @@ export function checkFinality(
   if (trust?.kind === 'checkpoint' && network.known) {
     if (isFuture(trust.renewed?.timeMs ?? 0, genesis, nowMs))
       return untold('AUDIT_FUTURE', 'the trust file was renewed to a time after now', finality);
-    const other = otherSuccession(trust, { final, handovers });
+    const renewed = confirmedRenewal(trust.renewed);
+    const other = otherSuccession({ renewed }, { final, handovers });
     if (other !== null) return fails('AUDIT_OTHER_SUCCESSION', other);
+    const disputed = otherSuccession(trust, { final, handovers });
+    if (disputed !== null) {
+      const doubt = 'the trust file was renewed from a single source, so either could be forged';
+      return untold('AUDIT_RENEWAL_DISPUTED', `${disputed}; ${doubt}`, finality);
+    }
     const stale = staleSeats(trust, { final, handovers }, genesis, nowMs);
     if (stale !== null) return untold(stale.code, stale.because, finality);
   }

@@ -1,10 +1,14 @@
 /**
  * Renewed checkpoints: what a reader has learned about the seats since the genesis.
  *
- * Seats that have left have nothing at stake, and whoever collects their keys can sign another
+ * Seats that have left have nothing at stake, and anyone who collects their keys can sign another
  * history. A *renewal* pins each change of the seats up to some epoch, so that no other succession
  * is accepted. Former seats can still sign anything about their own time: a policy with `recent`
- * does not take their word.
+ * rejects their files.
+ *
+ * If the checkpoint was so old that its seats may have left, the file that renews it could itself be
+ * such a forgery. That renewal is *unconfirmed*: the reader keeps getting the warnings of the old
+ * checkpoint until a file from a second source shows the same succession.
  */
 import { assert, mark } from '../assert.ts';
 import { sameBytes } from '../brand.ts';
@@ -17,7 +21,7 @@ import type { Checkpoint, Renewal } from './trust.ts';
 /** The part of a receipt or state proof that says which seats signed it. */
 export type SignedHistory = Pick<Receipt, 'final' | 'handovers'>;
 
-function renewalOf({ final: { epoch, timeMs }, handovers = [] }: SignedHistory): Renewal {
+export function renewalOf({ final: { epoch, timeMs }, handovers = [] }: SignedHistory): Renewal {
   const changes = handovers.map(({ header, epoch: entry }) => ({
     after: header.epoch,
     seats: epochCodec.decode(entry).next,
@@ -25,12 +29,20 @@ function renewalOf({ final: { epoch, timeMs }, handovers = [] }: SignedHistory):
   return { epoch, timeMs, changes };
 }
 
+/** The part of a renewal that does not depend on a single source. */
+export function confirmedRenewal(renewed: Renewal | undefined): Renewal | undefined {
+  if (renewed?.confirmed === undefined) return renewed;
+  const { epoch, timeMs } = renewed.confirmed;
+  return { epoch, timeMs, changes: renewed.changes.filter(({ after }) => after < epoch) };
+}
+
 /**
- * Moves a checkpoint forward to the epoch of a file. Returns the same object if that is no later one,
- * or cannot have begun.
+ * Moves a checkpoint forward to the epoch of a file. Returns the same object if that epoch is not
+ * later, or cannot have begun. If the checkpoint was more than two epochs old, the renewal is
+ * unconfirmed until {@link confirmTrust} is called with a file from another source.
  * @param verified - A receipt or state proof that was verified with this checkpoint.
- * @param nowMs - The reader's clock, `Date.now()`, if the audit had none.
- * @see spec/protocol/receipt.md V75
+ * @param nowMs - The reader's clock, `Date.now()`. Without it, the time of the file is used.
+ * @see spec/protocol/receipt.md V75, V96
  */
 export function renewTrust(
   trust: Checkpoint,
@@ -44,30 +56,65 @@ export function renewTrust(
   if (genesis !== null && (whyImpossible(final, genesis) || isFuture(final.timeMs, genesis, nowMs)))
     return trust;
   mark('V75');
-  return { ...trust, renewed: renewalOf(verified) };
+  const renewed = renewalOf(verified);
+  const { epoch, timeMs } = confirmedRenewal(trust.renewed) ?? {
+    epoch: 0,
+    timeMs: genesis?.timeMs ?? 0,
+  };
+  // A policy with `recent` verifies nothing with a checkpoint that is too old.
+  const wereBondsHeld =
+    trust.policy.recent === true ||
+    (genesis !== null && (nowMs ?? final.timeMs) <= timeMs + heldEpochCount * genesis.epochMs!);
+  if (wereBondsHeld) return { ...trust, renewed };
+  mark('V96');
+  return { ...trust, renewed: { ...renewed, confirmed: { epoch, timeMs } } };
 }
 
 /**
- * Why a file with valid handovers contradicts a checkpoint; null if it does not.
+ * Confirms a renewal up to the epoch of a file. Returns the same object if that confirms nothing new.
+ * @param verified - A receipt or state proof that was verified with this checkpoint. It must come from
+ * a source that is independent of the one that renewed the checkpoint; only the caller can know that.
+ * @see spec/protocol/receipt.md V97
+ */
+export function confirmTrust(trust: Checkpoint, verified: SignedHistory): Checkpoint {
+  assert(sameBytes(verified.final.network, trust.network), 'a verified file is of this network');
+  const { epoch, timeMs } = verified.final;
+  if (trust.renewed?.confirmed === undefined || epoch <= trust.renewed.confirmed.epoch)
+    return trust;
+  mark('V97');
+  const { confirmed: _, ...renewed } = trust.renewed;
+  if (epoch >= renewed.epoch) return { ...trust, renewed };
+  return { ...trust, renewed: { ...renewed, confirmed: { epoch, timeMs } } };
+}
+
+/**
+ * Whether two renewals can be of one chain.
  * @see spec/protocol/receipt.md V76
  */
-export function otherSuccession({ renewed }: Checkpoint, file: SignedHistory): string | null {
-  if (renewed === undefined) return null;
-  const told = renewalOf(file);
-  const common = Math.min(renewed.epoch, told.epoch);
-  const [early, late] = renewed.epoch === common ? [renewed, told] : [told, renewed];
-  const agrees =
+export function isOneSuccession(one: Renewal, other: Renewal): boolean {
+  const early = one.epoch <= other.epoch ? one : other;
+  const late = early === one ? other : one;
+  return (
     early.changes.every(({ after, seats }, at) => {
-      const other = late.changes[at];
-      return other?.after === after && sameBytes(other.seats, seats);
-    }) && late.changes.slice(early.changes.length).every(({ after }) => after >= common);
-  if (agrees) return null;
+      const same = late.changes[at];
+      return same?.after === after && sameBytes(same.seats, seats);
+    }) && late.changes.slice(early.changes.length).every(({ after }) => after >= early.epoch)
+  );
+}
+
+/** Why a file with valid handovers contradicts a checkpoint; null if it does not. */
+export function otherSuccession(
+  { renewed }: { readonly renewed?: Renewal | undefined },
+  file: SignedHistory,
+): string | null {
+  if (renewed === undefined || isOneSuccession(renewed, renewalOf(file))) return null;
   mark('V76');
+  const common = Math.min(renewed.epoch, file.final.epoch);
   return `up to epoch ${common}, its seats did not change as the trust file says`;
 }
 
 /**
- * Why a reader who asks for recent seats cannot rely on those that signed a file; null if he can.
+ * Why a reader who asks for recent seats cannot rely on those that signed a file; null if the reader can.
  * @see spec/protocol/receipt.md V77, V78
  */
 export function staleSeats(
@@ -77,10 +124,11 @@ export function staleSeats(
   nowMs: number | undefined,
 ): { readonly code: string; readonly because: string } | null {
   if (policy.recent !== true || epochMs === 0) return null;
-  if (nowMs === undefined || nowMs > (renewed?.timeMs ?? timeMs) + heldEpochCount * epochMs) {
+  const confirmed = confirmedRenewal(renewed);
+  if (nowMs === undefined || nowMs > (confirmed?.timeMs ?? timeMs) + heldEpochCount * epochMs) {
     mark('V77');
     const age = nowMs === undefined ? 'no clock tells its age' : 'its bonds may be free by now';
-    const because = `the trust file is of epoch ${renewed?.epoch ?? 0}, and ${age}`;
+    const because = `the trust file is of epoch ${confirmed?.epoch ?? 0}, and ${age}`;
     return { code: 'AUDIT_TRUST_STALE', because };
   }
   const change = renewed?.changes[handovers.length];

@@ -4,6 +4,7 @@ import { faultyMax } from '../consensus/seats.ts';
 import { heldEpochCount } from '../ledger/epochs/epoch.ts';
 import type { Genesis } from '../ledger/genesis.ts';
 import type { SeatSet } from './handover.ts';
+import { confirmedRenewal } from './renewal.ts';
 import { isDevGenesis, type Trust } from './trust.ts';
 
 /** The seats of the final header, beside those that the trust file knows. */
@@ -21,6 +22,8 @@ export type Signers = {
   readonly mayHaveLeft: boolean;
   /** The fewest seats that consensus does not tolerate, and the least that their bonds cost. */
   readonly takeover: { readonly seats: number; readonly tokens: bigint } | null;
+  /** Present if the trust file was renewed beyond this epoch from a single source, which does not count here. */
+  readonly confirmedEpoch?: number;
 };
 
 /** @param sets - From those of the genesis to those of the final header. */
@@ -32,20 +35,37 @@ export function signersOf(
 ): Signers {
   const { epochMs = 0, leastBond = 0n } = genesis;
   const renewed = trust?.kind === 'checkpoint' ? trust.renewed : undefined;
-  const changes = renewed?.changes ?? [];
+  const confirmed = confirmedRenewal(renewed);
   const keysOf = ({ seats }: SeatSet): string[] => seats.map(({ publicKey }) => hex(publicKey));
-  const unpinned = sets.slice(Math.min(changes.length, sets.length - 1));
+  const unpinned = sets.slice(Math.min(confirmed?.changes.length ?? 0, sets.length - 1));
   const [known, last] = [new Set(keysOf(unpinned[0]!)), new Set(keysOf(sets.at(-1)!))];
-  const freeMs = (renewed?.timeMs ?? genesis.timeMs) + heldEpochCount * epochMs;
+  const freeMs = (confirmed?.timeMs ?? genesis.timeMs) + heldEpochCount * epochMs;
   const seats = faultyMax(last.size) + 1;
   return {
     isDevelopment: isDevGenesis(genesis),
     seats: last.size,
     joined: [...last].filter((key) => !known.has(key)).length,
     left: new Set(unpinned.flatMap(keysOf).filter((key) => !last.has(key))).size,
-    lastEpoch: changes[sets.length - 1]?.after ?? null,
+    lastEpoch: renewed?.changes[sets.length - 1]?.after ?? null,
     mayHaveLeft: epochMs > 0 && (nowMs === undefined || nowMs > freeMs),
     takeover: epochMs === 0 ? null : { seats, tokens: BigInt(seats) * leastBond },
+    ...(renewed?.confirmed && { confirmedEpoch: renewed.confirmed.epoch }),
+  };
+}
+
+/**
+ * The signers of a file with several signed parts: the most doubtful value of each field.
+ * @param parts - At least one.
+ */
+export function jointSigners(parts: readonly Signers[]): Signers {
+  const newest = parts.reduce((most, one) => (one.joined >= most.joined ? one : most));
+  const lastEpochs = parts.flatMap(({ lastEpoch }) => lastEpoch ?? []);
+  return {
+    ...newest,
+    isDevelopment: parts.some(({ isDevelopment }) => isDevelopment),
+    left: Math.max(...parts.map(({ left }) => left)),
+    lastEpoch: lastEpochs.length === 0 ? null : Math.min(...lastEpochs),
+    mayHaveLeft: parts.some(({ mayHaveLeft }) => mayHaveLeft),
   };
 }
 
@@ -55,7 +75,7 @@ export const developmentSentence =
 
 /** What weakens the word of the signers, as sentences; none if nothing does. */
 export function signerSentences(signers: Signers): readonly string[] {
-  const { seats, joined, left, lastEpoch, mayHaveLeft, takeover } = signers;
+  const { seats, joined, left, lastEpoch, mayHaveLeft, takeover, confirmedEpoch } = signers;
   const sentences: string[] = [];
   if (joined > 0)
     sentences.push(
@@ -75,5 +95,14 @@ export function signerSentences(signers: Signers): readonly string[] {
     sentences.push(
       'It may rest on keys that have left: your trust file is more than two epochs old, and cannot tell. A newer one can.',
     );
+  if (confirmedEpoch !== undefined && (left > 0 || (mayHaveLeft && !signers.isDevelopment)))
+    sentences.push(
+      `Your trust file was renewed from a single source, so it counts only up to epoch ${confirmedEpoch} until a second source confirms it.`,
+    );
   return sentences;
+}
+
+/** The warnings about all signed parts of a file, each once. */
+export function signerWarnings(parts: readonly Signers[]): readonly string[] {
+  return [...new Set(parts.flatMap(signerSentences))];
 }

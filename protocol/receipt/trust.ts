@@ -44,6 +44,8 @@ export type Renewal = {
   readonly timeMs: number;
   /** For each change, the last epoch of the seats before it and the hash of the next ones. */
   readonly changes: readonly { readonly after: number; readonly seats: Uint8Array }[];
+  /** Present if the renewal rests on a single source: the last point that did not. */
+  readonly confirmed?: { readonly epoch: number; readonly timeMs: number };
 };
 
 /** A network that the reader believes in, by the one header that he knows of it. */
@@ -189,11 +191,11 @@ function parseSeat(value: unknown, at: string): Seat {
 }
 
 function parseRenewal(value: unknown): Renewal {
-  const { epoch, timeMs, changes } = fields(value, 'renewed', ['epoch', 'timeMs', 'changes']);
+  const renewed = fields(value, 'renewed', ['epoch', 'timeMs', 'changes'], 'confirmed');
+  const { changes, confirmed } = renewed;
   if (!Array.isArray(changes)) refuse('renewed.changes', 'a list');
   return {
-    epoch: count(epoch, 'renewed.epoch', 'the number of an epoch'),
-    timeMs: count(timeMs, 'renewed.timeMs', 'milliseconds since 1970'),
+    ...parseEpochTime(renewed, 'renewed'),
     changes: changes.map((change: unknown, index) => {
       const at = `renewed.changes[${index}]`;
       const { after, seats } = fields(change, at, ['after', 'seats']);
@@ -202,6 +204,22 @@ function parseRenewal(value: unknown): Renewal {
         seats: bytes(seats, `${at}.seats`, digestBytes),
       };
     }),
+    ...(confirmed === undefined ? {} : { confirmed: parseConfirmed(confirmed) }),
+  };
+}
+
+function parseConfirmed(value: unknown): Pick<Renewal, 'epoch' | 'timeMs'> {
+  const at = 'renewed.confirmed';
+  return parseEpochTime(fields(value, at, ['epoch', 'timeMs']), at);
+}
+
+function parseEpochTime(
+  { epoch, timeMs }: Record<string, unknown>,
+  at: string,
+): Pick<Renewal, 'epoch' | 'timeMs'> {
+  return {
+    epoch: count(epoch, `${at}.epoch`, 'the number of an epoch'),
+    timeMs: count(timeMs, `${at}.timeMs`, 'milliseconds since 1970'),
   };
 }
 

@@ -166,10 +166,17 @@ class Proof:
         """V76 to V78"""
         told = [(one.header.epoch, types['epoch'].read(one.epoch).next) for one in handovers]
         epoch, since, known = self.trust['renewed'] or (0, self.genesis.timeMs, [])
-        early, late = (known, told) if epoch <= final.epoch else (told, known)
-        need(late[:len(early)] == early
-             and all(after >= min(epoch, final.epoch) for after, _ in late[len(early):]),
+        confirmed, since = self.trust['confirmed'] or (epoch, since)
+
+        def agrees(upto, changes):
+            early, late = (changes, told) if upto <= final.epoch else (told, changes)
+            return (late[:len(early)] == early
+                    and all(after >= min(upto, final.epoch) for after, _ in late[len(early):]))
+
+        need(agrees(confirmed, [one for one in known if confirmed == epoch or one[0] < confirmed]),
              'V76: the seats did not change as the trust file says')
+        if not agrees(epoch, known):
+            raise Untold('V76: the seats did not change as an unconfirmed renewal says')
         length = getattr(self.genesis, 'epochMs', 0)
         if length and self.trust['policy'].get('recent'):
             if clock() * 1_000 > since + 2 * length:
@@ -502,16 +509,20 @@ def read_trust(text):
          and share in ('max', '1/20', '1/10', '1/5') and type(loss) is str
          and re.fullmatch(r'\d{1,40}(\.\d{1,40})?([eE][+-]?\d{1,3})?', loss)
          and Fraction(loss) <= 1, 'V8: the policy')
-    renewed = None
+    renewed = confirmed = None
     if 'renewed' in trust:
-        epoch, since, changes = fields(trust['renewed'], 'epoch', 'timeMs', 'changes')
+        epoch, since, changes = fields(trust['renewed'], 'epoch', 'timeMs', 'changes',
+                                       optional=['confirmed'])
+        if 'confirmed' in trust['renewed']:
+            confirmed = tuple(fields(trust['renewed']['confirmed'], 'epoch', 'timeMs'))
         need(type(changes) is list, 'V8: the changes are no list')
         changes = [fields(change, 'after', 'seats') for change in changes]
         need(all(type(number) is int and 0 <= number < 2**53
-                 for number in (epoch, since, *(after for after, _ in changes))), 'V8: the renewal')
+                 for number in (epoch, since, *(confirmed or ()), *(after for after, _ in changes))),
+             'V8: the renewal')
         renewed = epoch, since, [(after, raw(digest, 32)) for after, digest in changes]
     return {'network': raw(network, 32), 'headerHash': raw(header, 32), 'policy': policy,
-            'renewed': renewed,
+            'renewed': renewed, 'confirmed': confirmed,
             'seats': [[raw(key, 32), raw(vrf, 32), raw(proof, 80)] for key, vrf, proof in seats]}
 
 

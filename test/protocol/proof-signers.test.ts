@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest';
 import type { Header } from '../../protocol/ledger/header.ts';
 import { stateKeys } from '../../protocol/ledger/state.ts';
 import { readerSlackMs } from '../../protocol/receipt/chain-time.ts';
-import { renewTrust } from '../../protocol/receipt/renewal.ts';
+import { confirmTrust, renewTrust } from '../../protocol/receipt/renewal.ts';
 import { signerSentences } from '../../protocol/receipt/signers.ts';
 import { auditStateProof } from '../../protocol/receipt/state-audit.ts';
 import { type StateProof, stateProofCodec } from '../../protocol/receipt/state-proof.ts';
@@ -77,7 +77,7 @@ describe('the signers of a file', () => {
   order(world, acts(world, 9, join(world, 9)));
   for (let epoch = 0; epoch < 5; epoch++) nextEpoch(world);
   const late = proofOf(world, key);
-  const renewed = renewTrust(first, late);
+  const renewed = confirmTrust(renewTrust(first, late), late);
   const told = (proof: StateProof, trust: Trust, nowMs = late.final.timeMs): string =>
     signerSentences(auditOf(world, proof, trust, nowMs).signers!).join(' ');
 

@@ -2,7 +2,7 @@
 import { stateKeys } from '../../protocol/ledger/state.ts';
 import { issueReceipt } from '../../protocol/receipt/issue.ts';
 import { receiptCodec } from '../../protocol/receipt/receipt.ts';
-import { renewTrust } from '../../protocol/receipt/renewal.ts';
+import { confirmTrust, renewTrust } from '../../protocol/receipt/renewal.ts';
 import { stateProofCodec } from '../../protocol/receipt/state-proof.ts';
 import { checkpointOf, devPolicy } from '../../protocol/receipt/trust.ts';
 import { acts, changingGenesis, nextEpoch, order, rekey } from './changing-world.ts';
@@ -27,13 +27,20 @@ function build() {
   const encoded = (one: LedgerWorld): Uint8Array => stateProofCodec.encode(proof(one));
   const first = checkpointOf(world.genesis, devPolicy);
   const [earlyReceipt, earlyProof] = [receipt(), encoded(world)];
-  const renewed = renewTrust(first, proof(pass(pass(world, 1, 8))));
+  const middle = proof(pass(pass(world, 1, 8)));
+  const renewed = confirmTrust(renewTrust(first, middle), middle);
   pass(world, 2, 9);
   return {
     first,
     /** At epoch 4, between the two changes. */
     renewed,
-    honest: { earlyReceipt, earlyProof, lateReceipt: receipt(), lateProof: encoded(world) },
+    honest: {
+      earlyReceipt,
+      earlyProof,
+      middleProof: stateProofCodec.encode(middle),
+      lateReceipt: receipt(),
+      lateProof: encoded(world),
+    },
     forged: {
       nobodyLeft: encoded(pass(begin())),
       anotherCame: encoded(pass(begin(), 1, 20)),
