@@ -257,3 +257,28 @@ export function deadline(): Deadline {
   };
   return { signal: controller.signal, set, clear };
 }
+
+/** Items after which other events get a turn. Small files are written several times faster in one go. */
+const itemsPerTurn = 256;
+
+/** Works on so many at a time. After a failure nothing more begins, and nothing outlives the call. */
+export async function eachOf<T>(
+  some: readonly T[],
+  width: number,
+  work: (one: T) => Promise<void>,
+  signal?: AbortSignal,
+): Promise<void> {
+  const failures: unknown[] = [];
+  let next = 0;
+  const worker = async (): Promise<void> => {
+    while (next < some.length && failures.length === 0) {
+      const at = next++;
+      if (at % itemsPerTurn === 0) await immediate();
+      signal?.throwIfAborted();
+      await work(some[at]!);
+    }
+  };
+  const fail = (error: unknown): number => failures.push(error);
+  await Promise.all(Array.from({ length: width }, () => worker().catch(fail)));
+  if (failures.length > 0) throw failures[0];
+}

@@ -9,6 +9,11 @@ import { sqlEngine } from '../node/sql/engine.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 
+/** The codes that a report of the verifier can have. */
+const verdictPattern =
+  /^((AUDIT|RECEIPT|STATE_PROOF|TABLE_PROOF|ANSWER_PROOF)_|TABLE_ROWS_NEEDED$)/;
+const verdictCodes = codeCatalogue.filter(({ code }) => verdictPattern.test(code));
+
 function bundle(entry: string, options: BuildOptions): string {
   const { outputFiles } = buildSync({
     absWorkingDir: root,
@@ -36,6 +41,9 @@ export function verifierText(): string {
     banner: { js: '#!/usr/bin/env node' },
     define: {
       version: quoted(version),
+      exitCodeTable: quoted(
+        Object.fromEntries(verdictCodes.map(({ code, exitCode }) => [code, exitCode])),
+      ),
       workerSource: quoted(workerText()),
       keeperText: quoted(readFileSync(`${root}/programs/outputs/keeper-1.wasm`, 'base64')),
       shimText: quoted(readFileSync(`${root}/programs/wasi/shim-1.wasm`, 'base64')),
@@ -47,7 +55,7 @@ export function verifierText(): string {
 export function auditPageText(): string {
   return pageText('audit', {
     define: {
-      codes: codesOf(/^(AUDIT|RECEIPT|STATE_PROOF|TABLE_PROOF)_/),
+      codes: codesOf(verdictPattern),
       workerSource: quoted(workerText()),
     },
     policy: ["connect-src 'none'"],

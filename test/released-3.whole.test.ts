@@ -39,6 +39,13 @@ async function askAgain(asked: readonly Answer[], api?: string): Promise<unknown
   return data;
 }
 
+/** A table's bound does not cover the time before a `delete`, and comparisons have their own field. */
+const reworded = /in the table's life|^Your program ran|^Its batch has the messages/;
+const withoutReworded = (document: unknown): unknown =>
+  JSON.parse(JSON.stringify(document), (name, value) =>
+    name === 'certainty' ? value.filter((sentence: string) => !reworded.test(sentence)) : value,
+  );
+
 describe('verify reports the same values', () => {
   test.each(answers.verify.map((was) => [was.words.slice(1).join(' '), was] as const))(
     '%s',
@@ -46,7 +53,7 @@ describe('verify reports the same values', () => {
       const { exitCode, document } = await runWords([verify], [...was.words, '--json'], {
         directory,
       });
-      expect(changed(was.documents[0], document)).toEqual([]);
+      expect(changed(withoutReworded(was.documents[0]), document)).toEqual([]);
       expect(exitCode).toBe(was.exitCode);
     },
   );

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import * as dagCbor from '@ipld/dag-cbor';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { auditAnswer } from '../node/client/ask.ts';
+import { verify } from '../node/client/verify/library.ts';
 import { nativeSha256, nativeSuite } from '../node/crypto.ts';
 import { threadExecutor } from '../node/executor/thread.ts';
 import type { Wire } from '../protocol/codec/schema.ts';
@@ -429,13 +429,13 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
       for (const [at, verdict] of checked(cases, 'dev').entries()) {
         const [name, bytes] = cases[at]!;
         expect(verdict, name).toBe(theirs);
-        expect(await auditAnswer(bytes, parts), name).toMatchObject(ours);
+        expect(await verify(bytes, parts), name).toMatchObject(ours);
       }
     };
     for (const [check, files] of Object.entries(forged))
       await agree(files, `REFUTED ${check}`, { verdict: 'refuted' });
     await agree(beyond, 'CANNOT TELL', { verdict: 'refuted' });
-    await agree(honest, 'CANNOT TELL', { verdict: 'verified', answer: 7 });
+    await agree(honest, 'CANNOT TELL', { verdict: 'verified', proved: { answer: 7 } });
     const told = (...words: readonly string[]): string =>
       spawnSync('python3', [checker, join(folder, '0'), ...words], { encoding: 'utf8' }).stdout;
     expect(told('--trust', 'dev')).toMatch(

@@ -1,10 +1,17 @@
 /** The web worker that folds and renders results, one task at a time. */
 
+import { sameBytes } from '../../protocol/brand.ts';
 import type { Folded, FoldFuel, StepFailureClass } from '../../protocol/execution/evaluate.ts';
 import { largeRewriterVersion } from '../../protocol/params.ts';
 import type { FoldWork } from '../../protocol/receipt/audit.ts';
 import type { CallResult } from '../executor/instance.ts';
-import { fold, openProgram, render, requireRewriter } from '../executor/program.ts';
+import {
+  fold,
+  type OpenedProgram,
+  openProgram,
+  render,
+  requireRewriter,
+} from '../executor/program.ts';
 
 /** The tasks of a worker: the two halves of {@link FoldWork}, with the fuel of each. */
 export type WorkerTask =
@@ -20,13 +27,18 @@ export type WorkerTask =
 
 /** The answers of a worker; `local` is not a failure of the program. */
 export type WorkerAnswer =
-  | { readonly kind: 'value'; readonly value: Uint8Array }
+  | { readonly kind: 'value'; readonly value: Uint8Array; readonly fuel: bigint }
   | { readonly kind: 'failed'; readonly class: StepFailureClass; readonly limit: bigint }
   | { readonly kind: 'local'; readonly reason: string };
 
+/** The last program. The steps of a machine call it many times. */
+let opened: { readonly bytes: Uint8Array; readonly program: OpenedProgram } | undefined;
+
 function run(task: WorkerTask): Folded<CallResult> {
   // A receipt does not prove that its program was admitted.
-  const program = openProgram(task.program);
+  if (opened === undefined || !sameBytes(opened.bytes, task.program))
+    opened = { bytes: task.program, program: openProgram(task.program) };
+  const { program } = opened;
   if (task.kind === 'fold')
     return fold(
       requireRewriter(program, task.rewriter ?? largeRewriterVersion),
@@ -41,7 +53,7 @@ function answer(task: WorkerTask): WorkerAnswer {
   try {
     const result = run(task);
     return result.ok
-      ? { kind: 'value', value: result.value }
+      ? { kind: 'value', value: result.value, fuel: result.fuel }
       : { kind: 'failed', class: result.class, limit: result.limit };
   } catch (error) {
     return { kind: 'local', reason: error instanceof Error ? error.message : String(error) };

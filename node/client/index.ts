@@ -1,4 +1,4 @@
-/** Entry of the package `anwansi/client`: an HTTP client of a node, jobs, queries, machines and tables. */
+/** Entry of the package `anwansi/client`: the HTTP client, jobs, queries, machines, tables and the verifier. */
 export type { FiledExecutor } from '../executor/thread.ts';
 export { type Adapter, type Delivery, MachineError } from '../program/machine.ts';
 export { SqlError } from '../sql/error.ts';
@@ -38,3 +38,8 @@ export {
   type TransactionRequest,
   transact,
 } from './transaction.ts';
+export { VerifyError } from './verify/error.ts';
+export type { Dependency, Fact, ReportFinding } from './verify/evidence.ts';
+export { type FileKind, fileKindOf } from './verify/kinds.ts';
+export { type FileCopy, type VerifyOptions, verify } from './verify/library.ts';
+export type { VerifyReport } from './verify/verify.ts';

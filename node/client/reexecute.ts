@@ -1,8 +1,6 @@
 /** Re-executes subtasks of a receipt on this machine, from the reader's own copy of the input. */
 
-import { randomBytes, randomUUID } from 'node:crypto';
-import { writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { randomBytes } from 'node:crypto';
 import type { SubtaskResult } from '../../protocol/algebra/result.ts';
 import { subtaskWorkStretches } from '../../protocol/algebra/work.ts';
 import { mark } from '../../protocol/assert.ts';
@@ -15,11 +13,11 @@ import {
 } from '../../protocol/receipt/reexecution.ts';
 import { readModule } from '../../protocol/wasm/outline.ts';
 import { unhurried } from '../async.ts';
-import type { Executor, ItemSource } from '../ports.ts';
+import type { Executor, Files, ItemSource } from '../ports.ts';
 
 type ReexecutionParts = {
   readonly executor: Executor;
-  readonly scratch: string;
+  readonly files: Files;
   readonly signal: AbortSignal;
 };
 
@@ -32,8 +30,7 @@ export async function reexecute(
 ): Promise<readonly (ReexecutedSubtask | null)[]> {
   const tasks = reexecution?.value ?? null;
   if (tasks === null || receipt === null) return [];
-  const programPath = join(parts.scratch, `${randomUUID()}.wasm`);
-  await writeFile(programPath, receipt.program);
+  const programPath = await parts.files.write(receipt.program);
   const outcomes: (ReexecutedSubtask | null)[] = [];
   const { job } = receipt.job;
   const admitted = await parts.executor.admit?.(programPath, job.rewriter, parts.signal);

@@ -42,8 +42,9 @@ import {
 } from './tables/batch.ts';
 import { quoted, TableError } from './tables/error.ts';
 import type { BatchTicket } from './tables/follow.ts';
+import { pagesOf } from './tables/pages.ts';
 import { tableQuestions } from './tables/questions.ts';
-import { pagesOf, provedRecord, provedRow, provedVersion } from './tables/read.ts';
+import { provedRecord, provedRow, provedVersion } from './tables/read.ts';
 import { liveTable, ofKnownTable, orderChange, type TableSession } from './tables/session.ts';
 import type { TransactionRequest } from './transaction.ts';
 

@@ -1,7 +1,6 @@
 /** Compares a reader's files with the outputs that a result proves. */
-import { createHash } from 'node:crypto';
-import { sep } from 'node:path';
-import type { Hex } from '../../protocol/brand.ts';
+import { sha256 } from '@noble/hashes/sha2.js';
+import { type Hex, hex } from '../../protocol/brand.ts';
 import type { InputFile } from '../program/input.ts';
 import type { OutputFile } from './files.ts';
 
@@ -25,9 +24,11 @@ export type OutputComparison = {
 };
 
 export async function hashedFile(file: InputFile, signal?: AbortSignal): Promise<HashedFile> {
-  const hash = createHash('sha256');
+  // Not an import, so that this file also runs in web pages.
+  const native = globalThis.process?.getBuiltinModule?.('node:crypto');
+  const hash = native?.createHash('sha256') ?? sha256.create();
   for await (const piece of file.open(signal)) hash.update(piece);
-  return { file, digest: hash.digest('hex') as Hex };
+  return { file, digest: hex(hash.digest()) };
 }
 
 /** Inputs leave these out, so a folder may have them beside the outputs. */
@@ -66,7 +67,9 @@ export function compareOutputs(
 
 /** A single file is the output with which its path ends. Only if there is none may it be renamed. */
 function singleName({ file, digest }: HashedFile, outputs: OutputIndex): string {
-  const names = file.path.normalize('NFC').replaceAll(sep, '/').split('/');
+  const names = file.path
+    .normalize('NFC')
+    .split(globalThis.process?.platform === 'win32' ? /[/\\]/ : '/');
   const named = names.map((_, at) => names.slice(at).join('/')).find((end) => outputs.has(end));
   return named ?? [...outputs].find(([, one]) => one.digest === digest)?.[0] ?? file.name;
 }

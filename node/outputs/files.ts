@@ -1,6 +1,6 @@
 /** The files of a result, and the path at which each is written. */
 import { type Hex, hex } from '../../protocol/brand.ts';
-import { nativeSha256 } from '../crypto.ts';
+import { sha256 } from '../../protocol/crypto/hash.ts';
 import { type SummedFile, summedFiles } from '../program/kept-outputs.ts';
 import { listedFiles } from '../program/output.ts';
 
@@ -12,7 +12,7 @@ export type OutputFile = SummedFile & {
 };
 
 export function digestOf(bytes: Uint8Array): Hex {
-  return hex(nativeSha256(bytes));
+  return hex(sha256(bytes));
 }
 
 /** No file system has longer paths. */
@@ -48,3 +48,13 @@ export function isPlainPath(path: string): boolean {
     !/^\.{0,2}$|\p{Cc}/u.test(name) && !(process.platform === 'win32' && windowsTraps.test(name));
   return path.split('/').every(isPlain);
 }
+
+/** Where files go. */
+export type FileSink = {
+  /** Files that may be written at the same time. */
+  readonly width: number;
+  /** Whether the file is there, with its content. */
+  readonly has: (file: OutputFile) => Promise<boolean>;
+  /** @returns Why this one file cannot be written; null if it was. */
+  readonly write: (file: OutputFile, bytes: Uint8Array) => Promise<string | null>;
+};

@@ -9,7 +9,7 @@
  *
  * - This file links the keeper. `../program/kept-outputs.ts` reads its values and results.
  * - `files.ts` says which files a result has, and where each is written.
- * - `fetch.ts` brings them to a folder, or to a store (`store.ts`).
+ * - `../client/output-files.ts` brings them to a folder, or to a store (`store.ts`).
  * - `compare.ts` compares a reader's files with them.
  *
  * Readers link their copy of a program again to compare it, so these bytes never change: not here and

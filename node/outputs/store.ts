@@ -1,10 +1,11 @@
 /** Output files below a prefix of an object store, with the credentials of whoever runs the command. */
 import { buffer } from 'node:stream/consumers';
 import { valueBytesMax } from '../../protocol/params.ts';
+import { eachOf } from '../async.ts';
 import type { InputFile } from '../program/input.ts';
 import { type ObjectStore, openStore, StoreError } from '../stores/client.ts';
 import { hashedFile, type OutputCopy } from './compare.ts';
-import { eachOf, type FileSink } from './fetch.ts';
+import type { FileSink } from './files.ts';
 import { isPlainPath } from './files.ts';
 
 type StoreUser = {

@@ -126,3 +126,15 @@ function refuse(path: string, cause: unknown): never {
     ? new ClientError({ code: 'INPUT_NOT_FOUND', path }, { cause })
     : new ClientError({ code: 'INPUT_UNREADABLE', path, reason: systemReason(cause) }, { cause });
 }
+
+/** The files of `--file`, under the names that a command sees: a folder keeps its own name. */
+export async function findLinkedFiles(paths: readonly string[]): Promise<readonly InputFile[]> {
+  const found: InputFile[] = [];
+  for (const path of paths) {
+    const files = await findFiles([path], { mayBeEmpty: true });
+    const isFolder = (await stat(path).catch(() => null))?.isDirectory() === true;
+    const above = isFolder && basename(path) !== '' ? `${basename(path)}/` : '';
+    for (const file of files) found.push({ ...file, name: `${above}${file.name}` });
+  }
+  return found;
+}

@@ -19,7 +19,7 @@ import {
   type Update,
 } from '../../protocol/machine/value.ts';
 import { type Cid, formatCid, parseCid } from '../../protocol/merkle/cid.ts';
-import type { CallOutcome } from '../ports.ts';
+import type { CallOutcome, Executor, Files } from '../ports.ts';
 import { type Blame, MachineError } from './machine-error.ts';
 import { receivedValue, sentJson } from './machine-json.ts';
 import type { SandboxedProgram } from './program.ts';
@@ -27,6 +27,13 @@ import type { SandboxedProgram } from './program.ts';
 export { MachineError };
 
 export type MachineSandbox = Pick<SandboxedProgram, 'executor' | 'programPath' | 'signal'>;
+/** The part of an executor and its files that steps need. */
+export type StepExecutor = Pick<Executor, 'render'> & {
+  readonly files: {
+    readonly write: (program: Uint8Array) => Promise<string>;
+    readonly remove: Files['remove'];
+  };
+};
 export type LocalCallFailure = Extract<CallOutcome, { kind: 'local' }>;
 
 /**
@@ -34,7 +41,11 @@ export type LocalCallFailure = Extract<CallOutcome, { kind: 'local' }>;
  * @param explain - Hears where the program fails. The outcome is then not the one that seats come to.
  */
 export async function driveTurn(
-  { executor, programPath, signal }: MachineSandbox,
+  {
+    executor,
+    programPath,
+    signal,
+  }: Omit<MachineSandbox, 'executor'> & { readonly executor: Pick<Executor, 'render'> },
   turn: TurnInput,
   explain?: (reason: string) => void,
 ): Promise<readonly BatchOutcome[] | LocalCallFailure> {

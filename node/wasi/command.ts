@@ -4,18 +4,13 @@ import { largeProgramBytesMax } from '../../protocol/params.ts';
 import { ProgramError, type ProgramErrorDetail } from '../../protocol/wasm/error.ts';
 import { admittedParts } from '../program/admitted.ts';
 import { ClientError } from '../program/error.ts';
+import { readShim } from '../program/linked-modules.ts';
 import type { Program } from '../program/program.ts';
 import { systemReason } from '../system-error.ts';
 import { type CommandError, notWasi, tooLarge } from './error.ts';
 import { linkCommand } from './link.ts';
 import { moduleBytesMax } from './module.ts';
 import type { CommandSetting, SideFile } from './origin.ts';
-
-export async function readShim(): Promise<Uint8Array> {
-  return new Uint8Array(
-    await readFile(new URL('../../programs/wasi/shim-1.wasm', import.meta.url)),
-  );
-}
 
 /** @param name - What messages call it. @throws ClientError PROGRAM_NOT_FOUND, CommandError */
 export async function readCommand(path: string, name: string): Promise<Uint8Array> {

@@ -114,7 +114,7 @@ export function hidesDevice(name: string): boolean {
 }
 
 /** The files in a program, where its origin says that they are: at the end of its data. */
-function linkedFiles(program: Uint8Array, { files }: CommandOrigin): SideFile[] {
+export function linkedFiles(program: Uint8Array, { files }: CommandOrigin): SideFile[] {
   let at = openModule(program).sections.get(11)?.end ?? 0;
   const backwards = files.toReversed().map(({ name, bytes }) => {
     const content = program.subarray(at - bytes, at);

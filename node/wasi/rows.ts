@@ -40,9 +40,6 @@ export function commandRows(
   const details = [
     `${itemWords[origin.cut]}; ${optionWords(origin)}`,
     `module with the SHA-256 ${origin.module}`,
-    ...origin.files.map(
-      ({ name, bytes, sha256 }) => `file ${shown(name)}, ${bytes} bytes, SHA-256 ${sha256}`,
-    ),
   ];
   if (call === null) {
     const given = oneLine(new TextDecoder().decode(parameters));

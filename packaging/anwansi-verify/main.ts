@@ -1,56 +1,48 @@
-/** The command `anwansi-verify`: audits receipts and state proofs, in one file. */
+/** The command `anwansi-verify`: the verifier in one file, without dependencies. */
 
-import { readdir, readFile, stat, writeFile } from 'node:fs/promises';
+import { readdir, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { Worker as Thread } from 'node:worker_threads';
-import { foldAndRender, type PageWorker } from '../../node/browser/executor.ts';
-import { CliError, exitCodes, usageError } from '../../node/cli/frame/error.ts';
+import type { PageWorker } from '../../node/browser/executor.ts';
+import { CliError, type ExitCode, exitCodes, usageError } from '../../node/cli/frame/error.ts';
 import { type Output, openOutput } from '../../node/cli/frame/output.ts';
-import { tellReceipt, tellStateProof } from '../../node/cli/print/audit.ts';
+import { verdictCode } from '../../node/cli/print/report.ts';
+import { readProof, readTrust } from '../../node/cli/shared/audit-files.ts';
 import {
-  type ProgramCopy,
-  readProgram,
-  readProof,
-  readTrust,
-  refuseJobOptions,
-  writeProved,
-} from '../../node/cli/shared/audit-files.ts';
-import { writeFolder } from '../../node/cli/shared/result-folder.ts';
-import { sameProgram, tellTableProof, withFinding } from '../../node/cli/shared/verify-table.ts';
-import { readInputCopy } from '../../node/client/input-copy.ts';
+  readProgramFile,
+  readSideFiles,
+  savedPrograms,
+  verifyAndPrint,
+} from '../../node/cli/shared/verify-files.ts';
+import { workerHost } from '../../node/client/verify/host.ts';
+import type { FileContent, ProgramSource } from '../../node/client/verify/request.ts';
 import { nativeSuite } from '../../node/crypto.ts';
-import { keptLike } from '../../node/outputs/link.ts';
 import { findFiles } from '../../node/program/find-files.ts';
-import { hasFiles, takesFiles } from '../../node/program/output.ts';
 import { systemRefusal } from '../../node/system-error.ts';
 import { readCommand } from '../../node/wasi/command.ts';
-import { linkedAgain } from '../../node/wasi/link.ts';
 import { programOrigin } from '../../node/wasi/origin.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
-import { largeProgramBytesMax } from '../../protocol/params.ts';
-import { concludeAudit } from '../../protocol/receipt/audit.ts';
-import { auditJobs } from '../../protocol/receipt/bundle.ts';
-import { proofKindOf } from '../../protocol/receipt/kind.ts';
-import { auditStateProof } from '../../protocol/receipt/state-audit.ts';
-import { auditTableProof } from '../../protocol/receipt/table-audit.ts';
-import { isTableProof } from '../../protocol/receipt/table-proof.ts';
 
 /** Put here by the bundler. */
 declare const keeperText: string;
 declare const shimText: string;
+declare const exitCodeTable: Readonly<Record<string, ExitCode>>;
 declare const version: string;
 declare const workerSource: string;
 
 const help = `Usage: anwansi-verify FILE [--trust FILE|dev] [options]
 
-Verifies a receipt or a state proof offline and renders the proved result.
+Verifies a receipt or a proof offline and renders the proved result.
 It cannot execute subtasks again; \`anwansi verify --reexecute\` can.
 
   --trust FILE|dev  Trust file with the network and your policy; dev for a development network.
   --input PATH      Your copy of the input: files, folders or patterns, after the receipt.
   --program FILE    Your copy of the built program, or its folder; the job must have run it.
                     Needed for a program above 4 MiB, which a receipt only names.
+  --file PATH       Your copy of a file that \`exec --file\` linked into the command. Can be repeated.
+  --table FILE      The file RECEIPT.table; the job must have run on these versions of tables.
+  --rows FILE       With --table, what \`table export\` wrote of a table. Can be repeated.
   --out FILE        Output file for the verified result; a folder if it consists of files.
   --source FILE     Output file for the source inside a JavaScript program.
   -v, --verbose     Print every check.
@@ -63,6 +55,9 @@ const options = {
   trust: { type: 'string' },
   input: { type: 'string', multiple: true },
   program: { type: 'string' },
+  file: { type: 'string', multiple: true },
+  table: { type: 'string' },
+  rows: { type: 'string', multiple: true },
   out: { type: 'string' },
   source: { type: 'string' },
   verbose: { type: 'boolean', short: 'v' },
@@ -75,7 +70,7 @@ function readWords(args: readonly string[]) {
   try {
     const read = parseArgs({ args: [...args], options, allowPositionals: true, tokens: true });
     const named = read.tokens.flatMap((one) =>
-      one.kind === 'option' && one.value && one.name !== 'input' ? one.name : [],
+      one.kind === 'option' && one.value && !('multiple' in options[one.name]) ? one.name : [],
     );
     const twice = named.find((name, at) => named.indexOf(name) < at);
     if (twice !== undefined) throw new Error(`--${twice} is given twice`);
@@ -97,7 +92,6 @@ async function verify(args: readonly string[], output: Output): Promise<number> 
     throw usageError('expected one file', 'See: anwansi-verify --help');
   const bytes = await readProof(file);
   const trust = await readTrust(values.trust ?? null, { resolvePath: resolve });
-  const clock = { suite: nativeSuite, nowMs: Date.now() };
   const { out = null, source = null } = values;
   // In the order of the line: `--input a b` gives the second file as an argument.
   const paths = tokens.flatMap((one) =>
@@ -105,59 +99,59 @@ async function verify(args: readonly string[], output: Output): Promise<number> 
       ? []
       : [one.value!],
   );
-  const path = paths.length === 0 ? null : paths.join(', ');
-  if (proofKindOf(bytes) === 'state-proof') {
-    refuseJobOptions(file, { input: path, program: values.program, source });
-    return tellStateProof(auditStateProof(bytes, trust, clock), output);
-  }
-  const name = values.program;
-  if (isTableProof(bytes)) {
-    if ((path ?? out ?? source) !== null)
-      throw usageError(`${file} is about a table`, 'It takes only --trust and --program.');
-    const audit = auditTableProof(bytes, trust, clock);
-    if (audit.proved === null || name === undefined) return tellTableProof(audit, output);
-    const copy = await readModule(name, new Uint8Array());
-    return tellTableProof(
-      withFinding(audit, 'same-program', sameProgram(audit.proved, copy.bytes)),
-      output,
-    );
-  }
-  const given = name === undefined ? null : { name, path: name };
-  const copyOf = async (ran: Uint8Array): Promise<ProgramCopy> => {
-    const copy = await readModule(name!, ran);
-    return { ...copy, bytes: keptLike(ran, copy.bytes, Buffer.from(keeperText, 'base64')) };
+  const input = {
+    name: paths.join(', '),
+    files: (mayBeEmpty: boolean) => findFiles(paths, { mayBeEmpty }),
   };
-  const { ran, supplied, copy: program } = await readProgram({ file, bytes }, given, copyOf);
-  const files = path === null ? null : await findFiles(paths, { mayBeEmpty: takesFiles(ran) });
-  const input =
-    files === null ? undefined : await readInputCopy(bytes, files, undefined, undefined, supplied);
-  const audit = auditJobs(bytes, trust, { ...clock, input, program: program?.bytes, supplied });
-  const fold = await foldAndRender(audit.work, { workerSource, startWorker: startThread });
-  const audited = { audit, conclusion: concludeAudit(audit, { fold }) };
-  const write = async (target: string, content: Uint8Array): Promise<void> => {
-    if (target === out && hasFiles(ran)) await writeFolder(target, content, false);
-    else await writeFile(target, content);
+  const copies = {
+    ...(await readSideFiles({
+      file: values.file ?? [],
+      table: values.table,
+      rows: values.rows ?? [],
+    })),
+    input: paths.length === 0 ? undefined : input,
+    program: values.program === undefined ? undefined : programSource(values.program),
   };
-  await writeProved(audited, { out, source }, write, output);
-  return tellReceipt(audited, { out, input: path, program: program?.name ?? null }, output);
+  const supplied = copies.program && (await savedPrograms([{ name: file, bytes }]));
+  const modules = {
+    shim: Buffer.from(shimText, 'base64'),
+    keeper: Buffer.from(keeperText, 'base64'),
+  };
+  const host = {
+    ...workerHost({ workerSource, startWorker: startThread }, modules),
+    suite: nativeSuite,
+  };
+  try {
+    const request = { name: file, trust, copies, supplied, host };
+    return verdictCode(await verifyAndPrint(bytes, request, { out, source }, output));
+  } finally {
+    host.close();
+  }
+}
+
+function programSource(path: string): ProgramSource {
+  return {
+    name: path,
+    read: () => readProgramFile(path),
+    build: async (ran, link) => {
+      const { name, bytes } = await readModule(path, ran);
+      return { name, bytes: link(bytes) };
+    },
+  };
 }
 
 /** A module, or the one that was built in a folder: this command has no compiler. */
-async function readModule(path: string, ran: Uint8Array): Promise<ProgramCopy> {
+async function readModule(path: string, ran: Uint8Array): Promise<FileContent> {
   const inside = (await stat(path)).isDirectory() ? await readdir(path) : null;
   const built = inside?.filter((name) => name.endsWith('.wasm')).map((name) => join(path, name));
   const [name, other] = built ?? [path];
   const hint = 'Name a .wasm file. `anwansi verify --program` can build the source in a folder.';
   if (name === undefined || other !== undefined)
     throw usageError(`${path} does not have exactly one built program`, hint);
-  const found = await stat(name);
-  if (found.isFile() && programOrigin(ran) !== null) {
-    const shim = Buffer.from(shimText, 'base64');
-    return { name, bytes: linkedAgain(await readCommand(name, name), ran, shim) };
-  }
-  if (!found.isFile() || found.size > largeProgramBytesMax)
-    throw usageError(`${name} is no program`, hint);
-  return { name, bytes: await readFile(name) };
+  const bytes =
+    programOrigin(ran) === null ? await readProgramFile(name) : await readCommand(name, name);
+  if (bytes === null) throw usageError(`${name} is not a program`, hint);
+  return { name, bytes };
 }
 
 /** What a worker of a page has, for a thread. */
@@ -193,7 +187,7 @@ function told(error: unknown): CliError {
       ? exitCodes.notFound
       : code === 'UNEXPECTED'
         ? exitCodes.unexpected
-        : exitCodes.usage;
+        : (exitCodeTable[code] ?? exitCodes.usage);
   return new CliError({ code, message, hint: '', exitCode }, { cause: error });
 }
 

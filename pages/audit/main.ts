@@ -1,43 +1,32 @@
 /**
- * The audit page: says of a receipt or a state proof whether it holds, without any network.
+ * The audit page: verifies a receipt or a proof, without any network.
  *
- * The files that a reader drops or chooses are sorted by their content (`take`): a receipt, a state
- * proof, a trust file, or his own copy of a job's program or input. Each change of one of them audits
- * again (`audit`), and the report replaces the one before. The program of a receipt runs in the sandboxed worker.
+ * The files that a reader drops or chooses are sorted by their content (`take`): the file to verify, a
+ * trust file, or the reader's own copies (`copies.ts`). Each change runs the verifier again (`audit`), and
+ * its report replaces the previous one (`report.ts`). Programs run in a sandboxed worker.
  *
  * `packaging/bundle.ts` makes one HTML file of this folder. It puts in the worker's source, and the
  * meanings of the codes.
  */
 
-import { foldAndRender } from '../../node/browser/executor.ts';
-import { readInputCopy } from '../../node/client/input-copy.ts';
-import { keptLike } from '../../node/outputs/link.ts';
-import { memoryFile } from '../../node/program/input.ts';
+import { workerHost } from '../../node/client/verify/host.ts';
+import { fileKindOf } from '../../node/client/verify/kinds.ts';
+import { type VerifyReport, verifyFile } from '../../node/client/verify/verify.ts';
 import { savedText } from '../../node/saved-text.ts';
-import { linkedAgain } from '../../node/wasi/link.ts';
-import { moduleBytesMax } from '../../node/wasi/module.ts';
-import { programOrigin } from '../../node/wasi/origin.ts';
 import keeper from '../../programs/outputs/keeper-1.wasm';
 import shim from '../../programs/wasi/shim-1.wasm';
-import { hex, sameBytes, utf8 } from '../../protocol/brand.ts';
+import { hex, utf8 } from '../../protocol/brand.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
-import { isAnswerProof } from '../../protocol/receipt/answer-proof.ts';
-import { concludeAudit } from '../../protocol/receipt/audit.ts';
-import { auditJobs, claimedJob, isBundle } from '../../protocol/receipt/bundle.ts';
 import { TrustError } from '../../protocol/receipt/error.ts';
-import { proofKindOf } from '../../protocol/receipt/kind.ts';
-import { auditStateProof } from '../../protocol/receipt/state-audit.ts';
-import { auditTableProof } from '../../protocol/receipt/table-audit.ts';
-import { isTableProof } from '../../protocol/receipt/table-proof.ts';
 import {
   devTrust,
   parseTrust,
   type Trust,
   trustTextLengthMax,
 } from '../../protocol/receipt/trust.ts';
-import { moduleMagic } from '../../protocol/wasm/outline.ts';
 import { byId, count, visible } from '../elements.ts';
-import { type Report, receiptReport, stateReport, tableReport } from './report.ts';
+import { type ChosenRole, isAccepted, type PageCopy, requestCopies, roleOf } from './copies.ts';
+import { reportView } from './report.ts';
 
 declare const workerSource: string;
 
@@ -45,9 +34,9 @@ const proofBytesMax = 512 * 1024 * 1024;
 
 let proof: { readonly name: string; readonly bytes: Uint8Array } | null = null;
 let trust: { readonly name: string; readonly trust: Trust } | null = null;
-/** `supplied` is the program itself, for a receipt that only names it. */
-type Copies = { input?: File[]; program?: File; supplied?: File };
-let copies: Copies = {};
+let copies: readonly PageCopy[] = [];
+/** Whether the last report asked for another file. The next drop then adds to the copies. */
+let isFileNeeded = false;
 /** They move into each report. */
 const buttons = byId('copies');
 /** Number of the latest audit: a report that comes after a later one began is dropped. */
@@ -59,23 +48,41 @@ function computesRight(): boolean {
   return hex(sha256(utf8('abc'))) === known;
 }
 
-/** Takes files by what is in them, or as the reader says, and audits if there is something to audit. */
-async function take(files: readonly File[], as?: keyof Copies): Promise<void> {
+/** Takes files by their content, or in the role that the reader chose, and verifies again. */
+async function take(files: readonly File[], chosen?: ChosenRole): Promise<void> {
   const notices: string[] = [];
-  const before = proof;
-  const given: Copies = {};
-  for (const file of files) {
-    const fault = await takeFile(file, given, as).catch(() => 'cannot be read');
+  const note = (file: File, fault: string | null): void => {
     if (fault !== null) notices.push(`${visible(file.name)} ${fault}.`);
+  };
+  const before = proof;
+  const others: File[] = [];
+  for (const file of files) {
+    const fault = chosen ? undefined : await takeProofOrTrust(file).catch(() => 'cannot be read');
+    if (fault === undefined) others.push(file);
+    else note(file, fault);
   }
   // Copies belong to the receipt that they came with, or after.
-  await findSupplied(files, given);
-  copies = proof === before ? { ...copies, ...given } : given;
-  if (proof === null || proofKindOf(proof.bytes) === 'state-proof' || isTableProof(proof.bytes)) {
-    for (const { name } of Object.values(given).flat())
-      notices.push(`${visible(name)} is no receipt, state proof or trust file.`);
-    copies = {};
+  const kept = proof === before ? copies : [];
+  const given: PageCopy[] = [];
+  // A program or a side file says what the other files are.
+  const isKey = ({ name }: File): number => Number(/\.(wasm|table)$/.test(name));
+  for (const file of others.toSorted((a, b) => isKey(b) - isKey(a))) {
+    const role = proof && (await roleOf(file, proof.bytes, [...kept, ...given], chosen));
+    if (role !== null && isAccepted(proof!.bytes, role)) given.push({ file, role });
+    else if (proof !== null && role === null) note(file, 'is not a built program (.wasm)');
+    else
+      note(
+        file,
+        proof === null
+          ? 'is not a receipt, a proof or a trust file'
+          : `cannot be compared with ${visible(proof.name)}`,
+      );
   }
+  const isReplaced = (old: PageCopy): boolean =>
+    given.some(
+      ({ role, file }) => role === old.role && (!isFileNeeded || file.name === old.file.name),
+    );
+  copies = [...kept.filter((old) => !isReplaced(old)), ...given];
   const isUseless = notices.length === files.length;
   if (isUseless && proof !== null)
     notices.push(`What you see below is still about ${visible(proof.name)}.`);
@@ -85,41 +92,17 @@ async function take(files: readonly File[], as?: keyof Copies): Promise<void> {
   await audit();
 }
 
-/** A command comes as two modules: the linked one that ran, and the original to compare. */
-async function findSupplied(files: readonly File[], given: Copies): Promise<void> {
-  if (given.program === undefined || !(proof && claimedJob(proof.bytes)?.lacking)) return;
-  for (const file of files.filter(
-    (one) => !given.input?.includes(one) && one.name !== proof!.name,
-  )) {
-    if (file.size > moduleBytesMax) continue;
-    const bytes = new Uint8Array(await file.arrayBuffer().catch(() => new ArrayBuffer(0)));
-    if (claimedJob(proof.bytes, [bytes])!.lacking === null) given.supplied = file;
-    else if (sameBytes(bytes.subarray(0, moduleMagic.length), moduleMagic)) given.program = file;
-  }
-}
-
-/** Why a file is of no use here; null if it was taken. What is nothing else is an input. */
-async function takeFile(file: File, given: Copies, as?: keyof Copies): Promise<string | null> {
+/** Null if the file was taken; why it cannot be used; or undefined if it is neither of the two. */
+async function takeProofOrTrust(file: File): Promise<string | null | undefined> {
   const start = new Uint8Array(await file.slice(0, trustTextLengthMax + 1).arrayBuffer());
-  const isProgram = sameBytes(start.subarray(0, moduleMagic.length), moduleMagic);
-  if (as === 'program' || (as === undefined && isProgram)) {
-    if (!isProgram || file.size > moduleBytesMax) return 'is no built program (.wasm)';
-    given.program = file;
-    return null;
-  }
-  if (as === undefined && (proofKindOf(start) !== null || isBundle(start) || isTableProof(start))) {
+  if (fileKindOf(start) !== null) {
     if (file.size > proofBytesMax) return 'is larger than any receipt or state proof';
     proof = { name: file.name, bytes: new Uint8Array(await file.arrayBuffer()) };
     return null;
   }
-  if (as === undefined && isAnswerProof(start))
-    return 'proves the answer of a machine: check it with anwansi verify';
   const text = savedText(start) ?? '';
-  if (as === 'input' || !/^\s*\{.*"(anwansi\/trust\/\d+|headerHash)"/s.test(text)) {
-    given.input = [...(given.input ?? []), file].sort((a, b) => (a.name < b.name ? -1 : 1));
-    return null;
-  }
-  return takeTrust(file.name, text);
+  const isTrust = /^\s*\{.*"(anwansi\/trust\/\d+|headerHash)"/s.test(text);
+  return isTrust ? takeTrust(file.name, text) : undefined;
 }
 
 function takeTrust(name: string, text: string): string | null {
@@ -151,7 +134,7 @@ async function audit(): Promise<void> {
   byId('report').after(buttons, byId('trust'));
   byId('report').replaceChildren();
   byId('busy').textContent = 'Checking …';
-  byId('no-copies').hidden = Object.keys(copies).length === 0;
+  byId('no-copies').hidden = copies.length === 0;
   buttons.hidden = byId('no-copies').hidden;
   // Lets the browser paint: the next step keeps it busy.
   await new Promise((resolve) => setTimeout(resolve, 40));
@@ -162,50 +145,42 @@ async function audit(): Promise<void> {
     byId('notice').textContent = `No verdict: ${visible(report)}.`;
     return;
   }
-  byId('report').replaceChildren(...report.sections);
-  const question = byId('report').querySelector('.question');
-  question?.append(buttons);
-  buttons.hidden = question === null && !claimedJob(bytes)?.lacking;
+  const { sections, needsTrust } = reportView(report, name, (role) =>
+    role === 'program' ? 'drop yours on this page to compare' : 'drop yours on this page',
+  );
+  byId('report').replaceChildren(...sections);
+  byId('report').querySelector('.question')?.append(buttons);
+  showButtons(report);
   // If only the trust is missing, it is what to look at next.
-  if (report.needsTrust) report.sections[0]!.after(byId('trust'));
-  report.sections[0]!.focus();
+  if (needsTrust) sections[0]!.after(byId('trust'));
+  sections[0]!.focus();
 }
 
-async function reportOf(name: string, bytes: Uint8Array, given: Copies): Promise<Report> {
+function showButtons({ dependencies }: VerifyReport): void {
+  isFileNeeded = dependencies.some(({ status }) => status === 'needed');
+  const inputs = { 'input-file': 'input', 'program-file': 'program', 'linked-file': 'file' };
+  for (const [id, role] of Object.entries(inputs))
+    byId(id).parentElement!.hidden = !dependencies.some(({ give }) => give === role);
+  buttons.hidden = copies.length === 0 && dependencies.every(({ give }) => give === undefined);
+}
+
+async function reportOf(
+  name: string,
+  bytes: Uint8Array,
+  given: readonly PageCopy[],
+): Promise<VerifyReport> {
   if (!computesRight()) throw new Error('this browser computes a wrong SHA-256; try another one');
-  const believed = trust?.trust ?? null;
-  const clock = { nowMs: Date.now() };
-  if (proofKindOf(bytes) === 'state-proof')
-    return stateReport(auditStateProof(bytes, believed, clock));
-  if (isTableProof(bytes)) return tableReport(auditTableProof(bytes, believed, clock));
-  const supplied = given.supplied && new Uint8Array(await given.supplied.arrayBuffer());
-  const input =
-    given.input &&
-    (await readInputCopy(
-      bytes,
-      given.input.map((file) => memoryFile(file.name, file)),
-      undefined,
-      undefined,
-      supplied,
-    ));
-  const program = await comparedProgram(bytes, given, supplied);
-  const found = auditJobs(bytes, believed, { ...clock, input, program, supplied });
-  const fold = await foldAndRender(found.work, { workerSource });
-  return receiptReport(found, concludeAudit(found, { fold }), name, {
-    input: given.input?.map((file) => file.name).join(', ') ?? null,
-    program: given.program?.name ?? null,
-    howToGive: { input: 'drop yours on this page', program: 'drop yours on this page to compare' },
-  });
-}
-
-async function comparedProgram(bytes: Uint8Array, given: Copies, supplied: Uint8Array | undefined) {
-  if (given.program === undefined) return undefined;
-  // A linked command does not prove which module it was made of.
-  if (given.program === given.supplied)
-    return programOrigin(supplied!) === null ? supplied : undefined;
-  const module = new Uint8Array(await given.program.arrayBuffer());
-  const ran = claimedJob(bytes, [supplied])?.program;
-  return ran ? keptLike(ran, linkedAgain(module, ran, shim), keeper) : module;
+  const host = workerHost({ workerSource }, { shim, keeper });
+  try {
+    return await verifyFile(bytes, {
+      name,
+      trust: trust?.trust ?? null,
+      ...(await requestCopies(given)),
+      host,
+    });
+  } finally {
+    host.close();
+  }
 }
 
 function showTrust(): void {
@@ -238,9 +213,10 @@ function chooseWith(id: string, use: (files: readonly File[]) => Promise<void>):
 chooseWith('file', take);
 chooseWith('trust-file', takeAsTrust);
 chooseWith('input-file', (files) => take(files, 'input'));
+chooseWith('linked-file', (files) => take(files, 'file'));
 chooseWith('program-file', (files) => take(files, 'program'));
 byId('no-copies').addEventListener('click', () => {
-  copies = {};
+  copies = [];
   void audit();
 });
 byId('trust-dev').addEventListener('click', () => {

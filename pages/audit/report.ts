@@ -1,25 +1,13 @@
-/** The report of an audit: the verdict, what was asked, the result, how sure it is, the findings. */
+/** Displays the report of the verifier: the verdict, what was asked, the result, how sure it is, the findings. */
 
-import {
-  type CopyWords,
-  certaintySentences,
-  dateText,
-  hashesSentence,
-  type QuestionRow,
-  questionRows,
-} from '../../node/cli/print/question.ts';
-import { entryWords } from '../../node/cli/print/state.ts';
-import { tableFacts } from '../../node/cli/print/table-facts.ts';
-import { tableOf } from '../../node/sql/format.ts';
-import { sqlQuestionOf } from '../../node/sql/question.ts';
+import type { JobReport } from '../../node/client/verify/chain.ts';
+import type { Fact, ReportFinding } from '../../node/client/verify/evidence.ts';
+import type { CopyRole } from '../../node/client/verify/kinds.ts';
+import type { VerifyReport } from '../../node/client/verify/verify.ts';
+import { capitalized, sentence } from '../../node/client/verify/words.ts';
 import { hex } from '../../protocol/brand.ts';
-import { formatStateKey } from '../../protocol/ledger/state-entry.ts';
-import { type Audit, type Conclusion, failureSentence } from '../../protocol/receipt/audit.ts';
-import type { AuditVerdict, Finding } from '../../protocol/receipt/finding.ts';
 import { sourceOf } from '../../protocol/receipt/question.ts';
-import { developmentSentence, signerSentences } from '../../protocol/receipt/signers.ts';
-import type { StateAudit } from '../../protocol/receipt/state-audit.ts';
-import type { TableAudit, TableFinding } from '../../protocol/receipt/table-audit.ts';
+import { developmentSentence } from '../../protocol/receipt/signers.ts';
 import { element, visible } from '../elements.ts';
 import { resultView, textView } from './result.ts';
 import { seatsView } from './seats.ts';
@@ -27,7 +15,7 @@ import { seatsView } from './seats.ts';
 /** Meaning and remedy of the codes that an audit can give, put here by the bundler. */
 declare const codes: Readonly<Record<string, readonly [meaning: string, remedy: string]>>;
 
-export type Report = {
+export type ReportView = {
   /** The first one has the verdict and takes the focus. */
   readonly sections: readonly HTMLElement[];
   /** Whether another choice of whom to trust could bring a verdict. */
@@ -45,6 +33,9 @@ const remedies: Readonly<Record<string, string>> = {
   AUDIT_NO_TRUST: 'Choose the trust file of its network.',
   AUDIT_OTHER_NETWORK: 'Choose the trust file of its network, if you trust that network.',
   AUDIT_PROGRAM_NEEDED: 'Drop it on this page. It was saved beside the receipt, as RECEIPT.wasm.',
+  AUDIT_INPUT_NEEDED: 'Drop that file on this page too.',
+  AUDIT_OTHER_FILE: 'If the command was meant to have that file, choose Compare linked files.',
+  TABLE_ROWS_NEEDED: 'Drop what `anwansi table export` wrote of that version on this page.',
   AUDIT_FOLD_NOT_RUN: 'Try another browser, or the command line.',
 };
 /** What the verdict means, whichever check failed. */
@@ -55,180 +46,112 @@ const trustCodes = [
   'AUDIT_OTHER_NETWORK',
   'AUDIT_TRUST_CONTRADICTION',
   'AUDIT_TRUST_STALE',
+  'AUDIT_RENEWAL_DISPUTED',
 ];
 
-/** @param copies - The names of what the reader has given to compare, and how he can. */
-export function receiptReport(
-  audit: Audit,
-  conclusion: Conclusion,
+/**
+ * @param file - The name of the verified file.
+ * @param howToGive - Tells the reader how to give a copy that was not compared.
+ */
+export function reportView(
+  report: VerifyReport,
   file: string,
-  copies: CopyWords,
-): Report {
-  const { verdict, code, result, failure, findings } = conclusion;
-  const isVerified = verdict === 'verified';
-  const isDev = audit.signers?.isDevelopment ?? false;
-  const words = code === null ? verifiedWords(conclusion) : codeWords(verdict, code, isDev);
-  const sentences = isVerified ? certaintySentences(audit) : [];
-  const isSql =
-    result !== null && sqlQuestionOf(audit.receipt!.program, audit.question!.parameters) !== null;
-  const hashes = result && hashesSentence(audit.receipt!.program, result);
+  howToGive: (role: CopyRole) => string,
+): ReportView {
+  const { code, result, facts, assumptions, warnings } = report;
+  const job = report.kind === 'receipt' || report.kind === 'bundle' ? report : null;
+  const hashes = job?.proved?.hashesOnly ?? null;
+  const paragraph = (text: string): HTMLElement => element('p', {}, visible(text));
   const sections = [
-    verdictPanel(verdict, words, { isDev, hasFailed: failure !== null }),
-    verdict === 'refuted' || audit.question === null ? null : questionView(audit, copies),
-    result === null ? null : resultView(result, file, isSql ? tableOf(result) : null),
-    hashes === null
-      ? null
-      : section('Files', element('p', {}, hashes), element('p', {}, checkWords)),
-    isVerified ? section('How sure it is', ...sentences.map((one) => element('p', {}, one))) : null,
-    audit.lanes === null ? null : seatsView(audit.lanes, audit.assurance!.seats),
-    findingsView(findings),
+    verdictPanel(report),
+    facts.length === 0 ? null : factsView(facts, job, howToGive),
+    result && resultView(result, file, job?.proved?.rows ?? null),
+    hashes === null ? null : section('Files', paragraph(hashes), paragraph(checkWords)),
+    code === null
+      ? section('How sure it is', ...[...assumptions, ...warnings].map(paragraph))
+      : null,
+    job?.audit.lanes ? seatsView(job.audit.lanes, job.audit.assurance!.seats) : null,
+    findingsView(report.findings),
   ];
   return {
-    sections: sections.filter((section) => section !== null),
+    sections: sections.filter((one) => one !== null),
     needsTrust: trustCodes.includes(code ?? ''),
   };
-}
-
-export function stateReport({ verdict, code, findings, signers, proved }: StateAudit): Report {
-  const isDev = signers?.isDevelopment ?? false;
-  const words =
-    proved === null
-      ? codeWords(verdict, code!, isDev)
-      : 'The state of the network had this entry at that time. It says nothing about later changes.';
-  const sections = [verdictPanel(verdict, words, { isDev }), findingsView(findings)];
-  if (proved !== null) {
-    const { key, value, height, timeMs } = proved;
-    const entry = facts([
-      { name: 'Entry', text: formatStateKey(key) },
-      { name: 'Held', text: entryWords(key, value, height) },
-      { name: 'At', text: `height ${height}, ${dateText(timeMs)}` },
-    ]);
-    const doubts = signerSentences(signers!).map((one) => element('p', { className: 'hint' }, one));
-    sections.splice(1, 0, section('The entry', entry, ...doubts));
-  }
-  return { sections, needsTrust: trustCodes.includes(code ?? '') };
-}
-
-export function tableReport({ verdict, code, findings, state, proved }: TableAudit): Report {
-  const isDev = state?.signers?.isDevelopment ?? false;
-  const needsTrust = trustCodes.includes(code ?? '');
-  if (proved === null) {
-    const panel = verdictPanel(verdict, codeWords(verdict, code!, isDev), { isDev });
-    return { sections: [panel, findingsView(findings)], needsTrust };
-  }
-  const hasFailed = proved.kind === 'transition' && proved.record.outcome.kind === 'failed';
-  const words =
-    proved.kind === 'row'
-      ? 'The table had this under the key at that time.'
-      : hasFailed
-        ? 'The transition failed, and left the table as it was.'
-        : 'The network applied this batch to the table, as a whole.';
-  const rows = tableFacts(proved, state!.proved!).map((one) => ({
-    ...one,
-    name: capitalized(one.name),
-  }));
-  const sentences = [
-    `${capitalized(findings.at(-1)!.because)}.`,
-    ...signerSentences(state!.signers!),
-  ];
-  const sections = [
-    verdictPanel(verdict, words, { isDev, hasFailed }),
-    section(`The ${proved.kind}`, facts(rows)),
-    section('How sure it is', ...sentences.map((one) => element('p', {}, one))),
-    findingsView(findings),
-  ];
-  return { sections, needsTrust };
 }
 
 export function section(title: string, ...children: readonly (Node | string)[]): HTMLElement {
   return element('section', {}, element('h2', {}, title), ...children);
 }
 
-function verdictPanel(
-  verdict: AuditVerdict,
-  words: string,
-  { isDev, hasFailed = false }: { readonly isDev: boolean; readonly hasFailed?: boolean },
-): HTMLElement {
-  const isPublic = verdict === 'verified' && isDev;
-  const [first, second] =
-    verdict === 'refuted'
-      ? [refutedWords, words]
-      : isPublic
-        ? [developmentSentence, words]
-        : [words];
-  const title = hasFailed ? 'VERIFIED: failed' : verdictWords[verdict];
+function verdictPanel(report: VerifyReport): HTMLElement {
+  const { verdict, summary, reason, hasFailed } = report;
+  const isPublic = verdict === 'verified' && report.isDevelopment;
+  const words = summary ?? codeWords(report);
+  // The reason names the file that differs or is missing.
+  const detail = verdict === 'cannot-tell' ? visible(sentence(reason!)) : null;
+  const lead = verdict === 'refuted' ? refutedWords : isPublic ? null : words;
+  const hint = lead === words ? detail : words;
   return element(
     'section',
     { className: `verdict ${isPublic ? 'development' : verdict}`, tabIndex: -1 },
-    isPublic ? element('p', {}, element('strong', {}, first)) : null,
-    element('h2', {}, title),
-    isPublic ? null : element('p', {}, first),
-    second === undefined ? null : element('p', { className: 'hint' }, second),
+    isPublic ? element('p', {}, element('strong', {}, developmentSentence)) : null,
+    element('h2', {}, hasFailed ? 'VERIFIED: failed' : verdictWords[verdict]),
+    lead === null ? null : element('p', {}, lead),
+    hint === null ? null : element('p', { className: 'hint' }, hint),
   );
 }
 
-function codeWords(verdict: AuditVerdict, code: string, isDev: boolean): string {
-  if (code === 'AUDIT_NO_TRUST' && isDev)
+function codeWords({ verdict, code, isDevelopment }: VerifyReport): string {
+  if (code === 'AUDIT_NO_TRUST' && isDevelopment)
     return 'It is from a development network, whose keys are public. If that is what you expect, accept development networks.';
-  const [meaning, remedy] = codes[code] ?? [`The code is ${code}.`, ''];
+  const [meaning, remedy] = codes[code!] ?? [`The code is ${code}.`, ''];
   // What to do is the same for all that is refuted: the verdict says it.
-  return verdict === 'refuted' ? meaning : `${meaning} ${remedies[code] ?? remedy}`;
+  return verdict === 'refuted' ? meaning : `${meaning} ${remedies[code!] ?? remedy}`;
 }
 
 const checkWords = 'To check a folder, save the result, and run sha256sum -c with it there.';
 
-function verifiedWords({ failure, result, findings }: Conclusion): string {
-  if (result !== null) return 'The network ran the program below, and this is its result.';
-  if (failure !== null) return `${capitalized(failureSentence(failure))}.`;
-  const fold = findings.find(({ check }) => check === 'fold')!;
-  return `The program cannot show the result of this job (${fold.because}).`;
-}
-
-const capitalized = (text: string): string => text.replace(/^./, (first) => first.toUpperCase());
-
-function questionView({ question, receipt, jobId }: Audit, copies: CopyWords): HTMLElement {
-  const rows = questionRows(question!, receipt!.program, copies).map((row) => ({
-    ...row,
-    name: capitalized(row.name),
-  }));
-  // A bundle has several jobs.
-  const job = jobId === null ? [] : [{ name: 'Job', text: hex(jobId) }];
-  const asked = section('What was asked', facts([...rows, ...job]));
-  asked.className = 'question';
-  const source = question!.program.bundled === null ? sourceOf(receipt!.program) : null;
-  if (source === null) return asked;
-  const caveat =
-    question!.program.comparison === 'same'
-      ? null
-      : 'Its author could have put any text there. Only a build of your own proves what ran.';
-  const title = `The ${source.isWhole ? 'source' : 'functions'} inside the program`;
-  const hint = caveat && element('p', { className: 'hint' }, caveat);
-  asked.append(
-    element(
-      'details',
-      {},
-      element('summary', {}, title),
-      hint,
-      textView(source.text, '`anwansi verify --source` has the rest.'),
-    ),
-  );
-  return asked;
-}
-
-type Fact = { readonly name: string } & Pick<QuestionRow, 'text'> &
-  Partial<Pick<QuestionRow, 'details' | 'doubtful'>>;
-
-function facts(rows: readonly Fact[]): HTMLElement {
-  const cells = rows.flatMap(({ name, text, details = [], doubtful = false }) => [
-    element('dt', {}, name),
+function factsView(
+  facts: readonly Fact[],
+  job: JobReport | null,
+  howToGive: (role: CopyRole) => string,
+): HTMLElement {
+  const id = job?.audit.jobId ? [{ name: 'job', text: hex(job.audit.jobId) }] : [];
+  const cells = [...facts, ...id].flatMap(({ name, text, details = [], doubtful, give }: Fact) => [
+    element('dt', {}, capitalized(name)),
     element(
       'dd',
       {},
-      element('span', { className: doubtful ? 'doubtful' : '' }, visible(text)),
-      ...details.map((one) => element('div', { className: name === 'Query' ? '' : 'hint' }, one)),
+      element(
+        'span',
+        { className: doubtful === true ? 'doubtful' : '' },
+        visible(give === undefined ? text : `${text}; ${howToGive(give)}`),
+      ),
+      ...details.map((one) => element('div', { className: name === 'query' ? '' : 'hint' }, one)),
     ),
   ]);
-  return element('dl', {}, ...cells);
+  const view = section(
+    job === null ? 'What it shows' : 'What was asked',
+    element('dl', {}, ...cells),
+  );
+  view.className = 'question';
+  const source = job && sourceView(job);
+  if (source !== null) view.append(source);
+  return view;
+}
+
+function sourceView({ audit: { question, receipt } }: JobReport): HTMLElement | null {
+  const source = question?.program.bundled === null ? sourceOf(receipt!.program) : null;
+  if (source === null) return null;
+  const caveat =
+    'Its author could have put any text there. Only a build of your own proves what ran.';
+  return element(
+    'details',
+    {},
+    element('summary', {}, `The ${source.isWhole ? 'source' : 'functions'} inside the program`),
+    question!.program.comparison === 'same' ? null : element('p', { className: 'hint' }, caveat),
+    textView(source.text, '`anwansi verify --source` has the rest.'),
+  );
 }
 
 const statusWords = {
@@ -238,10 +161,8 @@ const statusWords = {
   unknown: 'cannot tell',
 } as const;
 
-function findingsView(findings: readonly (Finding | TableFinding)[]): HTMLElement {
-  const rows = findings.map((finding) => {
-    const { check, status, code, because } = finding;
-    const lane = 'lane' in finding ? finding.lane : null;
+function findingsView(findings: readonly ReportFinding[]): HTMLElement {
+  const rows = findings.map(({ check, lane = null, status, code, because }) => {
     return element(
       'li',
       { className: status },

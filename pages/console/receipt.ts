@@ -1,6 +1,6 @@
 /** Checks the receipt of a job in this browser, and shows the verdict and the result. */
 import type { JobView } from '../../node/client/http.ts';
-import { receiptReport } from '../audit/report.ts';
+import { reportView } from '../audit/report.ts';
 import { element } from '../elements.ts';
 import type { WatchedNetwork } from './network.ts';
 import { perform } from './tasks.ts';
@@ -37,13 +37,13 @@ export function openReceipt(
   const audit = async (receipt: Uint8Array): Promise<void> => {
     const trust = await node.trust();
     const task = { kind: 'audit', access, receipt, trust } as const;
-    const { audit: found, conclusion } = await perform(task, 'audited', { signal });
+    const { report: verified } = await perform(task, 'audited', { signal });
     const name = job === null ? 'job' : jobTitle(job).replaceAll(/[^\p{L}\p{N}.-]+/gu, '-');
     save.download = `${name}.receipt`;
     save.href = URL.createObjectURL(new Blob([receipt as BlobPart], { type: bytesType }));
     save.hidden = false;
     report.replaceChildren(
-      ...receiptReport(found, conclusion, save.download, noCopies).sections,
+      ...reportView(verified, save.download, () => onAuditPage).sections,
       trustNote(),
     );
     reported();
@@ -82,10 +82,6 @@ export function openReceipt(
 }
 
 const onAuditPage = 'the audit page compares it with yours';
-const noCopies = {
-  ...{ input: null, program: null },
-  howToGive: { input: onAuditPage, program: onAuditPage },
-};
 
 /** Never a type that a browser would open as a page. */
 const bytesType = 'application/octet-stream';

@@ -3,17 +3,20 @@
 import { fetchProgram } from '../../node/client/named-program.ts';
 import { type RunEvent, runJob } from '../../node/client/run.ts';
 import { runSql, type SqlRequest } from '../../node/client/sql.ts';
+import { executorHost } from '../../node/client/verify/host.ts';
+import { type VerifyReport, verifyFile } from '../../node/client/verify/verify.ts';
 import { threadExecutor } from '../../node/executor/thread.ts';
 import { memoryFile } from '../../node/program/input.ts';
-import { foldWork, type SettledReceipt, settleReceipt } from '../../node/program/result.ts';
+import { foldWork } from '../../node/program/result.ts';
 import { SqlError } from '../../node/sql/error.ts';
 import { parseQuery } from '../../node/sql/query.ts';
 import { filesNamed } from '../../node/sql/table-files.ts';
 import { concatBytes, utf8 } from '../../protocol/brand.ts';
-import { portableKeys, portableSuite } from '../../protocol/crypto/signature.ts';
+import { portableKeys } from '../../protocol/crypto/signature.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 import { parseCid } from '../../protocol/merkle/cid.ts';
 import { fuelCallMax } from '../../protocol/params.ts';
+import { claimedJob } from '../../protocol/receipt/bundle.ts';
 import { parseTrust } from '../../protocol/receipt/trust.ts';
 import { clientOf, type NodeAccess } from './network.ts';
 
@@ -52,7 +55,7 @@ export type PageTask =
 export type TaskAnswer =
   | { readonly kind: 'event'; readonly event: RunEvent }
   | { readonly kind: 'ran' }
-  | ({ readonly kind: 'audited' } & Pick<SettledReceipt, 'audit' | 'conclusion'>)
+  | { readonly kind: 'audited'; readonly report: VerifyReport }
   /** Null if the program cannot show it yet. */
   | { readonly kind: 'guessed'; readonly result: Uint8Array | null }
   | { readonly kind: 'failed'; readonly code: string | null; readonly message: string };
@@ -84,12 +87,17 @@ async function perform(task: PageTask, tell: (answer: TaskAnswer) => void): Prom
       return { kind: 'ran' };
     }
     case 'audit': {
-      const { audit, conclusion } = await settleReceipt(task.receipt, parseTrust(task.trust), {
-        ...sandbox(),
-        suite: portableSuite,
-        programOf: (cid) => fetchProgram(clientOf(task.access), cid, new AbortController().signal),
+      const { executor, signal } = sandbox();
+      const lacking = claimedJob(task.receipt)?.lacking;
+      const program = lacking ? await fetchProgram(clientOf(task.access), lacking, signal) : null;
+      const report = await verifyFile(task.receipt, {
+        name: 'the receipt',
+        trust: parseTrust(task.trust),
+        copies: {},
+        supplied: program === null ? [] : [program],
+        host: executorHost(async () => executor, signal),
       });
-      return { kind: 'audited', audit, conclusion };
+      return { kind: 'audited', report };
     }
     case 'guess':
       return { kind: 'guessed', result: await guess(task) };

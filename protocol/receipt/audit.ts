@@ -120,6 +120,8 @@ export type Audit = {
   readonly record: JobRecord | null;
   /** Null unless a quorum signed its final header. */
   readonly signers: Signers | null;
+  /** For a bundle, the audits of its segments. `signers` then combines theirs. */
+  readonly segments?: readonly Audit[];
   /** What was asked; null unless the file proves its job and has that job's program. */
   readonly question: Question | null;
   /** The following five are only set if every lane is valid. */

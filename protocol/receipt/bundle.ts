@@ -24,6 +24,7 @@ import { frontVersion } from './magic.ts';
 import { omitsProgram, programAmong } from './named-program.ts';
 import { type InputCopy, isInputOf, type Question } from './question.ts';
 import { receiptBytesMax, receiptCodec } from './receipt.ts';
+import { jointSigners } from './signers.ts';
 import type { Trust } from './trust.ts';
 
 const bundleMagic = 'anwansi-bundle';
@@ -149,7 +150,7 @@ export function auditSegment(
 /**
  * Audits a bundle as if it were the receipt of one job over all its items; `concludeAudit` ends it.
  * What is of one job alone, such as the record, is that of the segment that ended last.
- * @see spec/protocol/receipt.md V90 to V94
+ * @see spec/protocol/receipt.md V90 to V95
  */
 export function auditBundle(
   bytes: Uint8Array,
@@ -186,6 +187,17 @@ export function auditBundle(
     tell('job', fails('AUDIT_SEGMENT', 'the jobs of the segments have different parameters'));
     return unproved();
   }
+  mark('V95');
+  const ids = audits.map(({ jobId }) => hex(jobId!));
+  const repeated = ids.findIndex((id, at) => ids.indexOf(id) < at);
+  if (repeated >= 0) {
+    const places = `segments ${ids.indexOf(ids[repeated]!) + 1} and ${repeated + 1}`;
+    tell(
+      'job',
+      fails('AUDIT_DUPLICATE_PART', `${places} are the same job, which would count twice`),
+    );
+    return unproved();
+  }
   const cids = segments.flatMap((one) => one.cids).sort(compareBytes);
   const assurance = jointAssurance(audits.map((one) => one.assurance!));
   tell('policy', checkPolicy(assurance, trust!.policy));
@@ -204,7 +216,18 @@ export function auditBundle(
   const fuel = { combine: fuelCallMax, fold: fuelFoldMax, render: fuelCallMax };
   const work = { ...first.work!, values: audits.flatMap((one) => one.work!.values), fuel };
   const { verdict } = verdictOf([...findings, untold('AUDIT_FOLD_NOT_RUN', '')]);
-  return { ...last, findings, verdict, jobId: null, lanes: null, question, assurance, work };
+  return {
+    ...last,
+    findings,
+    verdict,
+    jobId: null,
+    lanes: null,
+    signers: jointSigners(audits.map((one) => one.signers!)),
+    segments: audits,
+    question,
+    assurance,
+    work,
+  };
 }
 
 /** @param sorted - The items of all segments. */
@@ -215,7 +238,7 @@ function compareItems(
   mark('V93');
   const other = (because: string) => untold('AUDIT_OTHER_INPUT', because, 'other' as const);
   if ('refusal' in copy)
-    return other(`the program cannot read the input that was given: ${copy.refusal}`);
+    return other(`the input that was given is not that of the jobs: ${copy.refusal}`);
   return sameBytes(joinBytes(copy.cids.toSorted(compareBytes)), joinBytes(sorted))
     ? holds('each item of the input that was given is in exactly one segment', 'same')
     : other('the segments have other items than the input that was given');

@@ -18,7 +18,7 @@ import { type Check, type CheckOutcome, holds, untold } from './finding.ts';
 /** The reader's input: the content ids of the items that the job's program cuts it into. */
 export type InputCopy =
   | { readonly cids: readonly Uint8Array[]; readonly notes?: readonly string[] }
-  /** Why that program cannot read it. */
+  /** Why it cannot be the input, such as that the program cannot read it. */
   | { readonly refusal: string };
 
 export type ProgramIdentity = {
@@ -137,7 +137,7 @@ function compareInput(job: Job, copy: InputCopy): CheckOutcome<Question['input']
   const other = (because: string) => untold('AUDIT_OTHER_INPUT', because, 'other' as const);
   if (job.input.kind === 'generated') return other('the job had no input, but one was given');
   if ('refusal' in copy)
-    return other(`the program of the job cannot read the input that was given: ${copy.refusal}`);
+    return other(`the input that was given is not that of the job: ${copy.refusal}`);
   return isInputOf(job, copy.cids)
     ? holds('the job ran on the input that was given', 'same')
     : other('the job ran on another input than the one that was given');

@@ -2,7 +2,6 @@
 import { mark } from '../assert.ts';
 import { sameBytes } from '../brand.ts';
 import { tryDecode } from '../codec/codec.ts';
-import { adversaryDenominator } from '../job/job.ts';
 import {
   type TableHead,
   type TransitionRecord,
@@ -12,7 +11,6 @@ import {
 } from '../ledger/tables/store.ts';
 import { blobCid, cidDigest, isCid } from '../merkle/blob.ts';
 import { verifyInclusion } from '../merkle/list.ts';
-import { compare, formatRatio, ratio } from '../ratio.ts';
 import { tableAddress } from '../table/change.ts';
 import { isUnder, pageCodec, rowInPage } from '../table/page.ts';
 import { InvalidRow, parseJsonText, pathOf, valueText } from '../table/row.ts';
@@ -39,7 +37,8 @@ import {
   tableProofMagic,
   tableProofVersion,
 } from './table-proof.ts';
-import { type Policy, policyLoss, type Trust } from './trust.ts';
+import { checkTerms, type StateTerms } from './terms.ts';
+import type { Trust } from './trust.ts';
 
 /** One line of an audit. The checks are `file`, those of a state proof, `table`, `row` if it shows one, and `policy`. */
 export type TableFinding = Omit<StateFinding, 'check'> & {
@@ -100,16 +99,8 @@ export function auditTableProof(
   let shown = tell('table', state?.proved ? checkEntry(file!, state.proved) : undefined);
   if (file?.about.kind === 'row')
     shown = tell('row', shown?.kind === 'row' ? checkRow(shown, file.about) : undefined);
-  tell(
-    'policy',
-    shown
-      ? checkTerms(
-          shown.kind === 'row' ? shown.head : shown.record,
-          state!.proof!.final.version!,
-          trust!.policy,
-        )
-      : undefined,
-  );
+  const terms = shown && tableTerms(shown, state!.proof!.final.version!);
+  tell('policy', terms ? checkTerms(terms, trust!.policy) : undefined);
   const { verdict, code } = verdictOf(findings);
   return { findings, verdict, code, state, proved: verdict === 'verified' ? shown : null };
 }
@@ -200,30 +191,10 @@ function checkRow(
   }
 }
 
-/** The seats change in a table's life, so the assumed shares are compared, and not counts of seats. */
-function checkTerms(
-  { lossExponent, adversary }: Pick<TableHead, 'lossExponent' | 'adversary'>,
-  rules: number,
-  policy: Policy,
-): CheckOutcome<true> {
-  mark('Z53');
-  const loss = ratio(1n, 10n ** BigInt(lossExponent));
-  const liars = adversary === 'max' ? 'fewer than a third' : `at most ${adversary}`;
-  const worth = `if ${liars} of the seats lie together, any version in the table's life is wrong with a probability of at most ${formatRatio(loss)}`;
-  const weaker = [
-    (policy.rules?.includes(rules) ?? true) ? [] : [`rules of version ${rules}`],
-    policy.tiers.includes('exact') ? [] : ['tier exact'],
-    compare(loss, policyLoss(policy)) <= 0
-      ? []
-      : [`loss ${formatRatio(loss)} where ${policy.loss} is asked`],
-    adversaryDenominator(adversary) <= adversaryDenominator(policy.adversary)
-      ? []
-      : [`adversary ${adversary} where ${policy.adversary} is asked`],
-  ].flat();
-  if (weaker.length === 0) return holds(worth, true);
-  return untold(
-    'AUDIT_POLICY',
-    `valid, but weaker than your policy: ${weaker.join(', ')}; ${worth}`,
-    true,
-  );
+/** The error bound of what a file shows. A table that is deleted and created again starts anew. */
+export function tableTerms(shown: ProvedOfTable, rules: number, table = 'the table'): StateTerms {
+  const { lossExponent, adversary } = shown.kind === 'row' ? shown.head : shown.record;
+  const created =
+    shown.kind === 'row' ? `created at height ${shown.head.createdHeight}` : 'last created';
+  return { lossExponent, adversary, rules, subject: `any version since ${table} was ${created}` };
 }

@@ -113,10 +113,12 @@ class AnswerProof:
         need(all(end.key == b'machine/' + address and end.value is not None for end in ends),
              "the first and the last proof are not both of the message's machine")
         before, self.record = (types['machine'].read(end.value) for end in ends)
-        least = first.carried.final.height
+        least, epoch = first.carried.final.height, first.carried.final.epoch
         need(before.revision == self.record.revision
              and all(state.id == first.id and least <= state.carried.final.height <= self.last.height
+                     and epoch <= state.carried.final.epoch <= self.last.epoch
                      for state in self.states), 'the proofs are not of one state')
+        need(len(self.proved) == len(self.states) - 1, 'a key is proved twice')
         return (f'{address.hex()} has revision {before.revision} from height {least} to '
                 f'{self.last.height}, and loss 1e-{self.record.lossExponent} in its life')
 

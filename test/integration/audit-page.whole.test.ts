@@ -10,6 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { gzipSync } from 'node:zlib';
+import { buildSync } from 'esbuild';
 import { parquetWriteBuffer } from 'hyparquet-writer';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, type TestContext, test } from 'vitest';
@@ -27,6 +28,8 @@ import { checkpointOf, devPolicy, formatTrust, type Policy } from '../../protoco
 import { type Browser, chromiumPath, startChromium } from '../fixtures/browser/chromium.ts';
 import { flipped } from '../fixtures/browser/mutants.ts';
 import { program } from '../fixtures/programs/assemble.ts';
+import { unpackRelease } from '../fixtures/released-3/unpack.ts';
+import { packageRoot } from '../support/anwansi-process.ts';
 import { ask } from '../support/api.ts';
 import { impostor } from '../support/impostor.ts';
 import { devWorld } from '../support/ledger-world.ts';
@@ -35,8 +38,8 @@ import { fixtures } from '../support/released.ts';
 import { renewalScene } from '../support/renewal-scene.ts';
 import { tableScene } from '../support/table-scene.ts';
 
-/** Bytes of the page, compressed, with the readers of all inputs, the parser of SQL and the linker of commands. */
-const pageBytesMax = 325 * 1000;
+/** Bytes of the page, compressed, with the readers of all inputs, the parser of SQL, the linker of commands and the rules of machines and tables. */
+const pageBytesMax = 345 * 1000;
 
 const patience = { timeout: 20_000 };
 
@@ -64,6 +67,7 @@ beforeAll(async () => {
   listening = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log });
   directory = await mkdtemp(join(tmpdir(), 'anwansi-audit-page-'));
   await writeFile(join(directory, 'audit.html'), text);
+  unpackRelease(directory);
   if (chromiumPath === null) return;
   browser = await startChromium(chromiumPath);
   browser.context.on('request', (request) => requests.push(request.url()));
@@ -201,6 +205,74 @@ describe('the page', () => {
     await page.close();
   });
 
+  const saved = (name: string) => ({ name, bytes: readFileSync(join(directory, name)) });
+
+  browse('verifies the answer of a machine, and compares its program', async () => {
+    const page = await openPage();
+    const shown = await report(page, saved('trust.json'), saved('answer.proof'));
+    expect(shown).toMatch(/^VERIFIED\n.*\nAnswer\n5\n.*at most 1e-9.*a key that has left/s);
+    const other = { name: 'mean.wasm', bytes: readFileSync(bundledProgram('mean')) };
+    expect(await report(page, other)).toMatch(
+      /^CANNOT TELL\n(?!.*\nAnswer\n).*NOT the same as mean/s,
+    );
+    await page.close();
+  });
+
+  browse('names the file that is still needed, and takes it in a second drop', async () => {
+    const page = await openPage();
+    await page.click('#trust-dev');
+    const half = await report(page, saved('join.receipt'), saved('sales.csv'));
+    expect(half).toMatch(
+      /^CANNOT TELL\n.*the table places\.csv is still needed.*the same as sales\.csv/s,
+    );
+    expect(half).not.toContain('NOT the same');
+    expect(await report(page, saved('places.csv'))).toMatch(/^VERIFIED\n.*Kumasi/s);
+    const tables = [saved('bank.jsonl'), saved('tables.receipt'), saved('tables.receipt.table')];
+    expect(await report(page, ...tables)).toMatch(/^CANNOT TELL\n.*"frozen" are needed/s);
+    expect(await report(page, saved('frozen.jsonl'))).toMatch(
+      /^VERIFIED\n.*the table "bank" was created/s,
+    );
+    const command = ['exec.receipt', 'cat.wasm', 'hamlet.txt', 'header.txt'].map(saved);
+    expect(await report(page, ...command)).toMatch(/^VERIFIED\n(?!.*not compared)/s);
+    expect(await report(page, { ...saved('hamlet.txt'), name: 'header.txt' })).toMatch(
+      /^CANNOT TELL\n/,
+    );
+    await page.close();
+  });
+
+  browse("gets the same verdicts from the library, in a page of one's own", async () => {
+    const { outputFiles } = buildSync({
+      stdin: {
+        contents: "export { verify } from './node/client/index.ts'",
+        resolveDir: packageRoot,
+      },
+      bundle: true,
+      format: 'iife',
+      globalName: 'library',
+      logLevel: 'error',
+      write: false,
+    });
+    const page = await browser!.context.newPage();
+    await page.addScriptTag({ content: outputFiles[0]!.text });
+    const verified = (name: string) =>
+      page
+        .evaluate(
+          `library.verify(Uint8Array.from(atob('${saved(name).bytes.toString('base64')}'), (c) => c.charCodeAt(0)),
+           { trust: ${JSON.stringify(saved('trust.json').bytes.toString())} }).then((report) => JSON.stringify(report))`,
+        )
+        .then((json) => JSON.parse(json as string));
+    expect(await verified('job.receipt')).toMatchObject({
+      verdict: 'verified',
+      result: { text: '9592' },
+    });
+    expect(await verified('answer.proof')).toMatchObject({ verdict: 'verified', answer: 5 });
+    expect(await verified('unchecked.receipt')).toMatchObject({
+      code: 'AUDIT_POLICY',
+      result: null,
+    });
+    await page.close();
+  });
+
   browse('crosses epochs in both directions from a renewed trust file', async () => {
     const { renewed, honest, forged } = renewalScene();
     const trust = { name: 'trust.json', bytes: Buffer.from(formatTrust(renewed)) };
@@ -234,7 +306,7 @@ describe('the page', () => {
       await page.locator('#notice', { hasText: name }).waitFor();
       return page.locator('#notice').innerText();
     };
-    const useless = 'is no receipt, state proof or trust file.';
+    const useless = 'is not a receipt, a proof or a trust file.';
     expect(await notice('a.txt', 'text')).toBe(`a.txt ${useless}`);
     await report(page, 'trust.json', 'primes.receipt');
     const still = 'What you see below is still about primes.receipt.';

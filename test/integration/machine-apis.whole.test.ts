@@ -6,9 +6,9 @@ import { randomBytes } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type Listening, startApi } from '../../node/api/server.ts';
-import { auditAnswer } from '../../node/client/ask.ts';
 import { type Client, createClient } from '../../node/client/http.ts';
 import { type MachineAccount, openAccount } from '../../node/client/machines.ts';
+import { verify } from '../../node/client/verify/library.ts';
 import { nativeKeys } from '../../node/crypto.ts';
 import { threadExecutor } from '../../node/executor/thread.ts';
 import { type Embedded, startEmbedded } from '../../node/runtime/embedded.ts';
@@ -238,7 +238,7 @@ describe('send with mayAsk', () => {
     await writing;
     expect(counts).toEqual(counts.toSorted((a, b) => a - b));
     const parts = { trust: devTrust, executor: threadExecutor(), signal: AbortSignal.any([]) };
-    expect(await auditAnswer(proofs[0]!, parts)).toMatchObject({ verdict: 'verified' });
+    expect(await verify(proofs[0]!, parts)).toMatchObject({ verdict: 'verified' });
   });
 
   test('what does more than read is sent', async () => {

@@ -4,13 +4,13 @@
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Listening, startApi } from '../../node/api/server.ts';
-import { auditAnswer } from '../../node/client/ask.ts';
 import {
   type Client,
   createClient,
   type MachineAccount,
   openAccount,
 } from '../../node/client/index.ts';
+import { verify } from '../../node/client/verify/library.ts';
 import { nativeKeys } from '../../node/crypto.ts';
 import { threadExecutor } from '../../node/executor/thread.ts';
 import { draftUpdate, endpointOf } from '../../node/program/machine.ts';
@@ -98,15 +98,14 @@ test(
       executor: threadExecutor(),
       signal: new AbortController().signal,
     };
-    expect(await auditAnswer(proof, parts)).toMatchObject({
+    expect(await verify(proof, parts)).toMatchObject({
       verdict: 'verified',
-      answer: count,
-      changes: false,
+      proved: { answer: count, changes: false },
     });
-    expect(await auditAnswer(proof, { ...parts, trust: null })).toMatchObject({
+    expect(await verify(proof, { ...parts, trust: null })).toMatchObject({
       verdict: 'cannot-tell',
     });
-    expect(await auditAnswer(proof.subarray(0, -1), parts)).toMatchObject({ verdict: 'refuted' });
+    expect(await verify(proof.subarray(0, -1), parts)).toMatchObject({ verdict: 'refuted' });
     const sound = answerProofCodec.decode(proof);
     const { proofs, message, program } = sound;
     const forged: readonly (readonly [string, Partial<AnswerProof>])[] = [
@@ -121,11 +120,9 @@ test(
       ['the program', { program: program.subarray(1) }],
     ];
     for (const [because, change] of forged)
-      expect(
-        await auditAnswer(answerProofCodec.encode({ ...sound, ...change }), parts),
-      ).toMatchObject({
+      expect(await verify(answerProofCodec.encode({ ...sound, ...change }), parts)).toMatchObject({
         verdict: 'refuted',
-        because: expect.stringContaining(because),
+        reason: expect.stringContaining(because),
       });
   },
 );

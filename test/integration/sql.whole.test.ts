@@ -214,11 +214,11 @@ describe('real files', () => {
     );
     expect([both.exitCode, both.out]).toEqual([
       0,
-      expect.stringContaining(`the table a is ${airports}`),
+      expect.stringContaining(`; the same as ${airports}\n`),
     ]);
     expect(await told(flights)).toMatchObject({
       exitCode: 5,
-      out: expect.stringContaining('give that one too'),
+      out: expect.stringContaining('the table a is still needed'),
     });
     const moved = put('moved.csv', readFileSync(airports, 'utf8').replace(',TX,', ',CA,'));
     expect((await told(moved, flights)).exitCode).toBe(5);

@@ -179,7 +179,7 @@ test('the batch of a transition is compared with a file, however that is written
   };
   expect(await withBatch(5, 6)).toMatchObject({
     exitCode: 0,
-    out: expect.stringContaining('messages of your file'),
+    out: expect.stringMatching(/\nbatch .*; the same as .*batch\.jsonl\n/),
   });
   expect(await withBatch(6, 5)).toMatchObject({
     exitCode: 5,

@@ -73,7 +73,7 @@ describe.each([
     expect(other.err).toContain('was not written');
     expect(verify('--input missing.csv')).toMatchObject({ code: 3, out: '' });
     for (const both of ['same.csv other.csv', 'same.csv --input other.csv'])
-      expect(verify(`--input ${both}`).out).toMatch(/NOT the same as .*same\.csv, .*other\.csv/);
+      expect(verify(`--input ${both}`).out).toMatch(/not confirmed by .*same\.csv, .*other\.csv/);
   });
 
   test('compares the program, and writes the source inside it', () => {

@@ -73,8 +73,15 @@ test('each item of a copy counts once, in any order', () => {
     expect(compared(words), words).toBe('AUDIT_OTHER_INPUT');
   const input = { cids: cidsOf('abccd') };
   expect(codeOf([first], { input })).toBe('AUDIT_OTHER_INPUT');
-  expect(codeOf([first, second, second], { input })).toBe('AUDIT_OTHER_INPUT');
+  expect(codeOf([first, second, segment('cd')], { input })).toBe('AUDIT_OTHER_INPUT');
   expect(codeOf([first, second], { input: { refusal: 'no text' } })).toBe('AUDIT_OTHER_INPUT');
+});
+
+test('the same job twice refutes it, with or without a copy of the input', () => {
+  expect(codeOf([first, second, second])).toBe('AUDIT_DUPLICATE_PART');
+  const input = { cids: cidsOf('cdcd') };
+  expect(codeOf([second, second], { input })).toBe('AUDIT_DUPLICATE_PART');
+  expect(codeOf([second, segment('cd')], { input })).toBeNull();
 });
 
 test('a segment of other items, parameters or another program refutes it', () => {

@@ -11,11 +11,13 @@ import {
   auditStateProof,
   type Checkpoint,
   concludeAudit,
+  confirmTrust,
   formatTrust,
   parseStateProof,
   parseTrust,
   proofKindOf,
   renewTrust,
+  signerSentences,
 } from '../../protocol/verify.ts';
 import { runWords } from '../support/command-line.ts';
 import { linesElsewhere } from '../support/line-shares.ts';
@@ -23,7 +25,13 @@ import { reachEveryLine } from '../support/lines.ts';
 import { rendered } from '../support/receipt-scene.ts';
 import { renewalScene } from '../support/renewal-scene.ts';
 
-reachEveryLine('receipt', linesElsewhere('receipt', [[75, 78]]));
+reachEveryLine(
+  'receipt',
+  linesElsewhere('receipt', [
+    [75, 78],
+    [96, 97],
+  ]),
+);
 
 const { first, renewed, honest, forged } = renewalScene();
 
@@ -90,4 +98,55 @@ test('`verify --renew` writes the trust file only for what it has verified', asy
   expect(await run(honest.lateProof, '--trust dev --renew')).toEqual([2, 4]);
   expect(await run(honest.lateProof, '--trust trust.json')).toEqual([0, 4]);
   expect(await run(honest.lateProof, '--trust trust.json --renew')).toEqual([0, 6]);
+});
+
+const warnings = (bytes: Uint8Array, trust: Checkpoint, nowMs: number): string =>
+  signerSentences(auditStateProof(bytes, trust, { suite: nativeSuite, nowMs }).signers!).join('\n');
+
+test('a renewal of an old trust file keeps its warning until a second source confirms it', () => {
+  const late = parseStateProof(honest.lateProof);
+  const nowMs = late.final.timeMs;
+  const before = warnings(honest.lateProof, first, nowMs);
+  expect(before).toContain('2 keys that have left');
+  const once = renewTrust(first, late, nowMs);
+  expect(parseTrust(formatTrust(once))).toEqual(once);
+  expect(warnings(honest.lateProof, once, nowMs)).toContain(before);
+  expect(warnings(honest.lateProof, once, nowMs)).toContain('until a second source confirms it');
+  expect(renewTrust(once, late, nowMs)).toBe(once);
+  const strictly = { ...once, policy: { ...once.policy, recent: true } };
+  expect(told(honest.lateProof, strictly, nowMs)).toBe('cannot-tell AUDIT_TRUST_STALE');
+
+  const partly = confirmTrust(once, parseStateProof(honest.middleProof));
+  expect(warnings(honest.lateProof, partly, nowMs)).toContain('a key that has left');
+  expect(confirmTrust(partly, parseStateProof(honest.earlyProof))).toBe(partly);
+  expect(warnings(honest.lateProof, confirmTrust(partly, late), nowMs)).toBe('');
+});
+
+test('a renewal needs no second source while the bonds of the known seats are held', () => {
+  const late = parseStateProof(honest.lateProof);
+  const lastMs = renewed.renewed!.timeMs + 20_000;
+  expect(renewTrust(renewed, late, lastMs).renewed!.confirmed).toBeUndefined();
+  expect(renewTrust(renewed, late, lastMs + 1).renewed!.confirmed).toMatchObject({ epoch: 4 });
+});
+
+test('a forged renewal cannot refute the true chain', () => {
+  const spoiled = renewTrust(first, parseStateProof(forged.cameLater), Date.now());
+  expect(told(honest.lateProof, spoiled)).toBe('cannot-tell AUDIT_RENEWAL_DISPUTED');
+  const confirmed = confirmTrust(spoiled, parseStateProof(forged.cameLater));
+  expect(told(honest.lateProof, confirmed)).toBe('refuted AUDIT_OTHER_SUCCESSION');
+});
+
+test('`--confirm` ends the warning, but not in the command that renews', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'anwansi-renewal-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  writeFileSync(join(directory, 'trust.json'), formatTrust(first));
+  writeFileSync(join(directory, 'a'), honest.lateProof);
+  const isWarned = async (...words: string[]): Promise<boolean> => {
+    const line = ['verify', 'a', '--trust', 'trust.json'];
+    expect((await runWords([verify], [...line, ...words], { directory })).exitCode).toBe(0);
+    return (await runWords([verify], line, { directory })).out.includes('have left');
+  };
+  expect(await isWarned('--renew', '--confirm')).toBe(true);
+  expect(await isWarned('--renew')).toBe(true);
+  expect(await isWarned('--renew', '--confirm')).toBe(false);
 });

@@ -52,18 +52,20 @@ export function answerScene(program: Uint8Array) {
     ]);
     return stateProofCodec.encode(proofOf(of, key, { height, map }));
   };
-  const proofs = [
+  const proofsWith = (...tags: string[]) => [
     prove(keys.machine, 1),
-    ...[keys.count, ...['owner', 'public', 'gone'].map(keys.link)].map((key) => prove(key)),
+    ...[keys.count, ...tags.map(keys.link)].map((key) => prove(key)),
     prove(keys.machine),
   ];
+  const proofs = proofsWith('owner');
   const message = { ...plainMessage(to, 'tell', jsonValue(null)), reply };
   const file = (changes: Partial<AnswerProof>): Uint8Array =>
     answerProofCodec.encode({
       ...{ magic: answerProofMagic, version: 1, message, program, proofs },
       ...changes,
     });
-  const sent = (changes: Partial<Message>) => file({ message: { ...message, ...changes } });
+  const sent = (changes: Partial<Message>, tags = ['owner']) =>
+    file({ message: { ...message, ...changes }, proofs: proofsWith(...tags) });
   const by = (changes: Partial<Capability>) => sent({ to: { ...to, ...changes } });
   const ending = (changes: Partial<MachineRecord>) =>
     file({ proofs: proofs.with(-1, prove(keys.machine, 2, changes)) });
@@ -73,7 +75,7 @@ export function answerScene(program: Uint8Array) {
   return {
     honest: {
       'by its owner': file({}),
-      'by a public method': sent({ to: publicCapability(address) }),
+      'by a public method': sent({ to: publicCapability(address) }, ['public']),
       'at the last moment': by({ expiresMs: timeMs, methods: ['tell'] }),
     },
     /** By the check of check.py that refutes them. */
@@ -90,6 +92,7 @@ export function answerScene(program: Uint8Array) {
         'an earlier entry': file({
           proofs: [proofs.at(-1)!, prove(keys.count, 1), ...proofs.slice(2)],
         }),
+        'an entry twice': file({ proofs: proofs.toSpliced(1, 0, proofs[1]!) }),
         'two networks': file({ proofs: proofs.with(1, prove(keys.count, 2, {}, stranger)) }),
       },
       program: { 'another program': file({ program: program.subarray(1) }) },
@@ -100,11 +103,11 @@ export function answerScene(program: Uint8Array) {
       },
       access: {
         'a link without a proof': file({ proofs: proofs.toSpliced(2, 1) }),
-        revoked: by(gone),
-        'revoked, in the value': sent({ value: jsonValue(null, [gone]) }),
+        revoked: sent({ to: gone }, ['gone']),
+        'revoked, in the value': sent({ value: jsonValue(null, [gone]) }, ['owner', 'gone']),
         expired: by({ expiresMs: timeMs - 1 }),
         'another method': by({ methods: ['add'] }),
-        unpublished: sent({ to: publicCapability(address), method: 'reset' }),
+        unpublished: sent({ to: publicCapability(address), method: 'reset' }, ['public']),
         suspended: ending({ suspended: true }),
         deleted: ending({ isDeleted: true }),
       },

@@ -163,11 +163,11 @@ export const receiptLines: Readonly<
   forgery: lines(13, 16, 18, 20, 22, 23, 25, 27, 28, 30, 31, 32, 33, 34, 35, 49, 58),
   hidden: lines(70, 71, 72),
   epochs: lines(73, 74),
-  renewal: lines(75, 76, 77, 78),
+  renewal: lines(75, 76, 77, 78, 96, 97),
   signers: lines(79, 80),
   redrawn: lines(81),
   question: lines(82, 83),
-  bundle: lines(90, 91, 92, 93, 94),
+  bundle: lines(90, 91, 92, 93, 94, 95),
   state: lines(59, 60, 61, 62, 63, 64, 65, 66, 67, 68),
 };
 

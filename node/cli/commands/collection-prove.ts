@@ -146,7 +146,7 @@ export const collectionProve = defineCommand({
       await Promise.all([
         import('../../authoring/load-program.ts'),
         import('../../replicate/prove.ts'),
-        import('../shared/machine-answer.ts'),
+        import('../shared/sandbox.ts'),
         import('../shared/collection-proof.ts'),
       ]);
     const { bytes: program } = await loadProgram(values.program, resolvePath);

@@ -1,7 +1,9 @@
 /** The command `demo`: three jobs on an embedded network, with receipts that are verified offline. */
+
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { devTrust } from '../../../protocol/receipt/trust.ts';
 import { bundledProgram, loadProgram } from '../../authoring/load-program.ts';
 import type { JobOptions } from '../../client/job.ts';
 import { defaultLossExponent } from '../../defaults.ts';
@@ -12,7 +14,6 @@ import { type Context, defineCommand } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 import { scratchFolder } from '../shared/connect.ts';
 import type { JobConnection } from '../shared/run-job.ts';
-import { verifyFile } from './verify.ts';
 
 const specFolder = fileURLToPath(new URL('../../../spec/', import.meta.url));
 /** The number of primes below twenty million is well known. */
@@ -115,7 +116,17 @@ async function runAndVerify(
     await passLaws(wish, ground, { ...named, params: wish.parameters }, context);
   const job = await finishAndPrint(await submitAndPrint(wish, ground, context), ground, context);
   await writeFile(receiptFile, job.receipt);
-  const { conclusion } = await verifyFile(receiptFile, 'dev', context);
+  const [{ verifyFile }, { commandHost }] = await Promise.all([
+    import('../../client/verify/verify.ts'),
+    import('../shared/verify-host.ts'),
+  ]);
+  const request = {
+    name: receiptFile,
+    trust: devTrust,
+    copies: {},
+    host: commandHost({ api: undefined, tokenFile: undefined }, context),
+  };
+  const conclusion = await verifyFile(new Uint8Array(await readFile(receiptFile)), request);
   const { result } = conclusion;
   if (conclusion.verdict !== 'verified' || result === null)
     throw new CliError({

@@ -251,7 +251,7 @@ export const jobResult = defineCommand({
       const audited = await auditRemote(client, id, values.trust, context);
       const result = resultOf(audited);
       const out = values.out ?? null;
-      const { resultDocument } = await import('../print/audit.ts');
+      const { resultDocument } = await import('../../client/verify/document.ts');
       const { refusePrefix, writeFiles } = await import('../shared/result-files.ts');
       const { hasFiles } = await import('../../program/output.ts');
       const { audit } = audited;
@@ -302,7 +302,7 @@ export const jobReceipt = defineCommand({
         throw usageError('no file for the receipt was given', 'Add --out FILE.');
       await checkTarget(out);
       const { auditRemote, checkVerified, trustWord } = await import('../shared/remote-job.ts');
-      const { tellCertainty } = await import('../print/audit.ts');
+      const { tellCertainty } = await import('../print/question.ts');
       const id = await findJob(client, values.job, signal);
       const audited = await auditRemote(client, id, values.trust, context);
       const { receipt, audit, trust } = audited;

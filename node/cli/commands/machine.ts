@@ -211,7 +211,7 @@ const create = defineCommand({
 /** What runs a step on this computer. */
 async function askOptions(client: Client, trusted: string | undefined, context: Context) {
   const [{ sandboxFor }, { chosenTrust }] = await Promise.all([
-    import('../shared/machine-answer.ts'),
+    import('../shared/sandbox.ts'),
     import('../shared/remote-job.ts'),
   ]);
   const trust = await chosenTrust(client, trusted, context);

@@ -43,8 +43,8 @@ export const nodeCompare = defineCommand({
         import('../../client/compare.ts'),
         import('../../client/http.ts'),
         import('../shared/audit-files.ts'),
-        import('../shared/machine-answer.ts'),
-        import('../print/audit.ts'),
+        import('../shared/sandbox.ts'),
+        import('../../client/verify/document.ts'),
       ]);
     const clients = [
       await openClient({ api: api[0], tokenFile }, context),

@@ -7,13 +7,13 @@ import { ProtocolError } from '../../../protocol/errors.ts';
 import { type Language, languageNames, languages } from '../../authoring/languages/languages.ts';
 import { bundledProgram } from '../../authoring/load-program.ts';
 import type { TestedCase } from '../../authoring/test-case.ts';
+import { resultDocument } from '../../client/verify/document.ts';
 import { makeFolder } from '../../folders.ts';
 import { systemReason } from '../../system-error.ts';
 import { plainText, shellWord } from '../../text.ts';
 import { defineCommand } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import { unwritable, writeTarget } from '../frame/options.ts';
-import { resultDocument } from '../print/audit.ts';
 
 export const programNew = defineCommand({
   name: 'program new',

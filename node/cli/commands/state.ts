@@ -4,10 +4,10 @@ import { machineKeys } from '../../../protocol/ledger/machines/store.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
 import { formatStateKey } from '../../../protocol/ledger/state-entry.ts';
 import type { Client } from '../../client/http.ts';
+import { entryDocument, entryWords } from '../../client/verify/state-entry.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { CliError, exitCodes, usageError } from '../frame/error.ts';
 import { checkTarget, writeTarget } from '../frame/options.ts';
-import { entryDocument, entryWords } from '../print/state.ts';
 import { askNode, nodeOptions } from '../shared/connect.ts';
 
 export const stateGet = defineCommand({
@@ -111,7 +111,7 @@ export async function proved(
       import('../shared/remote-job.ts'),
       import('../../../protocol/receipt/state-audit.ts'),
       import('../../crypto.ts'),
-      import('../print/state.ts'),
+      import('../../client/verify/document.ts'),
     ]);
   const { output, signal } = context;
   const trust = await chosenTrust(client, trustName, context);
@@ -130,7 +130,15 @@ export async function proved(
   const again = `anwansi verify ${file} --trust ${trustWord(trust, trustName)}`;
   output.note(`proof ${file}, height ${entry.height}; check it offline: ${again}`);
   output.result(
-    { ...stateDocument(audit), proof: { file, bytes: bytes.length } },
+    {
+      kind: 'state-proof',
+      verdict: audit.verdict,
+      code: null,
+      key: formatStateKey(key),
+      findings: audit.findings,
+      proved: stateDocument(entry),
+      proof: { file, bytes: bytes.length },
+    },
     entryWords(key, entry.value, entry.height),
   );
   return undefined;

@@ -59,8 +59,9 @@ async function writersOf(
 
 /** The readers of files, with one file and its warnings, each of which is printed once. */
 async function openFile(path: string, { output, signal }: Context) {
-  const [readers, { findFiles }] = await Promise.all([
+  const [{ rowsIn }, { messagesIn }, { findFiles }] = await Promise.all([
     import('../shared/table-file.ts'),
+    import('../../client/tables/json-file.ts'),
     import('../../program/find-files.ts'),
   ]);
   const [file, another] = await findFiles([path], { mayBeEmpty: true });
@@ -71,7 +72,7 @@ async function openFile(path: string, { output, signal }: Context) {
     told.add(text);
     output.warn(`${path}: ${text}`);
   };
-  return { ...readers, file: file!, reading: { note, signal } };
+  return { rowsIn, messagesIn, file: file!, reading: { note, signal } };
 }
 
 function progressText(progress: ApplyProgress): string | null {

@@ -1,45 +1,27 @@
-/** The command `verify`: audits a receipt or a state proof offline. */
+/** The command `verify`: verifies a receipt or a proof offline. */
 
-import { randomBytes } from 'node:crypto';
-import { tryDecode } from '../../../protocol/codec/codec.ts';
-import { answerProofCodec, isAnswerProof } from '../../../protocol/receipt/answer-proof.ts';
-import { type Audit, type AuditOutcome, concludeAudit } from '../../../protocol/receipt/audit.ts';
-import { auditJobs, isBundle } from '../../../protocol/receipt/bundle.ts';
-import { proofKindOf } from '../../../protocol/receipt/kind.ts';
-import { renewTrust, type SignedHistory } from '../../../protocol/receipt/renewal.ts';
-import { auditStateProof } from '../../../protocol/receipt/state-audit.ts';
-import { auditTableProof } from '../../../protocol/receipt/table-audit.ts';
-import { isTableProof } from '../../../protocol/receipt/table-proof.ts';
-import { type Checkpoint, formatTrust, type Trust } from '../../../protocol/receipt/trust.ts';
-import { readInputCopy } from '../../client/input-copy.ts';
-import { reexecute } from '../../client/reexecute.ts';
-import { nativeSuite } from '../../crypto.ts';
-import { createExecutor } from '../../executor/pool.ts';
-import { folderFiles } from '../../program/files.ts';
+import { confirmTrust, renewTrust, type SignedHistory } from '../../../protocol/receipt/renewal.ts';
+import { type Checkpoint, formatTrust } from '../../../protocol/receipt/trust.ts';
+import type { FileContent, InputSource, ProgramSource } from '../../client/verify/request.ts';
+import type { VerifyReport } from '../../client/verify/verify.ts';
 import { findFiles } from '../../program/find-files.ts';
 import type { InputFile } from '../../program/input.ts';
-import { hasFiles, takesFiles } from '../../program/output.ts';
-import { foldWork } from '../../program/result.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
-import { checkTarget, writeTarget } from '../frame/options.ts';
-import { type ConcludedAudit, tellReceipt, tellStateProof } from '../print/audit.ts';
+import { verdictCode } from '../print/report.ts';
+import { readProof, readTrust } from '../shared/audit-files.ts';
+import { nodeOptions } from '../shared/connect.ts';
 import {
-  type ProgramCopy,
-  programBeside,
-  readProgram,
-  readProof,
-  readSupplied,
-  readTrust,
-  refuseJobOptions,
-  writeProved,
-} from '../shared/audit-files.ts';
-import { nodeOptions, scratchFolder } from '../shared/connect.ts';
-import { checkFolder, writeFolder } from '../shared/result-folder.ts';
+  readProgramFile,
+  readSideFiles,
+  savedPrograms,
+  verifyAndPrint,
+} from '../shared/verify-files.ts';
+import { commandHost, readOutputCopy } from '../shared/verify-host.ts';
 
 export const verify = defineCommand({
   name: 'verify',
-  summary: 'Verify a receipt or a state proof offline.',
+  summary: 'Verify a receipt or a proof offline.',
   examples: [
     ['anwansi verify primes-1a2b3c4d.receipt --trust dev', 'A receipt of a development network.'],
     ['anwansi verify job.receipt --trust trust.json', 'With your own trust file.'],
@@ -66,7 +48,7 @@ export const verify = defineCommand({
     ],
   ],
   arguments: {
-    file: {
+    receipt: {
       kind: 'source',
       describe: 'A receipt (from `run`) or a proof (from `state get --proof`).',
     },
@@ -81,6 +63,11 @@ export const verify = defineCommand({
     renew: {
       kind: 'flag',
       describe: 'If the file is verified, move the trust file forward to its epoch.',
+    },
+    confirm: {
+      kind: 'flag',
+      describe:
+        'With --renew: the file is from a second, independent source, and confirms an earlier renewal.',
     },
     reexecute: {
       kind: 'integer',
@@ -104,6 +91,11 @@ export const verify = defineCommand({
       placeholder: 'FOLDER|FILE',
       describe:
         'Your copy of the program or WASI command, or the name of an example; the job must have run it. Needed above 4 MiB.',
+    },
+    file: {
+      kind: 'inputs',
+      placeholder: 'PATH',
+      describe: 'Your copies of the files that `exec --file` linked into the command.',
     },
     output: {
       kind: 'inputs',
@@ -145,208 +137,92 @@ export const verify = defineCommand({
   },
   misnamed: { '--each': 'Give the same files with --input.' },
   run: async (context, values) => {
-    const { file, trust: trustName = null, renew, reexecute: count = 0 } = values;
-    const { out = null, source = null } = values;
-    const input =
-      [...values.input, ...values.data.map((name) => `the data set ${name}`)].join(', ') || null;
-    const { output } = context;
+    const { receipt: name, renew, confirm, out = null, source = null } = values;
+    const trustName = values.trust ?? null;
     if (renew && (trustName === null || trustName === 'dev'))
       throw usageError('--renew needs a trust file', 'Name one with --trust FILE.');
-    const bytes = await readProof(file);
-    const name = values.program;
-    const copyOf = async (ran: Uint8Array = new Uint8Array()): Promise<ProgramCopy> =>
-      (await import('../shared/program-copy.ts')).programCopy(name!, ran, context);
-    const isOfJobs =
-      !isAnswerProof(bytes) && !isTableProof(bytes) && proofKindOf(bytes) !== 'state-proof';
-    const { table, rows = [] } = values;
-    if (table === undefined ? rows.length > 0 : !isOfJobs)
-      throw usageError(
-        table === undefined ? '--rows needs --table' : `${file} is not the receipt of a job`,
-        'Give --table RECEIPT.table with the receipt of `run --table` or `sql --table`.',
-      );
-    const given = name !== undefined && isOfJobs ? { name, path: context.resolvePath(name) } : null;
-    const { ran, supplied, copy: program } = await readProgram({ file, bytes }, given, copyOf);
-    const isFolder = hasFiles(ran);
-    if (out !== null) await (isFolder ? checkFolder(out) : checkTarget(out));
-    if (source !== null) await checkTarget(source);
-    const hasOutputs = values.output.length + values.next.length > 0;
-    if (isAnswerProof(bytes)) {
-      if (renew || hasOutputs || count > 0 || (input ?? out ?? source) !== null)
-        throw usageError(
-          `${file} proves the answer of a machine`,
-          'It takes only --trust and --program.',
-        );
-      const { verifyAnswer } = await import('../shared/machine-answer.ts');
-      const copy =
-        name === undefined ? null : await copyOf(tryDecode(answerProofCodec, bytes)?.program);
-      return verifyAnswer(bytes, await readTrust(trustName, context), copy, context);
-    }
-    const remember = async (trust: Trust | null, verified: SignedHistory): Promise<void> => {
-      if (renew && trust?.kind === 'checkpoint')
-        await writeRenewed(context.resolvePath(trustName!), trust, verified, context);
-    };
-    if (isTableProof(bytes)) {
-      if (hasOutputs || values.data.length > 0 || (out ?? source) !== null)
-        throw usageError(
-          `${file} is about a table`,
-          'It takes only --trust, --renew, --program, --input and --reexecute.',
-        );
-      const { sameProgram, tellTableProof, withFinding } = await import(
-        '../shared/verify-table.ts'
-      );
-      const trust = await readTrust(trustName, context);
-      let audit = auditTableProof(bytes, trust, { suite: nativeSuite, nowMs: Date.now() });
-      const copy = audit.proved === null || name === undefined ? null : (await copyOf()).bytes;
-      if (copy !== null)
-        audit = withFinding(audit, 'same-program', sameProgram(audit.proved!, copy));
-      if (input !== null || count > 0) {
-        const { checkTransition } = await import('../shared/verify-transition.ts');
-        audit = await checkTransition(audit, copy, values, context);
-      }
-      if (audit.verdict === 'verified') await remember(trust, audit.state!.proof!);
-      return tellTableProof(audit, output);
-    }
-    if (proofKindOf(bytes) === 'state-proof') {
-      if (count > 0 || input !== null)
-        throw usageError(
-          `${file} is a state proof: there is nothing to run again`,
-          'Leave out --reexecute and --input; they are for receipts.',
-        );
-      refuseJobOptions(file, { out, source, program: values.program });
-      refuseJobOptions(file, { output: values.output[0], next: values.next[0] });
-      const trust = await readTrust(trustName, context);
-      const audit = auditStateProof(bytes, trust, { suite: nativeSuite, nowMs: Date.now() });
-      if (audit.verdict === 'verified') await remember(trust, audit.proof!);
-      return tellStateProof(audit, output);
-    }
-    if (count > 0 && isBundle(bytes))
-      throw usageError(`${file} has the receipts of several jobs`, 'Leave out --reexecute.');
-    const mayBeEmpty = takesFiles(ran);
-    const files =
-      input === null
-        ? null
-        : [...(values.input.length === 0 ? [] : await findFiles(values.input, { mayBeEmpty }))];
-    for (const name of values.data)
-      for (const one of (await (await import('../shared/data-job.ts')).openData(name, context))
-        .files)
-        files!.push(one);
+    if (confirm && !renew) throw usageError('--confirm needs --renew', 'Add --renew.');
+    const bytes = await readProof(name);
+    const next: FileContent[] = [];
+    for (const file of values.next) next.push({ name: file, bytes: await readProof(file) });
     const trust = await readTrust(trustName, context);
-    const tables =
-      table === undefined
-        ? null
-        : await (await import('../shared/table-input.ts')).tableCopy(
-            { bytes, program: ran },
-            { ...values, table, rows },
-            trust,
-            context,
-          );
-    const audited = await verifyReceipt(bytes, trust, context, {
-      count,
-      input: tables === null ? files : [...tables.files, ...(files ?? [])],
-      items: count === 0 && files === null ? tables?.cids : null,
+    const host = commandHost(values, context);
+    const program =
+      values.program === undefined ? undefined : programSource(values.program, context);
+    const copies = {
+      ...(await readSideFiles({ file: values.file, table: values.table, rows: values.rows ?? [] })),
+      input: inputSource(values.input, values.data, context),
       program,
-      supplied,
-    });
-    if (audited.conclusion.verdict === 'verified') await remember(trust, audited.audit.receipt!);
-    const write = async (target: string, content: Uint8Array): Promise<void> => {
-      // The names are a stranger's choice, so they replace nothing of the reader's.
-      if (isFolder && target === out) await writeFolder(target, content, false);
-      else await writeTarget(target, content);
+      output: values.output.map(
+        (path) => (hidden: ReadonlySet<string>) => readOutputCopy(path, hidden, context),
+      ),
+      next,
+      reexecute: values.reexecute === undefined ? undefined : host.reexecution(values.reexecute),
     };
-    await writeProved(audited, { out, source }, write, output);
-    const copies = tables === null ? input : [tables.words, input ?? []].flat().join(', ');
-    const named = { out, input: copies, program: program?.name ?? null, tables: tables?.document };
-    if (!hasOutputs) return tellReceipt(audited, named, output);
-    const { verifyOutputs } = await import('../shared/verify-outputs.ts');
-    const further = async (next: Uint8Array, input: Extras['input']) => {
-      const supplied = (await readSupplied(next, values.next.map(programBeside)))?.bytes;
-      return verifyReceipt(next, trust, context, { count: 0, input, program: null, supplied });
+    // The original of a command is not what ran: only the saved program says how it was linked.
+    const supplied = await savedPrograms(program === undefined ? next : [{ name, bytes }, ...next]);
+    const remember = async ({ history }: VerifyReport): Promise<void> => {
+      if (renew && history !== null && trust?.kind === 'checkpoint')
+        await renewFile(context.resolvePath(trustName!), trust, history, confirm, context);
     };
-    return verifyOutputs({ file, audited, named }, values, further, context);
+    const request = { name, trust, copies, supplied, host };
+    return verdictCode(
+      await verifyAndPrint(bytes, request, { out, source }, context.output, remember),
+    );
   },
 });
 
-async function writeRenewed(
+function inputSource(
+  paths: readonly string[],
+  dataSets: readonly string[],
+  context: Context,
+): InputSource | undefined {
+  if (paths.length + dataSets.length === 0) return undefined;
+  return {
+    name: [...paths, ...dataSets.map((name) => `the data set ${name}`)].join(', '),
+    files: async (mayBeEmpty) => {
+      const files: (readonly InputFile[])[] = [
+        paths.length === 0 ? [] : await findFiles(paths, { mayBeEmpty }),
+      ];
+      for (const name of dataSets) {
+        const { openData } = await import('../shared/data-job.ts');
+        files.push((await openData(name, context)).files);
+      }
+      return files.flat();
+    },
+  };
+}
+
+function programSource(name: string, context: Context): ProgramSource {
+  return {
+    name,
+    read: () => readProgramFile(context.resolvePath(name)),
+    build: async (ran, link) =>
+      (await import('../shared/program-copy.ts')).programCopy(name, ran, link, context),
+  };
+}
+
+async function renewFile(
   file: string,
   trust: Checkpoint,
   verified: SignedHistory,
+  isSecondSource: boolean,
   { output }: Context,
 ): Promise<void> {
-  const later = renewTrust(trust, verified);
+  const later = renewTrust(
+    isSecondSource ? confirmTrust(trust, verified) : trust,
+    verified,
+    Date.now(),
+  );
   const epoch = later.renewed?.epoch ?? 0;
   if (later === trust) return output.note(`${file} stays at epoch ${epoch}: this is no later one`);
   const { writeWhole } = await import('../../operator/files.ts');
   await writeWhole(file, formatTrust(later));
   output.note(`${file} now knows the seats up to epoch ${epoch}`);
+  const confirmed = later.renewed?.confirmed;
+  if (confirmed !== undefined)
+    output.warn(
+      `what it knows after epoch ${confirmed.epoch} comes from a single source, so warnings about former keys stay. ` +
+        'To end them, verify a receipt or proof from another source with --renew --confirm',
+    );
 }
-
-/** What a reader wants beside the audit: subtasks run again, and copies of his own compared. */
-type Extras = {
-  readonly count: number;
-  readonly input: readonly InputFile[] | null;
-  /** The content ids of its items, where they are known without reading it. */
-  readonly items?: readonly Uint8Array[] | null | undefined;
-  readonly program: ProgramCopy | null;
-  /** The program of a receipt that only names it. */
-  readonly supplied?: Uint8Array | undefined;
-};
-
-/** Audits a receipt file, runs what is left to run, and concludes. */
-export async function verifyFile(
-  file: string,
-  trustName: string | null,
-  context: Context,
-): Promise<ConcludedAudit> {
-  const nothing = { count: 0, input: null, program: null };
-  return verifyReceipt(
-    await readProof(file),
-    await readTrust(trustName, context),
-    context,
-    nothing,
-  );
-}
-
-async function verifyReceipt(
-  bytes: Uint8Array,
-  trust: Trust | null,
-  context: Context,
-  { count, input: copy, items, program, supplied }: Extras,
-): Promise<ConcludedAudit> {
-  const { signal } = context;
-  const scratch = scratchFolder(context);
-  const files = folderFiles(scratch);
-  const sources: string[] = [];
-  const keep = async (item: Uint8Array): Promise<void> => {
-    if (count > 0) sources.push(await files.write(item));
-  };
-  const input = items
-    ? { cids: items }
-    : copy === null
-      ? undefined
-      : await readInputCopy(bytes, copy, signal, keep, supplied);
-  const cids = input === undefined ? null : 'cids' in input ? input.cids : [];
-  const audit = auditJobs(bytes, trust, {
-    ...{ suite: nativeSuite, nowMs: Date.now(), input, program: program?.bytes, supplied },
-    ...(count > 0 ? { reexecute: { count, seed: randomBytes(32), cids } } : {}),
-  });
-  if (audit.work === null && audit.reexecution === null)
-    return { audit, conclusion: concludeAudit(audit, noWork) };
-  tellCount(audit, count, context);
-  const executor = await createExecutor({ readable: [scratch], children: 1 });
-  context.onExit(() => executor.close());
-  const fold = await foldWork(audit, { executor, files, signal });
-  const reexecution = await reexecute(audit, sources, { executor, scratch, signal });
-  return { audit, conclusion: concludeAudit(audit, { fold, reexecution }) };
-}
-
-/** That a job has fewer subtasks than were asked for. */
-function tellCount({ job, reexecution }: Audit, count: number, { output }: Context): void {
-  const subtasks = job?.subtasks ?? count;
-  if (count <= subtasks || (reexecution?.value ?? null) === null) return;
-  const all = subtasks === 1 ? 'one subtask: it' : `${subtasks} subtasks: each of them`;
-  output.warn(`the job has ${all} is run again, though --reexecute asks for ${count}`);
-}
-
-const noWork: AuditOutcome = {
-  fold: { kind: 'not-run', because: 'there is nothing to fold' },
-};

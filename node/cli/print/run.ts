@@ -2,12 +2,12 @@
 import { resolve } from 'node:path';
 import { hex } from '../../../protocol/brand.ts';
 import { formatRatio } from '../../../protocol/ratio.ts';
+import { resultDocument } from '../../client/verify/document.ts';
 import { limitsOf } from '../../program/fuel.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 import { writeTarget } from '../frame/options.ts';
 import type { FinishedJob } from '../shared/run-job.ts';
-import { resultDocument, tellCertainty } from './audit.ts';
 import { tellDissent } from './dissent.ts';
 import type { NamedJob } from './forecast.ts';
 import {
@@ -18,6 +18,7 @@ import {
   measuredDocument,
   unrenderableJob,
 } from './fuel.ts';
+import { tellCertainty } from './question.ts';
 
 /** What is shown of a result, and what `--json` says of it beside the usual fields. */
 export type Present = (

@@ -6,7 +6,7 @@ import { readCuts } from '../../replicate/cuts.ts';
 import { guessResult, machineOrder, type Proved, provedResults } from '../../replicate/prove.ts';
 import type { Context } from '../frame/command.ts';
 import { readTrust } from './audit-files.ts';
-import { sandboxFor } from './machine-answer.ts';
+import { sandboxFor } from './sandbox.ts';
 
 const keysShownMax = 8;
 

@@ -1,13 +1,13 @@
 /** Makes the options of `exec` into a job, and tells why a command failed. */
 
-import { readFile, stat } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { utf8 } from '../../../protocol/brand.ts';
 import { largeProgramBytesMax, parameterBytesMax } from '../../../protocol/params.ts';
 import type { JobFailure } from '../../../protocol/receipt/audit.ts';
 import { programNameMax } from '../../../protocol/wasm/manifest.ts';
 import { ClientError } from '../../program/error.ts';
-import { findFiles } from '../../program/find-files.ts';
+import { findFiles, findLinkedFiles } from '../../program/find-files.ts';
 import { filesInput, type InputFile } from '../../program/input.ts';
 import { commandProgram, readCommand } from '../../wasi/command.ts';
 import { tooLarge } from '../../wasi/error.ts';
@@ -137,13 +137,7 @@ function parametersOf(name: string, { args, env }: ExecValues): string {
 }
 
 async function sideFiles(paths: readonly string[]): Promise<SideFile[]> {
-  const found: InputFile[] = [];
-  for (const path of paths) {
-    const files = await findFiles([path], { mayBeEmpty: true });
-    const isFolder = (await stat(path).catch(() => null))?.isDirectory() === true;
-    const above = isFolder && basename(path) !== '' ? `${basename(path)}/` : '';
-    for (const file of files) found.push({ ...file, name: `${above}${file.name}` });
-  }
+  const found = await findLinkedFiles(paths);
   checkNamesDiffer(found, '--file');
   const hiding = found.find(({ name }) => hidesDevice(name));
   if (hiding !== undefined)

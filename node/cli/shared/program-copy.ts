@@ -7,33 +7,27 @@ import { buildProgram } from '../../authoring/build.ts';
 import { loadProgram } from '../../authoring/load-program.ts';
 import { openProject } from '../../authoring/project.ts';
 import { isFile, projectFile } from '../../authoring/project-folder.ts';
-import { readKeeper } from '../../outputs/keeper.ts';
-import { keptLike } from '../../outputs/link.ts';
+import type { FileContent } from '../../client/verify/request.ts';
 import { KitError } from '../../program/error.ts';
-import { readCommand, readShim } from '../../wasi/command.ts';
-import { linkedAgain } from '../../wasi/link.ts';
+import { readCommand } from '../../wasi/command.ts';
 import { programOrigin } from '../../wasi/origin.ts';
 import type { Context } from '../frame/command.ts';
-import type { ProgramCopy } from './audit-files.ts';
 
 /**
- * A folder is built anew, since the module in it need not be what its source says. That module counts
+ * A folder is built again, since the module in it need not be what its source says. That module counts
  * only where the source does not contradict it, and with a warning.
  * @param ran - The program of the receipt.
+ * @param asRun - Links a module like that program.
  */
 export async function programCopy(
   name: string,
   ran: Uint8Array,
+  asRun: (module: Uint8Array) => Uint8Array,
   { resolvePath, output, signal }: Context,
-): Promise<ProgramCopy> {
-  const keeper = await readKeeper();
-  const asRun = (bytes: Uint8Array): Uint8Array => keptLike(ran, bytes, keeper);
+): Promise<FileContent> {
   const folder = resolvePath(name);
   if (programOrigin(ran) !== null && (await isFile(folder)))
-    return {
-      name,
-      bytes: asRun(linkedAgain(await readCommand(folder, name), ran, await readShim())),
-    };
+    return { name, bytes: asRun(await readCommand(folder, name)) };
   if (!existsSync(join(folder, projectFile))) {
     const { bytes, bundled } = await loadProgram(name, resolvePath);
     return { name, bytes: bundled && isSameExample(bytes, ran) ? ran : asRun(bytes) };
@@ -42,7 +36,7 @@ export async function programCopy(
   const kept = await loadProgram(project.target, resolvePath).catch(() => null);
   const isKept = kept !== null && sameBytes(asRun(kept.bytes), ran);
   const module = { name: join(name, relative(folder, project.target)), bytes: ran };
-  const unconfirmed = (why: string): ProgramCopy => {
+  const unconfirmed = (why: string): FileContent => {
     output.warn(`${why}: rely on that source only if you built ${module.name} yourself`);
     return module;
   };

@@ -3,8 +3,9 @@ import { constants, lstatSync, mkdirSync, readFileSync, rmSync, writeFileSync } 
 import { access, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { valueBytesMax } from '../../../protocol/params.ts';
+import { deliver } from '../../client/output-files.ts';
 import { makeFolder } from '../../folders.ts';
-import { deliver, type FileSink } from '../../outputs/fetch.ts';
+import type { FileSink } from '../../outputs/files.ts';
 import { digestOf, isPlainPath, type OutputFile, outputFiles } from '../../outputs/files.ts';
 import { isMissing, systemCode, systemReason } from '../../system-error.ts';
 import { withoutControls } from '../../text.ts';

@@ -3,6 +3,7 @@
 import { rm } from 'node:fs/promises';
 import { hex, sameBytes } from '../../../protocol/brand.ts';
 import { CodecError } from '../../../protocol/codec/error.ts';
+import { jobId } from '../../../protocol/job/job.ts';
 import { lossExponentMax } from '../../../protocol/params.ts';
 import { formatRatio } from '../../../protocol/ratio.ts';
 import { concludeAudit } from '../../../protocol/receipt/audit.ts';
@@ -16,9 +17,11 @@ import {
   type Segment,
   segmentLossDigits,
 } from '../../../protocol/receipt/bundle.ts';
+import { receiptCodec } from '../../../protocol/receipt/receipt.ts';
 import type { Trust } from '../../../protocol/receipt/trust.ts';
 import type { JobOptions } from '../../client/job.ts';
 import { trustFor } from '../../client/run.ts';
+import { resultDocument } from '../../client/verify/document.ts';
 import { DataError } from '../../data/error.ts';
 import { planSegments } from '../../data/segments.ts';
 import { readBounded, writeWhole } from '../../operator/files.ts';
@@ -28,8 +31,8 @@ import type { Context } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import { checkApart } from '../frame/files.ts';
 import { writeTarget } from '../frame/options.ts';
-import { resultDocument, tellCertainty } from '../print/audit.ts';
 import { billOf, unrenderableJob } from '../print/fuel.ts';
+import { tellCertainty } from '../print/question.ts';
 import type { Present } from '../print/run.ts';
 import type { DataInput } from './data-job.ts';
 import type { FinishedJob, JobConnection } from './run-job.ts';
@@ -85,7 +88,9 @@ export async function runSince(
   const begun = await usableSegments(unfinished, terms, { ...connection, trust }, context).catch(
     () => null,
   );
-  const known = [...(earlier ?? []), ...(begun ?? [])];
+  // The unfinished bundle repeats earlier jobs, and no job may count twice.
+  const byJob = [...(earlier ?? []), ...(begun ?? [])].map((one) => [jobOf(one), one] as const);
+  const known = [...new Map(byJob).values()];
   const { kept, fresh } = planSegments(
     all.items,
     known.map(({ cids }) => cids.map(hex)),
@@ -147,6 +152,10 @@ export async function runSince(
   };
   output.result({ ...document, ...fields }, out === null ? shown : `result ${out}`);
   return exitCodes.done;
+}
+
+function jobOf({ receipt }: Segment): string {
+  return hex(jobId(receiptCodec.decode(receipt).job.job));
 }
 
 function bundleOf(segments: readonly Segment[]): Uint8Array {

@@ -66,7 +66,7 @@ export function withTables(
       ...{ node, signal, patience: { away: toldAway(node.url, context) } },
       keys: needsKey ? await keysOf(values, genesis, context) : undefined,
       trust: values.trust === undefined ? undefined : trust,
-      executor: async () => (await import('./machine-answer.ts')).sandboxFor(context),
+      executor: async () => (await import('./sandbox.ts')).sandboxFor(context),
     });
     await work({ tables, table, genesis }).catch((error: unknown) => {
       const isUnknown = error instanceof TableError && error.code === 'TABLE_UNKNOWN';

@@ -1,75 +1,32 @@
-/** Reads the rows of a new table and the messages of a batch from files, as people save them. */
+/** Reads the rows of a new table from a CSV or JSON file. */
 
 import { RecordFilter, titleCount } from '../../../protocol/input/records.ts';
 import { escapedLineEnds, TableReader } from '../../../protocol/input/table.ts';
 import { type TableLayout, tableLayout } from '../../../protocol/input/table-layout.ts';
-import { parseJson } from '../../../protocol/json.ts';
-import type { TableMessage, TableRow } from '../../client/tables/batch.ts';
-import { quoted, TableError } from '../../client/tables/error.ts';
+import type { TableRow } from '../../client/tables/batch.ts';
+import { quoted } from '../../client/tables/error.ts';
+import {
+  keyIn,
+  messagesIn,
+  objectsOf,
+  type ReadingOptions,
+  refuse,
+  textOf,
+} from '../../client/tables/json-file.ts';
 import type { InputFile } from '../../program/input.ts';
-import { peeked, unpacked } from '../../program/unpack.ts';
-import { decoded } from '../../sql/input/decode.ts';
-import { jsonObjects } from '../../sql/input/json.ts';
+import { peeked } from '../../program/unpack.ts';
 
-export type RowFileOptions = {
+export type RowFileOptions = ReadingOptions & {
   /** The column, or the field of JSON objects, that has the keys. */
   readonly key?: string | undefined;
   /** Columns that stay text. */
   readonly text?: readonly string[];
   readonly headerLine?: number | undefined;
-  /** Hears the same again each time that the file is read. */
-  readonly note: (text: string) => void;
-  readonly signal?: AbortSignal;
 };
 
 /** Totals are found in spreadsheets, which are small. */
 const totalsBytesMax = 2 * 1024 * 1024;
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
-
-function refuse({ path }: InputFile, line: number | null, what: string): never {
-  const place = line === null ? path : `line ${line} of ${path}`;
-  throw new TableError('TABLE_FILE', `${place} ${what}`, { line });
-}
-
-function textOf(file: InputFile, { note, signal }: RowFileOptions) {
-  return decoded(unpacked(file.open(signal), file), note);
-}
-
-type Fields = Readonly<Record<string, unknown>>;
-
-async function* objectsOf(file: InputFile, options: RowFileOptions) {
-  for await (const some of jsonObjects(textOf(file, options), (...why) => refuse(file, ...why)))
-    yield some.map(([text, line]): readonly [Fields, number] => {
-      try {
-        return [parseJson(text) as Record<string, unknown>, line];
-      } catch {
-        return refuse(file, line, 'begins an object that is not JSON');
-      }
-    });
-}
-
-/** An id that is a whole number stands for its digits. */
-function keyIn(file: InputFile, object: Fields, field: string, line: number): string {
-  const key = Object.hasOwn(object, field) ? object[field] : undefined;
-  if (typeof key === 'string' || Number.isSafeInteger(key)) return `${key}`;
-  if (key === undefined) refuse(file, line, `has no field ${quoted(field)} for its key`);
-  return refuse(file, line, 'has a key that is neither a text nor a whole number below 2^53');
-}
-
-/** Objects with a `key`, and with a `message`; or with a `value`, as an export writes them. */
-export async function* messagesIn(
-  file: InputFile,
-  field: 'message' | 'value',
-  options: RowFileOptions,
-): AsyncGenerator<TableMessage & TableRow> {
-  for await (const some of objectsOf(file, options))
-    for (const [object, line] of some) {
-      if (Object.keys(object).length !== 2 || !('key' in object && field in object))
-        refuse(file, line, `is not of the form {"key":…,"${field}":…}`);
-      const value = object[field];
-      yield { key: keyIn(file, object, 'key', line), message: value, value, line };
-    }
-}
 
 /** Reads a table once to learn the types of its columns. Returns what reads its rows. */
 export async function rowsIn(

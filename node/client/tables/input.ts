@@ -14,15 +14,12 @@ import {
   uint,
 } from '../../../protocol/codec/schema.ts';
 import { textEnd } from '../../../protocol/json.ts';
-import { listBlob, listBlobBytesMax, verifyListBlob } from '../../../protocol/merkle/blob.ts';
+import { listBlob, listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
 import { frontVersion } from '../../../protocol/receipt/magic.ts';
-import { auditTableProof } from '../../../protocol/receipt/table-audit.ts';
 import { tableProofCodec } from '../../../protocol/receipt/table-proof.ts';
-import type { Trust } from '../../../protocol/receipt/trust.ts';
 import {
   pageCodec,
   pageLimits,
-  pagesOfList,
   splitPage,
   type TablePage,
   writePages,
@@ -38,10 +35,11 @@ import {
 } from '../../../protocol/table/row.ts';
 import type { InputFile } from '../../program/input.ts';
 import { driveTable, TableBlobs } from '../../program/table.ts';
+import { oneLine } from '../../text.ts';
 import { TableError } from './error.ts';
-import { pagesOf, type TableVersion } from './read.ts';
+import { type PageSource, pagesOf } from './pages.ts';
 
-export type InputVersion = Pick<TableVersion, 'pages' | 'page'> & { readonly name: string };
+export type InputVersion = PageSource & { readonly name: string };
 
 /** Each page that has rows is a file. So it is an item, unless the program has its input rewritten. */
 export function pageFiles({ name, pages, page }: InputVersion): readonly InputFile[] {
@@ -126,24 +124,23 @@ export type SavedVersion = {
   readonly pages: readonly TablePage[];
 };
 
-/** @throws TableError with the code of the finding, unless each version is proved and within the reader's policy */
-export function provedVersions(bytes: Uint8Array, trust: Trust | null): readonly SavedVersion[] {
-  const saved = tryDecode(savedCodec, bytes);
-  if (saved === null)
-    throw frontVersion(bytes, magic) === 1
-      ? new TableError('TABLE_PROOF_MALFORMED', 'the file of the table is damaged, or cut short')
-      : new TableError('TABLE_INPUT_FOREIGN', 'this is not the file that --table has saved');
-  return saved.tables.map(({ proof, list }) => {
-    const { proved, code, findings } = auditTableProof(proof, trust, { nowMs: Date.now() });
-    if (proved === null) {
-      const { because } = findings.find((finding) => finding.code === code)!;
-      throw new TableError(code!, `the version of the table is not proved: ${because}`);
-    }
-    const { name, version, root } = proved.kind === 'row' ? proved.head : proved.record;
-    if (verifyListBlob(root, list) === null)
-      throw new TableError('TABLE_PROOF_MALFORMED', 'the list of pages is not that of the root');
-    return { table: proved.table, name, version, root, pages: pagesOfList(root, list) };
-  });
+export function versionText({ name, version }: Pick<SavedVersion, 'name' | 'version'>): string {
+  return `version ${version} of the table ${oneLine(JSON.stringify(name))}`;
+}
+
+/** Whether a file begins like a side file, of any version. */
+export function isSideFile(bytes: Uint8Array): boolean {
+  return frontVersion(bytes, magic) !== null;
+}
+
+/**
+ * The proofs and page lists in a side file, not yet audited; null if the file is damaged.
+ * @throws TableError TABLE_INPUT_FOREIGN
+ */
+export function readSavedVersions(bytes: Uint8Array): ShapeOf<typeof savedShape>['tables'] | null {
+  if (frontVersion(bytes, magic) !== 1)
+    throw new TableError('TABLE_INPUT_FOREIGN', 'this is not the file that --table has saved');
+  return tryDecode(savedCodec, bytes)?.tables ?? null;
 }
 
 /**

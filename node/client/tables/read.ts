@@ -10,9 +10,6 @@ import { checkedKey } from './batch.ts';
 import { TableError } from './error.ts';
 import { ofKnownTable, type TableSession } from './session.ts';
 
-/** Pages that are under way at the same time. */
-const aheadCount = 8;
-
 export function wrongAnswer(what: string): TableError {
   return new TableError('TABLE_ANSWER_WRONG', `the node has sent ${what}`);
 }
@@ -124,20 +121,4 @@ export async function provedVersion(
   const { record, receipt } = await provedRecord(session, table, left.number);
   if (record.version !== version) throw wrongAnswer('the receipt of another version');
   return { ...(await openVersion(session, table, record)), proof: receipt, name };
-}
-
-/** The pages in their order; a few are fetched ahead. */
-export async function* pagesOf({
-  pages,
-  page,
-}: Pick<TableVersion, 'pages' | 'page'>): AsyncGenerator<Uint8Array> {
-  const ahead: Promise<Uint8Array>[] = [];
-  for (let next = 0; next < pages.length || ahead.length > 0; ) {
-    while (next < pages.length && ahead.length < aheadCount) {
-      ahead.push(page(next++));
-      // Its failure is thrown when its turn comes, if the reader gets that far.
-      ahead.at(-1)!.catch(() => undefined);
-    }
-    yield await ahead.shift()!;
-  }
 }

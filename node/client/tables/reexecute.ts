@@ -13,8 +13,9 @@ import { ApiError, ClientError } from '../../program/error.ts';
 import { driveTable, TableBlobs, TableHostError, type TableRead } from '../../program/table.ts';
 import type { Client } from '../http.ts';
 import { TableError } from './error.ts';
+import { pagesOf } from './pages.ts';
 import { tableQuestions } from './questions.ts';
-import { openVersion, pagesOf, wrongAnswer } from './read.ts';
+import { openVersion, wrongAnswer } from './read.ts';
 
 export type TransitionRerun = {
   /** It is believed in nothing: all that it sends is checked against the record. */

@@ -109,11 +109,11 @@ describe('verify', () => {
       expect(ended.err).toMatch(new RegExp(`^ok    ${check}: `, 'm'));
     const { header, map } = world.tip;
     const tokens = new StateCursor(map).tokens(devAccount(0).publicKey);
-    const time = new Date(header.timeMs).toISOString();
     expect(lines).toEqual([
       expect.stringMatching(/^Anyone could have made this file/),
-      `      held ${tokens} tokens`,
-      `      as of height ${header.height}, ${time}; of what came later it tells nothing`,
+      `entry       account/${hex(devAccount(0).publicKey)} held ${tokens} tokens`,
+      `at          height ${header.height}, 2023-11-14 22:13:25 UTC; it may have changed since`,
+      'A quorum of the seats signed this state. It is correct if fewer than a third of them lie.',
       `VERIFIED account/${hex(devAccount(0).publicKey)}`,
     ]);
   });

@@ -3,8 +3,9 @@
 
 import { gzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
-import { messagesIn, type RowFileOptions, rowsIn } from '../../../node/cli/shared/table-file.ts';
+import { type RowFileOptions, rowsIn } from '../../../node/cli/shared/table-file.ts';
 import { batchesOf, checkRows, oneBatch } from '../../../node/client/tables/batch.ts';
+import { messagesIn } from '../../../node/client/tables/json-file.ts';
 import { memoryFile } from '../../../node/program/input.ts';
 import { all as allOf } from '../../support/client-answers.ts';
 

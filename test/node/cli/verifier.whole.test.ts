@@ -1,5 +1,5 @@
 // Goal: `anwansi-verify`, one file without dependencies, says what `anwansi verify` says.
-// Method: the bundle, run by itself, and the command, on what the first release left.
+// Method: the bundle, run by itself, and the command, on the files of released versions.
 
 import { execFile, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { verify } from '../../../node/cli/commands/verify.ts';
 import { verifierText } from '../../../packaging/bundle.ts';
+import { unpackRelease } from '../../fixtures/released-3/unpack.ts';
 import { packageRoot } from '../../support/anwansi-process.ts';
 import { runWords } from '../../support/command-line.ts';
 import { fixtures } from '../../support/released.ts';
@@ -35,6 +36,27 @@ test.each(['wordcount.receipt', 'failed.receipt', 'job.proof'])('%s', async (nam
   expect(mine.code, mine.err).toBe(0);
   expect(JSON.parse(mine.out)).toEqual(full.document);
   expect(JSON.parse(mine.out).data.verdict).toBe('verified');
+});
+
+unpackRelease(directory);
+
+test.each([
+  ['answer.proof --program counter/counter.wasm', 0],
+  ['orders.receipts --input orders', 0],
+  ['join.receipt --input sales.csv', 5],
+  ['exec.receipt --program cat.wasm --input hamlet.txt --file header.txt', 0],
+  ['transition.receipt --input day.jsonl', 0],
+  ['tables.receipt --table tables.receipt.table --rows bank.jsonl --rows frozen.jsonl', 0],
+  ['pages.receipt --table pages.receipt.table', 0],
+  ['seat.proof --out saved', 2],
+])('%s', async (line, exitCode) => {
+  const paths = line
+    .split(' ')
+    .map((word) => (word.startsWith('-') ? word : join(directory, word)));
+  const words = [...paths, '--trust', join(directory, 'renewed.json'), '--json'];
+  const [mine, full] = await Promise.all([run(...words), runWords([verify], ['verify', ...words])]);
+  expect([mine.code, full.exitCode], mine.err).toEqual([exitCode, exitCode]);
+  expect(JSON.parse(mine.out)).toEqual(full.document);
 });
 
 test('a row and a transition: true, forged, and with another program', async () => {

@@ -235,9 +235,7 @@ test('a reader does not refute a limit that his own noise happened to fit', asyn
     };
     const audit = { reexecution: { value: [task] }, receipt: { program: bytes, job: { job } } };
     const sources = [await files.write(utf8('one'))];
-    return (
-      await reexecute(audit as never, sources, { executor: here, scratch: folder, signal })
-    )[0];
+    return (await reexecute(audit as never, sources, { executor: here, files, signal }))[0];
   };
   expect(await again(coded(same, same), 'out-of-fuel')).toBeNull();
   expect(await again(coded(same, same), 'trap')).toMatchObject({

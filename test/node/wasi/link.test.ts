@@ -4,8 +4,9 @@
 import { hash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { readShim } from '../../../node/program/linked-modules.ts';
 import { listedFiles } from '../../../node/program/output.ts';
-import { commandProgram, readShim } from '../../../node/wasi/command.ts';
+import { commandProgram } from '../../../node/wasi/command.ts';
 import { linkedAgain } from '../../../node/wasi/link.ts';
 import { programOrigin } from '../../../node/wasi/origin.ts';
 import { commandRows } from '../../../node/wasi/rows.ts';

@@ -1,11 +1,6 @@
-/** Prints a state entry, for people and for programs. */
+/** Describes a state entry, for people and for programs. */
 import { hex } from '../../../protocol/brand.ts';
-import {
-  formatStateKey,
-  readStateEntry,
-  type StateReading,
-} from '../../../protocol/ledger/state-entry.ts';
-import type { StateAudit } from '../../../protocol/receipt/state-audit.ts';
+import { readStateEntry, type StateReading } from '../../../protocol/ledger/state-entry.ts';
 import { oneLine } from '../../text.ts';
 
 /** Number of bytes that are shown of an unknown value. */
@@ -60,53 +55,4 @@ export function entryDocument(
       Array.isArray(field) ? field.map(hex) : field instanceof Uint8Array ? hex(field) : field,
     ]),
   );
-}
-
-// Formats the audit of a state proof.
-
-/**
- * The lines after the findings. The word VERIFIED only occurs in the last line of a valid proof.
- */
-export function stateVerdictLines({ verdict, code, proof, proved }: StateAudit): readonly string[] {
-  const about = proof === null ? '' : ` ${formatStateKey(proof.key)}`;
-  if (proved === null)
-    return [`${verdict === 'refuted' ? 'REFUTED' : 'CANNOT TELL'}${about}: ${code}`];
-  const { key, value, height, timeMs } = proved;
-  const when = `height ${height}, ${new Date(timeMs).toISOString()}`;
-  return [
-    `      held ${entryWords(key, value, height)}`,
-    `      as of ${when}; of what came later it tells nothing`,
-    `VERIFIED${about}`,
-  ];
-}
-
-/** The document for `--json`. `proved` has the proved content, and only if it is valid. */
-export function stateDocument({ findings, verdict, code, proof, proved }: StateAudit) {
-  return {
-    kind: 'state-proof',
-    verdict,
-    code,
-    key: proof === null ? null : formatStateKey(proof.key),
-    findings,
-    proved: proved === null ? null : provedDocument(proved),
-  };
-}
-
-function provedDocument({
-  network,
-  key,
-  value,
-  height,
-  hash,
-  timeMs,
-}: NonNullable<StateAudit['proved']>) {
-  return {
-    network: hex(network),
-    key: formatStateKey(key),
-    value: value === null ? null : hex(value),
-    entry: entryDocument(key, value, height),
-    height,
-    hash: hex(hash),
-    time: new Date(timeMs).toISOString(),
-  };
 }

@@ -2,22 +2,12 @@
 import { type Hex, hex } from '../../protocol/brand.ts';
 import { subtaskItems } from '../../protocol/job/split.ts';
 import type { Receipt } from '../../protocol/receipt/receipt.ts';
-import { immediate, wait } from '../async.ts';
-import type { Client } from '../client/http.ts';
-import { outlast, type Retrier } from '../client/retry.ts';
+import { eachOf, wait } from '../async.ts';
+import { digestOf, type FileSink, type OutputFile } from '../outputs/files.ts';
 import { ApiError } from '../program/error.ts';
 import { isWholeValue, keptFiles } from '../program/kept-outputs.ts';
-import { digestOf, type OutputFile } from './files.ts';
-
-/** Where files go. */
-export type FileSink = {
-  /** Files that may be written at the same time. */
-  readonly width: number;
-  /** Whether the file is there, with its content. */
-  readonly has: (file: OutputFile) => Promise<boolean>;
-  /** @returns Why this one file cannot be written; null if it was. */
-  readonly write: (file: OutputFile, bytes: Uint8Array) => Promise<string | null>;
-};
+import type { Client } from './http.ts';
+import { outlast, type Retrier } from './retry.ts';
 
 export type OutputSource = {
   readonly job: Hex;
@@ -42,8 +32,6 @@ export type FileDelivery = {
 /** Values of 16 MiB at most that are held. */
 const fetchedAtOnce = 3;
 const [lagMsUsual, retryMs] = [10_000, 500];
-/** Files after which Ctrl+C is looked at. Small files are written several times faster in one go. */
-const filesAtOnce = 256;
 
 /**
  * Each file is checked against its hash in the result before it is written.
@@ -127,26 +115,4 @@ function valueFetcher({ job, node, patience, lagMs = lagMsUsual }: OutputSource)
       await wait(retryMs, signal);
     }
   };
-}
-
-/** Works on so many at a time. After a failure nothing more begins, and nothing outlives the call. */
-export async function eachOf<T>(
-  some: readonly T[],
-  width: number,
-  work: (one: T) => Promise<void>,
-  signal?: AbortSignal,
-): Promise<void> {
-  const failures: unknown[] = [];
-  let next = 0;
-  const worker = async (): Promise<void> => {
-    while (next < some.length && failures.length === 0) {
-      const at = next++;
-      if (at % filesAtOnce === 0) await immediate();
-      signal?.throwIfAborted();
-      await work(some[at]!);
-    }
-  };
-  const fail = (error: unknown): number => failures.push(error);
-  await Promise.all(Array.from({ length: width }, () => worker().catch(fail)));
-  if (failures.length > 0) throw failures[0];
 }

@@ -1,0 +1,125 @@
+/** Starts the web worker of `worker.ts`, and sends it tasks. */
+import { itemFailureClasses } from '../../protocol/algebra/result.ts';
+import type { StepFailureClass } from '../../protocol/execution/evaluate.ts';
+import { openingFuel, wallGuardMs } from '../../protocol/execution/fuel.ts';
+import { valueBytesMax } from '../../protocol/params.ts';
+import { withTimeout } from '../async.ts';
+import type { CallOutcome, Executor } from '../ports.ts';
+import type { WorkerAnswer, WorkerTask } from './worker.ts';
+
+export type PageSandbox = {
+  /**
+   * `worker.ts` with its imports as one classic script. The page includes it as a string; its
+   * policy must allow `worker-src blob:` and `script-src 'wasm-unsafe-eval'`.
+   */
+  readonly workerSource: string;
+  /** Milliseconds that a fold or a render with that much fuel may take, as on a node. */
+  readonly guard?: (fuel: bigint) => number;
+  /** Starts `workerSource` where web workers do not exist, for example in a thread of Node. */
+  readonly startWorker?: (workerSource: string) => PageWorker;
+};
+
+/** The part of the worker API that we use; its types only come with the DOM types. */
+export type PageWorker = {
+  onmessage: ((event: { readonly data: unknown }) => void) | null;
+  onmessageerror: (() => void) | null;
+  onerror: ((event: { readonly message?: string; preventDefault(): void }) => void) | null;
+  readonly postMessage: (task: WorkerTask) => void;
+  readonly terminate: () => void;
+};
+declare const Worker: new (url: string) => PageWorker;
+
+export type StartedWorker = {
+  /** Do not ask again after an answer of the kind `local`. */
+  readonly ask: (task: WorkerTask, wallMs: number) => Promise<WorkerAnswer>;
+  readonly close: () => void;
+};
+
+/** The worker starts with its first task. */
+export function openWorker({ workerSource, startWorker }: PageSandbox): StartedWorker {
+  let url: string | undefined;
+  let worker: PageWorker | undefined;
+  return {
+    ask: async (task, wallMs) => {
+      try {
+        url ??= URL.createObjectURL(new Blob([workerSource], { type: 'text/javascript' }));
+        worker ??= startWorker === undefined ? new Worker(url) : startWorker(workerSource);
+        return await ask(worker, task, wallMs);
+      } catch (error) {
+        // Workers are missing or forbidden by the policy, or there is too little memory.
+        return { kind: 'local', reason: error instanceof Error ? error.message : String(error) };
+      }
+    },
+    close: () => {
+      worker?.terminate();
+      if (url !== undefined) URL.revokeObjectURL(url);
+    },
+  };
+}
+
+/** Runs the steps of one machine in a worker. It holds one program, so paths mean nothing to it. */
+export function workerSteps(sandbox: PageSandbox) {
+  const { guard = wallGuardMs } = sandbox;
+  const worker = openWorker(sandbox);
+  let program: Uint8Array = new Uint8Array();
+  const render: Executor['render'] = async (
+    _path,
+    parameters,
+    value,
+    fuel,
+  ): Promise<CallOutcome> => {
+    const task = { kind: 'render', program, parameters, value, fuel } as const;
+    const answer = await worker.ask(task, guard(fuel + openingFuel(program.length)));
+    if (answer.kind === 'value')
+      return { kind: 'ok', value: answer.value, fuel: answer.fuel, wallMs: 0 };
+    if (answer.kind === 'local') return { kind: 'local', class: 'killed', reason: answer.reason };
+    return { kind: 'failed', class: answer.class, reason: answer.class, fuel: answer.limit };
+  };
+  const write = async (bytes: Uint8Array): Promise<string> => {
+    program = bytes;
+    return 'program';
+  };
+  return { render, files: { write, remove: async () => {} }, close: worker.close };
+}
+
+function ask(worker: PageWorker, task: WorkerTask, wallMs: number): Promise<WorkerAnswer> {
+  const local = (reason: string): WorkerAnswer => ({ kind: 'local', reason });
+  const answer = new Promise<WorkerAnswer>((resolve) => {
+    worker.onmessage = ({ data }) =>
+      resolve(isAnswer(data) ? data : local('invalid reply from the worker'));
+    worker.onmessageerror = () => resolve(local('what the worker said could not be read'));
+    worker.onerror = (event) => {
+      event.preventDefault();
+      resolve(local(event.message ?? 'the worker did not start'));
+    };
+    worker.postMessage(task);
+  });
+  return withTimeout(answer, wallMs, () => local(`nothing came back within ${wallMs} ms`));
+}
+
+/**
+ * Whether a message is a valid answer. A program that escaped from its instance could send
+ * anything.
+ */
+function isAnswer(data: unknown): data is WorkerAnswer {
+  const answer = data as Partial<
+    Record<'kind' | 'value' | 'class' | 'fuel' | 'limit' | 'reason', unknown>
+  > | null;
+  switch (answer?.kind) {
+    case 'value':
+      return (
+        answer.value instanceof Uint8Array &&
+        answer.value.length <= valueBytesMax &&
+        typeof answer.fuel === 'bigint'
+      );
+    case 'failed':
+      return (
+        itemFailureClasses.includes(answer.class as StepFailureClass) &&
+        typeof answer.limit === 'bigint'
+      );
+    case 'local':
+      return typeof answer.reason === 'string';
+    default:
+      return false;
+  }
+}

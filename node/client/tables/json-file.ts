@@ -1,0 +1,68 @@
+/** Reads messages and exported rows from files of JSON objects, in any encoding or compression. */
+import { parseJson } from '../../../protocol/json.ts';
+import type { InputFile } from '../../program/input.ts';
+import { unpacked } from '../../program/unpack.ts';
+import { decoded } from '../../sql/input/decode.ts';
+import { jsonObjects } from '../../sql/input/json.ts';
+import type { TableMessage, TableRow } from './batch.ts';
+import { quoted, TableError } from './error.ts';
+
+export type ReadingOptions = {
+  /** Receives remarks about the file, again each time that it is read. */
+  readonly note: (text: string) => void;
+  readonly signal?: AbortSignal;
+};
+
+export function refuse({ path }: InputFile, line: number | null, what: string): never {
+  const place = line === null ? path : `line ${line} of ${path}`;
+  throw new TableError('TABLE_FILE', `${place} ${what}`, { line });
+}
+
+export function textOf(file: InputFile, { note, signal }: ReadingOptions) {
+  return decoded(unpacked(file.open(signal), file), note);
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+export async function* objectsOf(file: InputFile, options: ReadingOptions) {
+  for await (const some of jsonObjects(textOf(file, options), (...why) => refuse(file, ...why)))
+    yield some.map(([text, line]): readonly [Fields, number] => {
+      try {
+        return [parseJson(text) as Record<string, unknown>, line];
+      } catch {
+        return refuse(file, line, 'begins an object that is not JSON');
+      }
+    });
+}
+
+/** An id that is a whole number stands for its digits. */
+export function keyIn(file: InputFile, object: Fields, field: string, line: number): string {
+  const key = Object.hasOwn(object, field) ? object[field] : undefined;
+  if (typeof key === 'string' || Number.isSafeInteger(key)) return `${key}`;
+  if (key === undefined) refuse(file, line, `has no field ${quoted(field)} for its key`);
+  return refuse(file, line, 'has a key that is neither a text nor a whole number below 2^53');
+}
+
+/** Objects with a `key`, and with a `message`; or with a `value`, as an export writes them. */
+export async function* messagesIn(
+  file: InputFile,
+  field: 'message' | 'value',
+  options: ReadingOptions,
+): AsyncGenerator<TableMessage & TableRow> {
+  for await (const some of objectsOf(file, options))
+    for (const [object, line] of some) {
+      if (Object.keys(object).length !== 2 || !('key' in object && field in object))
+        refuse(file, line, `is not of the form {"key":…,"${field}":…}`);
+      const value = object[field];
+      yield { key: keyIn(file, object, 'key', line), message: value, value, line };
+    }
+}
+
+/** The text of each object in an export. @throws TableError TABLE_BATCH */
+export async function* objectTexts(file: InputFile, signal: AbortSignal): AsyncGenerator<string> {
+  const unreadable = (_line: number | null, what: string): never => {
+    throw new TableError('TABLE_BATCH', `these are not exported rows: ${file.path} ${what}`);
+  };
+  for await (const some of jsonObjects(textOf(file, { note: () => {}, signal }), unreadable))
+    for (const [text] of some) yield text;
+}

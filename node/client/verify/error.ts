@@ -1,0 +1,15 @@
+/** The error for a request that cannot be verified as it was given. A bad file is a verdict instead. */
+import { ProtocolError } from '../../../protocol/errors.ts';
+import type { CopyRole } from './kinds.ts';
+
+export type VerifyErrorDetail = {
+  readonly code: 'USAGE';
+  /** The option that does not fit; null if it is the file itself or the trust. */
+  readonly option: CopyRole | null;
+};
+
+export class VerifyError extends ProtocolError<VerifyErrorDetail> {
+  constructor(option: CopyRole | null, message: string) {
+    super({ code: 'USAGE', option }, message);
+  }
+}

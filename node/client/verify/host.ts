@@ -1,0 +1,46 @@
+/** The two ways in which a verifier runs programs: with an executor, or in web workers. */
+import { portableSuite } from '../../../protocol/crypto/signature.ts';
+import { foldAndRender } from '../../browser/executor.ts';
+import { type PageSandbox, workerSteps } from '../../browser/worker-call.ts';
+import type { FiledExecutor } from '../../executor/thread.ts';
+import { readKeeper, readShim } from '../../program/linked-modules.ts';
+import { foldWork } from '../../program/result.ts';
+import type { LinkedModules, VerifyHost } from './request.ts';
+
+/** @param executor - Called only if a program has to run. */
+export function executorHost(
+  executor: () => Promise<FiledExecutor>,
+  signal: AbortSignal,
+): VerifyHost {
+  return {
+    suite: portableSuite,
+    signal,
+    nowMs: Date.now(),
+    fold: async (work) => {
+      const sandbox = await executor();
+      return foldWork({ work }, { executor: sandbox, files: sandbox.files, signal });
+    },
+    stepExecutor: executor,
+    linkedModules,
+  };
+}
+
+async function linkedModules(): Promise<LinkedModules> {
+  return { shim: await readShim(), keeper: await readKeeper() };
+}
+
+export type WorkerHost = VerifyHost & { readonly close: () => void };
+
+/** Runs programs in web workers, so that an endless one can be stopped. */
+export function workerHost(sandbox: PageSandbox, modules: LinkedModules): WorkerHost {
+  const steps = workerSteps(sandbox);
+  return {
+    suite: portableSuite,
+    signal: new AbortController().signal,
+    nowMs: Date.now(),
+    fold: (work) => foldAndRender(work, sandbox),
+    stepExecutor: async () => steps,
+    linkedModules: async () => modules,
+    close: steps.close,
+  };
+}

@@ -1,0 +1,118 @@
+/** Compares all of the reader's copies with what a receipt or bundle claims, before it is audited. */
+import { untold } from '../../../protocol/receipt/finding.ts';
+import type { InputCopy } from '../../../protocol/receipt/question.ts';
+import { filesInput, type InputFile } from '../../program/input.ts';
+import { takesFiles } from '../../program/output.ts';
+import { type SqlQuestion, sqlQuestionOf } from '../../sql/question.ts';
+import { pageFiles } from '../tables/input.ts';
+import { type CopyComparison, type Dependency, notCompared, reportFinding } from './evidence.ts';
+import { type ClaimedWork, claimedWork, compareInput, compareItems, mismatch } from './input.ts';
+import { linkedFileRows } from './linked-files.ts';
+import { type JobProgram, jobProgram } from './program.ts';
+import type { ComparedQuery, QueryCopies } from './query-input.ts';
+import type { VerifyRequest } from './request.ts';
+import {
+  noSideFile,
+  type SideFileEvidence,
+  sideFileCheck,
+  sideFileEvidence,
+} from './table-input.ts';
+import { namedPaths } from './words.ts';
+
+export type JobComparison = {
+  readonly program: JobProgram;
+  readonly sql: SqlQuestion | null;
+  /** What the audit compares with the job's root. */
+  readonly input: InputCopy | undefined;
+  readonly tables: Omit<ComparedQuery, 'copy'>;
+  readonly linkedFiles: readonly Dependency[];
+  readonly side: SideFileEvidence;
+};
+
+const nothingCompared: ComparedQuery = {
+  input: notCompared,
+  columns: notCompared,
+  linked: [],
+  copy: undefined,
+};
+
+export async function compareJob(
+  bytes: Uint8Array,
+  request: VerifyRequest,
+): Promise<JobComparison> {
+  const { copies, host } = request;
+  const { signal } = host;
+  const program = await jobProgram(bytes, request);
+  const files = (await copies.input?.files(takesFiles(program.ran))) ?? [];
+  const side =
+    copies.table === undefined ? noSideFile : await sideFileEvidence(copies.table, request);
+  const claimed = claimedWork(bytes, program.supplied);
+  if (claimed === null)
+    return { program, sql: null, input: undefined, tables: nothingCompared, linkedFiles: [], side };
+  const work = { ...claimed, signal, keep: copies.reexecute?.keep };
+  const sql = sqlQuestionOf(work.program, work.parameters);
+  const given = { name: copies.input?.name ?? '', files, tables: side.tables };
+  const isGiven = copies.input !== undefined || side.tables.length > 0;
+  // If the side file is refused, the files alone are not the whole input.
+  const { copy, ...tables } =
+    isGiven && side.findings.length === 0 ? await compareTables(sql, given, work) : nothingCompared;
+  const linkedFiles = await linkedFileRows(work.program, {
+    files: copies.file ?? [],
+    inputs: files,
+    signal,
+  });
+  return { program, sql, input: copy, tables, linkedFiles, side: withUse(side, sql, tables) };
+}
+
+async function compareTables(
+  sql: SqlQuestion | null,
+  copies: QueryCopies,
+  work: ClaimedWork,
+): Promise<ComparedQuery> {
+  // Loaded on demand: it brings the readers of all file formats.
+  if (sql !== null) return (await import('./query-input.ts')).compareQuery(sql, copies, work);
+  const { tables } = copies;
+  const name = [...tables.map(({ label }) => label), copies.name].filter(Boolean).join(', ');
+  const compared = (input: CopyComparison, copy: InputCopy | undefined): ComparedQuery => ({
+    ...nothingCompared,
+    input,
+    copy,
+  });
+  if (work.items === 0)
+    return compared(mismatch(name, false, 'the job had no input'), { cids: [] });
+  const isSingle = tables.length + namedPaths(copies.files).length === 1;
+  // Where the pages are the items, their content ids are enough, and no page has to be read.
+  const cids = tables
+    .flatMap(({ pages }) => pages.filter(({ rows }) => rows > 0))
+    .map(({ cid }) => cid);
+  if (copies.files.length === 0 && work.keep === undefined && work.match(cids) === 'same')
+    return compared(compareItems({ name, isSingle }, cids, work), { cids });
+  const files: readonly InputFile[] = [...tables.flatMap(pageFiles), ...copies.files];
+  const { comparison, copy } = await compareInput(
+    { name, source: filesInput(files), isSingle },
+    work,
+  );
+  return compared(comparison, copy);
+}
+
+/** Marks the tables of the side file that the job did not read, and reports rows that are missing. */
+function withUse(
+  side: SideFileEvidence,
+  sql: SqlQuestion | null,
+  { input, linked }: JobComparison['tables'],
+): SideFileEvidence {
+  const read = sql && [sql.input, ...sql.linked].map(({ name }) => name.toLowerCase());
+  // A program other than a query reads one table.
+  const isUsed = (at: number): boolean =>
+    read?.includes(side.tables[at]!.name.toLowerCase()) ?? at === 0;
+  const missing = [input, ...linked].flatMap((one) =>
+    'code' in one && one.code === 'TABLE_ROWS_NEEDED'
+      ? reportFinding(sideFileCheck, untold(one.code, one.reason))
+      : [],
+  );
+  return {
+    ...side,
+    parts: side.parts.map((part, at) => ({ ...part, isUsed: isUsed(at) })),
+    findings: [...side.findings, ...missing],
+  };
+}

@@ -1,0 +1,64 @@
+/** The rows of a report that say what a job was asked, and what its result depends on. */
+import { type Cid, formatCid } from '../../../protocol/merkle/cid.ts';
+import type { Audit } from '../../../protocol/receipt/audit.ts';
+import type { Question } from '../../../protocol/receipt/question.ts';
+import { oneLine } from '../../text.ts';
+import { commandRows } from '../../wasi/rows.ts';
+import type { CopyComparison, Dependency, Fact } from './evidence.ts';
+import type { JobComparison } from './job-copies.ts';
+import { compareProgramCopy, programDependency } from './program.ts';
+import { columnsRow, copyToGive, linkedTableRows, queryRows } from './query-facts.ts';
+import { dateText } from './words.ts';
+
+export function questionRows(
+  audit: Audit,
+  compared: JobComparison,
+): readonly (Fact | Dependency)[] {
+  const { question } = audit;
+  if (question === null) return missingProgramRows(audit);
+  const { sql, tables, linkedFiles } = compared;
+  const { program } = audit.receipt!;
+  const comparison = compareProgramCopy(program, compared.program.copy);
+  const programRow = programDependency(question.program, comparison);
+  const input = inputRow(question, tables.input);
+  const date = { name: 'date', text: dateText(question.timeMs) };
+  if (sql !== null)
+    return [
+      ...(comparison.status === 'not-compared' ? [] : [programRow]),
+      ...queryRows(sql),
+      ...linkedTableRows(sql, tables.linked),
+      ...linkedFiles,
+      input,
+      ...columnsRow(sql, tables.columns),
+      date,
+    ];
+  const same = comparison.status === 'same' ? comparison.copy : null;
+  const parameters = oneLine(new TextDecoder().decode(question.parameters)) || 'none';
+  const call = commandRows(program, question.parameters, { program: same });
+  return [
+    programRow,
+    ...(call ?? [{ name: 'parameters', text: parameters }]),
+    ...linkedFiles,
+    input,
+    date,
+  ];
+}
+
+function missingProgramRows({ findings, job }: Audit): readonly Dependency[] {
+  const code = 'AUDIT_PROGRAM_NEEDED';
+  if (!findings.some((finding) => finding.code === code)) return [];
+  const reason = 'the file RECEIPT.wasm, which was saved beside the receipt, is still needed';
+  const details = job === null ? [] : [`content id ${formatCid(job.program as Cid)}`];
+  return [
+    { role: 'program', description: '', details, give: 'program', status: 'needed', code, reason },
+  ];
+}
+
+function inputRow({ input }: Question, comparison: CopyComparison): Fact | Dependency {
+  const { items, root, notes } = input;
+  if (root === null && comparison.status === 'not-compared') return { name: 'input', text: 'none' };
+  if (root === null) return { role: 'input', description: 'none', ...comparison };
+  const list = `${items} ${items === 1 ? 'item' : 'items'} with the root ${root}`;
+  const details = [list, ...(comparison.status === 'same' ? notes.map(oneLine) : [])];
+  return { role: 'input', description: '', details, give: copyToGive(comparison), ...comparison };
+}

@@ -1,0 +1,177 @@
+/** Reads the receipt of a job, or a bundle of receipts. */
+import { hex } from '../../../protocol/brand.ts';
+import {
+  type Audit,
+  type AuditOptions,
+  type Conclusion,
+  concludeAudit,
+  type FoldOutcome,
+  failureSentence,
+  type JobFailure,
+} from '../../../protocol/receipt/audit.ts';
+import { auditJobs, isBundle, readBundle } from '../../../protocol/receipt/bundle.ts';
+import { summedFiles } from '../../program/kept-outputs.ts';
+import { hasFiles } from '../../program/output.ts';
+import { tableOf } from '../../sql/format.ts';
+import type { SqlQuestion } from '../../sql/question.ts';
+import type { SqlResult } from '../../sql/result.ts';
+import type { FileEvidence, ProvedOutcome, SignedPart } from './evidence.ts';
+import { compareJob, type JobComparison } from './job-copies.ts';
+import { questionRows } from './job-facts.ts';
+import type { VerifyRequest } from './request.ts';
+import { idText } from './table-facts.ts';
+import { sentence } from './words.ts';
+
+/** How one of the reader's folders or files compares with the outputs of a job. */
+export type ComparedOutput = {
+  readonly name: string;
+  /** Paths of the outputs that it has, lacks, or has with other content, and of its other files. */
+  readonly proved: readonly string[];
+  readonly missing: readonly string[];
+  readonly changed: readonly string[];
+  readonly foreign: readonly string[];
+};
+
+export type ProvedJob = {
+  readonly failure: JobFailure | null;
+  /** The result as a table, if the job was a query. */
+  readonly rows: SqlResult | null;
+  /** Whether the result is a set of files. */
+  readonly hasFiles: boolean;
+  /** Set if the result has only the hashes of its files: a sentence that says what that proves. */
+  readonly hashesOnly: string | null;
+  /** The versions of the network's tables that the job read, if you gave the side file. */
+  readonly tables: readonly Readonly<{
+    table: string;
+    name: string;
+    version: number;
+    root: string;
+  }>[];
+};
+
+export type JobFields = {
+  readonly kind: 'receipt' | 'bundle';
+  /** Everything that the audit read and computed. Rely on it only if the report says `verified`. */
+  readonly audit: Audit;
+  /** The query, if the program is a released SQL engine. */
+  readonly sql: SqlQuestion | null;
+  readonly outputs: readonly ComparedOutput[];
+  readonly proved: ProvedJob | null;
+};
+
+export async function jobEvidence(
+  bytes: Uint8Array,
+  request: VerifyRequest,
+): Promise<FileEvidence<JobFields>> {
+  const { trust, copies, host } = request;
+  const compared = await compareJob(bytes, request);
+  const audit = auditJobs(bytes, trust, auditOptions(compared, request));
+  const fold = audit.work === null ? nothingToFold : await host.fold(audit.work);
+  const isPlanned = (audit.reexecution?.value ?? null) !== null;
+  const reexecution = isPlanned ? await copies.reexecute!.subtasks(audit) : [];
+  const conclusion = concludeAudit(audit, { fold, reexecution });
+  const isSound = conclusion.verdict === 'verified';
+  const { side } = compared;
+  const sql = audit.question && compared.sql;
+  return {
+    fields: {
+      kind: isBundle(bytes) ? 'bundle' : 'receipt',
+      audit,
+      sql,
+      outputs: [],
+      proved: isSound ? provedJob(audit, conclusion, compared) : null,
+    },
+    title: audit.jobId === null ? '' : `job ${hex(audit.jobId)}`,
+    findings: [...conclusion.findings, ...side.findings],
+    parts: [...(audit.segments ?? [audit]).flatMap(jobParts), ...side.parts],
+    bounds:
+      audit.assurance === null ? [] : [{ kind: 'job', assurance: audit.assurance }, ...side.bounds],
+    question: questionRows(audit, compared),
+    outcome: isSound ? jobOutcome(conclusion, overlapWarnings(bytes, audit)) : null,
+    notes: isPlanned ? countNotes(audit, copies.reexecute!.count) : [],
+  };
+}
+
+const nothingToFold: FoldOutcome = { kind: 'not-run', because: 'there is nothing to fold' };
+
+function auditOptions(
+  { program, input }: JobComparison,
+  { copies, host }: VerifyRequest,
+): AuditOptions {
+  const { suite, nowMs } = host;
+  const options = { suite, nowMs, input, program: program.copy?.bytes, supplied: program.supplied };
+  if (copies.reexecute === undefined) return options;
+  const cids = input === undefined ? null : 'cids' in input ? input.cids : [];
+  const seed = crypto.getRandomValues(new Uint8Array(32));
+  return { ...options, reexecute: { count: copies.reexecute.count, seed, cids } };
+}
+
+function jobParts({ jobId, signers, receipt }: Audit): readonly SignedPart[] {
+  if (signers === null) return [];
+  const name = jobId === null ? 'a job' : `job ${hex(jobId)}`;
+  // Without an id the receipt is not valid, and its findings say so.
+  const id = jobId === null ? hex(receipt!.final.stateRoot) : name;
+  return [{ name, id, isUsed: true, signers, history: receipt! }];
+}
+
+function provedJob(
+  audit: Audit,
+  { result, failure }: Conclusion,
+  { sql, side }: JobComparison,
+): ProvedJob {
+  const isFiles = hasFiles(audit.receipt!.program);
+  const hashes = result !== null && isFiles ? summedFiles(result) : null;
+  return {
+    failure,
+    rows: sql && result && tableOf(result),
+    hasFiles: isFiles,
+    hashesOnly:
+      hashes &&
+      `The result has the SHA-256 of ${hashes.length} files, not the files. It proves what they contain, not that anybody still has them.`,
+    tables: side.tables.map(({ table, name, version, root }) => ({
+      table: hex(table),
+      name,
+      version,
+      root: idText(root),
+    })),
+  };
+}
+
+function jobOutcome(
+  { result, failure, findings }: Conclusion,
+  warnings: readonly string[],
+): ProvedOutcome {
+  const found = (name: string) => findings.find(({ check }) => check === name)?.because;
+  const rerun = found('reexecution');
+  const facts = rerun === undefined ? [] : [{ name: 'run again', text: rerun }];
+  if (result !== null) {
+    const summary = 'The network ran the program below, and this is its result.';
+    return { summary, result, facts, warnings };
+  }
+  const why = failure === null ? found('fold')! : failureSentence(failure);
+  return {
+    summary:
+      failure === null ? `The program cannot show the result of this job (${why}).` : sentence(why),
+    hasFailed: failure !== null,
+    facts: [{ name: 'result', text: `none: ${why}` }, ...facts],
+    warnings,
+  };
+}
+
+/** Two jobs over the same items are right for a data set with two equal files, and a cheat otherwise. */
+function overlapWarnings(bytes: Uint8Array, { segments, question }: Audit): readonly string[] {
+  if (segments === undefined || question!.input.comparison === 'same') return [];
+  const lists = readBundle(bytes).value!.segments.map(({ cids }) => [...new Set(cids.map(hex))]);
+  const all = lists.flat();
+  if (new Set(all).size === all.length) return [];
+  return [
+    'Some items are counted by more than one job of this bundle. Compare the input to see whether it really repeats them.',
+  ];
+}
+
+function countNotes({ job }: Audit, count: number): readonly string[] {
+  const { subtasks } = job!;
+  if (count <= subtasks) return [];
+  const all = subtasks === 1 ? 'one subtask: it' : `${subtasks} subtasks: each of them`;
+  return [`the job has ${all} is run again, though --reexecute asks for ${count}`];
+}

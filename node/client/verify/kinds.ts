@@ -1,0 +1,69 @@
+/** The kinds of files that can be verified, and how to recognize each by its first bytes. */
+import { isAnswerProof } from '../../../protocol/receipt/answer-proof.ts';
+import { isBundle } from '../../../protocol/receipt/bundle.ts';
+import { proofKindOf } from '../../../protocol/receipt/kind.ts';
+import { isTableProof } from '../../../protocol/receipt/table-proof.ts';
+
+export type FileKind = 'receipt' | 'bundle' | 'state-proof' | 'table-proof' | 'answer-proof';
+
+/** What a reader can add to a file: a copy to compare, further receipts, or a re-execution. */
+export type CopyRole =
+  | 'input'
+  | 'program'
+  | 'file'
+  | 'table'
+  | 'rows'
+  | 'output'
+  | 'next'
+  | 'reexecute';
+
+type KindDescription = {
+  readonly matches: (bytes: Uint8Array) => boolean;
+  /** What messages call such a file. */
+  readonly noun: string;
+  readonly accepts: readonly CopyRole[];
+  /** Whether it proves a result that can be saved as a file. */
+  readonly hasResult: boolean;
+};
+
+const jobCopies = ['input', 'program', 'file', 'table', 'rows', 'output', 'next'] as const;
+
+export const fileKinds: Readonly<Record<FileKind, KindDescription>> = {
+  receipt: {
+    matches: (bytes) => proofKindOf(bytes) === 'receipt',
+    noun: 'the receipt of a job',
+    accepts: [...jobCopies, 'reexecute'],
+    hasResult: true,
+  },
+  bundle: {
+    matches: isBundle,
+    noun: 'a bundle with the receipts of several jobs',
+    accepts: jobCopies,
+    hasResult: true,
+  },
+  'state-proof': {
+    matches: (bytes) => proofKindOf(bytes) === 'state-proof',
+    noun: 'a state proof',
+    accepts: [],
+    hasResult: false,
+  },
+  'table-proof': {
+    matches: isTableProof,
+    noun: 'a proof about a table',
+    accepts: ['input', 'program', 'reexecute'],
+    hasResult: false,
+  },
+  'answer-proof': {
+    matches: isAnswerProof,
+    noun: "the proof of a machine's answer",
+    accepts: ['program'],
+    hasResult: false,
+  },
+};
+
+/** The kind of a file of any version; null for other bytes. The first 32 bytes are enough. */
+export function fileKindOf(bytes: Uint8Array): FileKind | null {
+  return (
+    (Object.keys(fileKinds) as FileKind[]).find((kind) => fileKinds[kind].matches(bytes)) ?? null
+  );
+}

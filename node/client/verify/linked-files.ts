@@ -1,0 +1,98 @@
+/** Compares the files that are linked into a command (`exec --file`) with the reader's copies. */
+import { hex } from '../../../protocol/brand.ts';
+import { sha256 } from '../../../protocol/crypto/hash.ts';
+import { hashedFile } from '../../outputs/compare.ts';
+import type { InputFile } from '../../program/input.ts';
+import { oneLine, shellWord } from '../../text.ts';
+import { linkedFiles } from '../../wasi/link.ts';
+import { programOrigin } from '../../wasi/origin.ts';
+import { type CopyComparison, type Dependency, notCompared } from './evidence.ts';
+
+type LinkedCopies = {
+  /** The files that the reader gave as copies of linked files. */
+  readonly files: readonly InputFile[];
+  readonly inputs: readonly InputFile[];
+  readonly signal: AbortSignal;
+};
+
+const code = 'AUDIT_OTHER_FILE';
+
+/**
+ * A command can read a linked file where the reader expects it to read the input. So an input file that has
+ * the name of a linked file counts as a copy of that file, unless the reader gives another.
+ */
+export async function linkedFileRows(
+  program: Uint8Array,
+  { files, inputs, signal }: LinkedCopies,
+): Promise<readonly Dependency[]> {
+  const origin = programOrigin(program);
+  const contents = origin === null ? [] : linkedFiles(program, origin);
+  const unused = new Set(files);
+  const rows: Dependency[] = [];
+  for (const [at, { name, bytes, sha256: claimed }] of (origin?.files ?? []).entries()) {
+    // The hash in the program is only a claim, so the bytes count too.
+    const digest = hex(sha256(contents[at]!.bytes)) === claimed ? claimed : null;
+    const own = copiesNamed(name, files, contents);
+    for (const file of own) unused.delete(file);
+    const copies = own.length > 0 ? own : inputs.filter((file) => mayPassFor(name, file));
+    rows.push({
+      role: 'file',
+      description: oneLine(shellWord(name)),
+      details: [`linked into the command: ${bytes} bytes, SHA-256 ${claimed}`],
+      give: 'file',
+      ...(await compareFile({ name, digest }, copies, own.length === 0, signal)),
+    });
+  }
+  for (const { path } of unused) {
+    const reason = `the job has no linked file that is called like ${path}`;
+    rows.push({ role: 'file', description: '', status: 'unmatched', copy: path, code, reason });
+  }
+  return rows;
+}
+
+const baseName = (path: string): string => path.replace(/^.*[/\\]/s, '');
+
+const folded = (name: string): string => name.normalize('NFC').toLowerCase();
+
+/** By the whole name; or by its last part, where that is unambiguous. A web page knows no folders. */
+function copiesNamed(
+  name: string,
+  files: readonly InputFile[],
+  linked: readonly { readonly name: string }[],
+): readonly InputFile[] {
+  const exact = files.filter((file) => file.name === name || `/${file.path}`.endsWith(`/${name}`));
+  const isUnique = linked.filter((one) => baseName(one.name) === baseName(name)).length === 1;
+  if (exact.length > 0 || !isUnique)
+    return exact.filter(
+      (file) => file.name === name || !linked.some((one) => one.name === file.name),
+    );
+  return files.filter((file) => file.name === baseName(name));
+}
+
+function mayPassFor(name: string, { name: own, path, isFound }: InputFile): boolean {
+  if (isFound !== true) return folded(baseName(path)) === folded(baseName(name));
+  return folded(own) === folded(name) || folded(`/${path}`).endsWith(folded(`/${name}`));
+}
+
+async function compareFile(
+  { name, digest }: { readonly name: string; readonly digest: string | null },
+  copies: readonly InputFile[],
+  isInput: boolean,
+  signal: AbortSignal,
+): Promise<CopyComparison> {
+  for (const file of copies) {
+    // An input that is a stream has been read already.
+    if (isInput && file.bytes === null)
+      return {
+        status: 'needed',
+        code,
+        reason: `the linked file ${name} has the name of your input, so your copy of it is needed`,
+      };
+    if ((await hashedFile(file, signal)).digest === digest) continue;
+    const reason = isInput
+      ? `the command has a linked file ${name} that differs from your input ${file.path}, and may have read that instead`
+      : `the linked file ${name} differs from ${file.path}`;
+    return { status: 'different', copy: file.path, code, reason };
+  }
+  return copies.length === 0 ? notCompared : { status: 'same', copy: copies[0]!.path };
+}

@@ -1,0 +1,96 @@
+/** The rows of a report that say what a query was, and which tables and columns it read. */
+import type { SqlQuestion } from '../../sql/question.ts';
+import type { SqlTable } from '../../sql/table.ts';
+import { oneLine } from '../../text.ts';
+import { type CopyComparison, type Dependency, type Fact, notCompared } from './evidence.ts';
+import type { CopyRole } from './kinds.ts';
+
+/** The rows that take the place of the program and its parameters. */
+export function queryRows({
+  engine,
+  query,
+  statements,
+  options,
+}: SqlQuestion): readonly (Fact | Dependency)[] {
+  const reading = JSON.stringify(options ?? {});
+  return [
+    { role: 'engine', description: `${engine}, as Anwansi released it`, status: 'released' },
+    query === null ? statementsRow(statements) : queryRow(query),
+    ...(reading === '{}' ? [] : [{ name: 'read with', text: oneLine(reading) }]),
+  ];
+}
+
+/** On one line, the text after a `--` comment would look like a part of the comment. */
+function queryRow(query: string): Fact {
+  const [text, ...details] = linesOf(query).map(oneLine);
+  return { name: 'query', text: text!, details };
+}
+
+function statementsRow(statements: readonly string[]): Fact {
+  return {
+    name: 'query',
+    text: 'not shown: the job is not what this version makes of its query. The engine was given:',
+    details: statements.map((one) => oneLine(withoutQuery(one))),
+    doubtful: true,
+  };
+}
+
+/** What the reader has to give so that a table can be compared. */
+export function copyToGive(comparison: CopyComparison): CopyRole {
+  return 'code' in comparison && comparison.code === 'TABLE_ROWS_NEEDED' ? 'rows' : 'input';
+}
+
+export function linkedTableRows(
+  { linked }: SqlQuestion,
+  comparisons: readonly CopyComparison[],
+): readonly Dependency[] {
+  return linked.map((table, at) => {
+    const comparison = comparisons[at] ?? notCompared;
+    return {
+      role: 'table',
+      description: oneLine(`${table.name}, within the program: ${columnNames(table)}`),
+      details: [`${table.rows.length} bytes of rows, SHA-256 ${table.sha256}`],
+      give: copyToGive(comparison),
+      ...comparison,
+    };
+  });
+}
+
+/** The root covers the rows without the header, so two inputs with one root can have different columns. */
+export function columnsRow(
+  { query, input }: SqlQuestion,
+  comparison: CopyComparison,
+): readonly Dependency[] {
+  if (query === null) return [];
+  const details =
+    comparison.status === 'not-compared'
+      ? ['the root does not cover these names or their order']
+      : [];
+  return [{ role: 'columns', description: oneLine(columnNames(input)), details, ...comparison }];
+}
+
+/** A job over a very wide table has names only for the columns that its query reads. */
+function columnNames({ columns }: SqlTable): string {
+  const isPartial = columns.some(({ name }) => name === '');
+  return columns
+    .flatMap(({ name }, at) => {
+      const shown = /^[^\s,;"]+$/.test(name) ? name : JSON.stringify(name);
+      return name === '' ? [] : isPartial ? `${shown} (column ${at + 1})` : shown;
+    })
+    .join(', ');
+}
+
+/** The text of a query in a job's parameters is only a claim. */
+function withoutQuery(parameters: string): string {
+  return parameters.replace(/"query"\s*:\s*"(?:[^"\\]|\\.)*"/g, '"query":…');
+}
+
+/** Within quotes a line end is a part of a string, and is written out like any invisible character. */
+function linesOf(query: string): string[] {
+  const lines = [''];
+  const tokens = /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--[^\r\n]*|\/\*[\s\S]*?\*\/|\r?\n|[\s\S]/g;
+  for (const [token] of query.trim().matchAll(tokens))
+    if (/^\r?\n$/.test(token)) lines.push('');
+    else lines[lines.length - 1] += token === '\t' ? '  ' : token;
+  return lines;
+}

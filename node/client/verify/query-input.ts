@@ -1,0 +1,185 @@
+/**
+ * Compares the reader's files with the tables of a query, table by table.
+ *
+ * A table of the network is the one of its name in the side file. Files that have the name of a table are
+ * that table, whatever they contain. The remaining files are told apart by their content.
+ */
+import { sameBytes } from '../../../protocol/brand.ts';
+import type { InputCopy } from '../../../protocol/receipt/question.ts';
+import { type InputFile, pathsOf } from '../../program/input.ts';
+import type { TableOptions } from '../../sql/input/read-table.ts';
+import { knownOptions, smallTable, sqlInput } from '../../sql/job.ts';
+import { parseQuery } from '../../sql/query.ts';
+import type { SqlQuestion } from '../../sql/question.ts';
+import type { LinkedTable } from '../../sql/table.ts';
+import { dataFiles, filesNamed, rootOf } from '../../sql/table-files.ts';
+import { rowsFile } from '../tables/input.ts';
+import { type CopyComparison, notCompared } from './evidence.ts';
+import {
+  type ClaimedWork,
+  type ComparedInput,
+  compareInput,
+  isUnreadable,
+  mismatch,
+  neededRows,
+} from './input.ts';
+import type { NetworkTable } from './table-input.ts';
+import { namedPaths } from './words.ts';
+
+export type QueryCopies = {
+  /** What the report calls all files together. */
+  readonly name: string;
+  readonly files: readonly InputFile[];
+  readonly tables: readonly NetworkTable[];
+};
+
+export type ComparedQuery = {
+  readonly input: CopyComparison;
+  readonly columns: CopyComparison;
+  /** In the order of the query's linked tables. */
+  readonly linked: readonly CopyComparison[];
+  /** What the audit compares; undefined while a table is missing. */
+  readonly copy: InputCopy | undefined;
+};
+
+/** One table of the query, and the copy that its name selects. */
+type NamedCopy = { readonly files: readonly InputFile[]; readonly label: string | null };
+
+export async function compareQuery(
+  question: SqlQuestion,
+  copies: QueryCopies,
+  work: ClaimedWork,
+): Promise<ComparedQuery> {
+  const options = knownOptions(question.options);
+  if (question.query === null || options === null) {
+    const refusal = 'the job is not one that this version makes of a query';
+    return { input: notCompared, columns: notCompared, linked: [], copy: { refusal } };
+  }
+  const given = dataFiles(copies.files);
+  const named = [question.input, ...question.linked].map(({ name }): NamedCopy => {
+    const table = copies.tables.find((one) => one.name.toLowerCase() === name.toLowerCase());
+    if (table === undefined) return { files: filesNamed(name, given), label: null };
+    return { files: [rowsFile(table)], label: table.label };
+  });
+  const claimed = new Set(named.flatMap(({ files }) => files));
+  let rest = given.filter((file) => !claimed.has(file));
+  const linked: CopyComparison[] = [];
+  for (const [at, table] of question.linked.entries()) {
+    const own = named[at + 1]!;
+    const isShared = named.some((other) => other !== own && other.files.includes(own.files[0]!));
+    const found = await compareLinked(table, { ...own, isShared, rest }, options, work.signal);
+    rest = rest.filter((file) => !found.files.includes(file));
+    linked.push(found.comparison);
+  }
+
+  const main = named[0]!;
+  const readAs = (files: readonly InputFile[]): Promise<ComparedInput> => {
+    const table = { name: question.input.name, files };
+    const source = sqlInput(parseQuery(question.query!), table, question.linked, options);
+    const paths = namedPaths(files);
+    const name = main.label ?? (files.length === given.length ? copies.name : paths.join(', '));
+    // One file of a pattern or folder may be right, and only lack the others.
+    const isPart = /[*]|[/\\]$/.test(table.name) && files.every(({ isFound }) => isFound !== true);
+    return compareInput({ name, source, isSingle: paths.length === 1 && !isPart }, work);
+  };
+  const everything = question.linked.length === 0 ? given : [...main.files, ...rest];
+  let files = main.label === null ? everything : main.files;
+  if (files.length === 0)
+    return conclusion(
+      { comparison: needed(question.input.name), copy: undefined, parameters: null },
+      linked,
+      rest,
+      work,
+    );
+  let input = await readAs(files);
+  // An unrelated file must not make the right one look wrong. A stream cannot be read again.
+  const canRetry = main.files.length > 0 && main.files.every(({ bytes }) => bytes !== null);
+  if (input.comparison.status !== 'same' && main.files.length < files.length && canRetry) {
+    const alone = await readAs(main.files);
+    if (alone.comparison.status === 'same') {
+      input = alone;
+      files = main.files;
+    }
+  }
+  return conclusion(
+    input,
+    linked,
+    rest.filter((file) => !files.includes(file)),
+    work,
+  );
+}
+
+function needed(table: string): CopyComparison {
+  const reason = `your copy of the table ${table} is still needed`;
+  return { status: 'needed', code: 'AUDIT_INPUT_NEEDED', reason };
+}
+
+function conclusion(
+  { comparison, copy, parameters }: ComparedInput,
+  linked: readonly CopyComparison[],
+  unused: readonly InputFile[],
+  work: ClaimedWork,
+): ComparedQuery {
+  let input = comparison;
+  let columns = comparison.status === 'same' ? comparison : notCompared;
+  // The rows do not include the header, but the parameters do.
+  if (comparison.status === 'same' && !sameBytes(parameters!, work.parameters)) {
+    const reason = `${comparison.copy} has other column names or types than the table of the job`;
+    input = columns = mismatch(comparison.copy, true, reason);
+  }
+  const result = { input, columns, linked };
+  const wrong = [columns, ...linked].find(
+    (one) => one.status === 'different' || one.status === 'unmatched',
+  );
+  if (wrong !== undefined) return { ...result, copy: { refusal: wrong.reason } };
+  if (input.status !== 'same') return { ...result, copy };
+  if (unused.length > 0)
+    return { ...result, copy: { refusal: `${pathsOf(unused)} is not a table of the job` } };
+  if (linked.some(({ status }) => status !== 'same')) return { ...result, copy: undefined };
+  return { ...result, copy };
+}
+
+type LinkedCandidates = NamedCopy & {
+  /** Whether the name of another table selects the same files. */
+  readonly isShared: boolean;
+  /** The files that no name selects. */
+  readonly rest: readonly InputFile[];
+};
+
+async function compareLinked(
+  table: LinkedTable,
+  { files: named, label, isShared, rest }: LinkedCandidates,
+  options: TableOptions,
+  signal: AbortSignal | undefined,
+): Promise<{ readonly comparison: CopyComparison; readonly files: readonly InputFile[] }> {
+  const isNamed = named.length > 0 && !isShared;
+  const candidates = isNamed
+    ? [named]
+    : [named, ...groupsOf(rest)].filter(({ length }) => length > 0);
+  const nameOf = (files: readonly InputFile[]): string => label ?? namedPaths(files).join(', ');
+  for (const files of candidates)
+    try {
+      const own = await smallTable({ name: table.name, files }, options, signal);
+      const hasColumns = JSON.stringify(own.columns) === JSON.stringify(table.columns);
+      if (hasColumns && sameBytes(own.rows, table.rows))
+        return { comparison: { status: 'same', copy: nameOf(files) }, files };
+    } catch (error) {
+      const comparison = neededRows(error);
+      if (comparison !== null) return { comparison, files };
+      if (!isUnreadable(error)) throw error;
+    }
+  if (!isNamed) return { comparison: needed(table.name), files: [] };
+  const reason = `${nameOf(named)} is not the table ${table.name} of the job`;
+  return {
+    comparison: mismatch(nameOf(named), namedPaths(named).length === 1, reason),
+    files: named,
+  };
+}
+
+/** Files that were named singly, and whole folders: a table never takes one file out of a folder. */
+function groupsOf(files: readonly InputFile[]): (readonly InputFile[])[] {
+  const folders = [...new Set(files.map(rootOf))].map((root) =>
+    files.filter((file) => rootOf(file) === root),
+  );
+  return [...files.filter(({ isFound }) => isFound !== true).map((file) => [file]), ...folders];
+}

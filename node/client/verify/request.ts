@@ -1,0 +1,94 @@
+/** What a front end gives the verifier: the reader's trust and copies, and the means of the host. */
+import type { CryptoSuite } from '../../../protocol/crypto/suite.ts';
+import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
+import type { Audit, FoldOutcome, FoldWork } from '../../../protocol/receipt/audit.ts';
+import type { CheckOutcome } from '../../../protocol/receipt/finding.ts';
+import type { ReexecutedSubtask } from '../../../protocol/receipt/reexecution.ts';
+import type { Trust } from '../../../protocol/receipt/trust.ts';
+import type { OutputCopy } from '../../outputs/compare.ts';
+import type { InputFile } from '../../program/input.ts';
+import type { StepExecutor } from '../../program/machine.ts';
+import type { SavedVersion } from '../tables/input.ts';
+
+export type FileContent = { readonly name: string; readonly bytes: Uint8Array };
+
+/** The reader's copy of a program: a module, or something from which the front end builds one. */
+export type ProgramSource = {
+  readonly name: string;
+  /** The bytes of the copy, if it is a single file; null otherwise. */
+  readonly read: () => Promise<Uint8Array | null>;
+  /**
+   * The program to compare.
+   * @param ran - The program that the file contains; empty if it contains none.
+   * @param link - Links a module in the same way as the program that ran.
+   */
+  readonly build: (
+    ran: Uint8Array,
+    link: (module: Uint8Array) => Uint8Array,
+  ) => Promise<FileContent>;
+};
+
+export type InputSource = {
+  /** What the report calls all of it. */
+  readonly name: string;
+  /** @param mayBeEmpty - Whether the program accepts empty files. */
+  readonly files: (mayBeEmpty: boolean) => Promise<readonly InputFile[]>;
+};
+
+/** Runs work again on this computer. Only the command has the sandboxes and the disk for it. */
+export type Reexecution = {
+  readonly count: number;
+  /** Receives each item of the reader's input, in order. */
+  readonly keep: (item: Uint8Array) => Promise<void>;
+  readonly subtasks: (audit: Audit) => Promise<readonly (ReexecutedSubtask | null)[]>;
+  readonly transition: (
+    table: Uint8Array,
+    record: TransitionRecord,
+    copies: readonly Uint8Array[],
+  ) => Promise<CheckOutcome<true>>;
+};
+
+/** The reader's own files. A copy that is given must match, or the file is not verified. */
+export type ReaderCopies = {
+  readonly input?: InputSource | undefined;
+  readonly program?: ProgramSource | undefined;
+  /** Copies of the files that are linked into a command, under the names that the command sees. */
+  readonly file?: readonly InputFile[] | undefined;
+  /** The side file RECEIPT.table, which proves the versions of the tables that a job read. */
+  readonly table?: Uint8Array | undefined;
+  /** Exports of those tables. */
+  readonly rows?: readonly InputFile[] | undefined;
+  /** Each reads a folder or a file. `hidden` has paths that folder listings normally skip. */
+  readonly output?: readonly ((hidden: ReadonlySet<string>) => Promise<OutputCopy>)[] | undefined;
+  /** Receipts of later jobs. Each must have run on the outputs of the previous one. */
+  readonly next?: readonly FileContent[] | undefined;
+  readonly reexecute?: Reexecution | undefined;
+};
+
+/** The modules that `exec` and output files link into a program. */
+export type LinkedModules = { readonly shim: Uint8Array; readonly keeper: Uint8Array };
+
+/** What differs between Node, a web page and the standalone verifier. */
+export type VerifyHost = {
+  readonly suite: CryptoSuite;
+  readonly signal: AbortSignal;
+  /** The reader's clock. */
+  readonly nowMs: number;
+  readonly fold: (work: FoldWork) => Promise<FoldOutcome>;
+  /** A sandbox for the step of a machine. The host closes it. */
+  readonly stepExecutor: () => Promise<StepExecutor>;
+  readonly linkedModules: () => Promise<LinkedModules>;
+  /** Fetches a page of a table from a node. Without it, only `rows` can supply pages. */
+  readonly fetchPage?: (version: SavedVersion, index: number) => Promise<Uint8Array>;
+};
+
+export type VerifyRequest = {
+  /** What the report calls the file. */
+  readonly name: string;
+  /** Null if the reader has none; then nothing can be verified. */
+  readonly trust: Trust | null;
+  readonly copies: ReaderCopies;
+  /** Programs that a receipt may name without containing them. They are not compared with anything. */
+  readonly supplied?: readonly Uint8Array[] | undefined;
+  readonly host: VerifyHost;
+};

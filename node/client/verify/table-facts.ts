@@ -1,0 +1,61 @@
+/** The rows of a report about a table's row or transition. */
+import { hex } from '../../../protocol/brand.ts';
+import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
+import { formatCid, isCid } from '../../../protocol/merkle/cid.ts';
+import type { ProvedEntry } from '../../../protocol/receipt/state-audit.ts';
+import type { ProvedOfTable } from '../../../protocol/receipt/table-audit.ts';
+import { oneLine } from '../../text.ts';
+import type { Fact } from './evidence.ts';
+import { counted, dateText } from './words.ts';
+
+/** If all seats of a lane lie, they can name any bytes as a root. */
+export const idText = (cid: Uint8Array): string => (isCid(cid) ? formatCid(cid) : hex(cid));
+
+function factsOf(texts: Readonly<Record<string, string>>): readonly Fact[] {
+  return Object.entries(texts).map(([name, text]) => ({ name, text: oneLine(text) }));
+}
+
+/** Which table it is, and what was asked of it. */
+export function tableFacts(proved: ProvedOfTable): readonly Fact[] {
+  const { name, owner } = proved.kind === 'row' ? proved.head : proved.record;
+  const table = { table: `${JSON.stringify(name)}, ${hex(proved.table)}`, owner: hex(owner) };
+  if (proved.kind === 'row') return factsOf(table);
+  const { writer, each } = proved.record;
+  return factsOf({ ...table, writer: hex(writer), ...(each !== null && { each }) });
+}
+
+export function outcomeFacts(
+  proved: ProvedOfTable,
+  { height, timeMs }: ProvedEntry,
+): readonly Fact[] {
+  if (proved.kind === 'transition') return factsOf(transitionTexts(proved.record));
+  return factsOf({
+    version: `${proved.head.version}, root ${idText(proved.head.root)}`,
+    key: JSON.stringify(proved.key),
+    value: proved.value ?? 'none: the table has no such row',
+    at: `height ${height}, ${dateText(timeMs)}; it says nothing about later versions`,
+  });
+}
+
+function transitionTexts(record: TransitionRecord): Readonly<Record<string, string>> {
+  const { version, root, outcome, timeMs } = record;
+  const start = { began: dateText(timeMs), before: `version ${version}, root ${idText(root)}` };
+  if (outcome.kind === 'done')
+    return {
+      ...start,
+      after: `version ${version + 1}, root ${idText(outcome.root)}, ${counted(outcome.rows, 'row')}`,
+      messages: `${record.messages.toLocaleString('en')} in ${counted(record.round, 'round')}, ${record.refused.toLocaleString('en')} refused`,
+    };
+  const { code, detail, key, line } = outcome.failure;
+  const words = [
+    code,
+    detail,
+    key !== null && `key ${JSON.stringify(key)}`,
+    line !== null && `line ${line}`,
+  ];
+  return {
+    ...start,
+    after: 'the same: the transition failed',
+    failure: words.filter(Boolean).join(', '),
+  };
+}

@@ -1,0 +1,114 @@
+/** Reads the side file RECEIPT.table, which proves the versions of the tables that a job read. */
+import { hex, sameBytes } from '../../../protocol/brand.ts';
+import { verifyListBlob } from '../../../protocol/merkle/blob.ts';
+import { type CheckOutcome, fails, holds, untold } from '../../../protocol/receipt/finding.ts';
+import { auditTableProof, tableTerms } from '../../../protocol/receipt/table-audit.ts';
+import { pagesOfList } from '../../../protocol/table/page.ts';
+import { oneLine } from '../../text.ts';
+import { TableError } from '../tables/error.ts';
+import {
+  type InputVersion,
+  readSavedVersions,
+  type SavedVersion,
+  versionOfRows,
+  versionText,
+} from '../tables/input.ts';
+import { objectTexts } from '../tables/json-file.ts';
+import { type ErrorBound, type ReportFinding, reportFinding, type SignedPart } from './evidence.ts';
+import type { VerifyRequest } from './request.ts';
+import { stateParts } from './state.ts';
+import { idText } from './table-facts.ts';
+
+/** The check of the side file and of the exports. */
+export const sideFileCheck = 'table-input';
+
+/** A proved version of a table. Its pages are read when they are needed. */
+export type NetworkTable = SavedVersion & InputVersion & { readonly label: string };
+
+export type SideFileEvidence = {
+  readonly findings: readonly ReportFinding[];
+  /** Empty unless every version is proved. The parts and bounds are in the same order. */
+  readonly tables: readonly NetworkTable[];
+  readonly parts: readonly SignedPart[];
+  readonly bounds: readonly ErrorBound[];
+};
+
+export const noSideFile: SideFileEvidence = { findings: [], tables: [], parts: [], bounds: [] };
+
+function refused(outcome: CheckOutcome<unknown>): SideFileEvidence {
+  return { ...noSideFile, findings: [reportFinding(sideFileCheck, outcome)] };
+}
+
+/** @throws TableError TABLE_INPUT_FOREIGN, or TABLE_BATCH for an export that cannot be read */
+export async function sideFileEvidence(
+  bytes: Uint8Array,
+  request: VerifyRequest,
+): Promise<SideFileEvidence> {
+  const saved = readSavedVersions(bytes);
+  if (saved === null)
+    return refused(fails('TABLE_PROOF_MALFORMED', 'the side file is damaged or truncated'));
+  const versions: SavedVersion[] = [];
+  const parts: SignedPart[] = [];
+  const bounds: ErrorBound[] = [];
+  for (const { proof, list } of saved) {
+    const { proved, code, findings, state } = auditTableProof(proof, request.trust, request.host);
+    if (proved === null) {
+      const { status, because } = findings.find((finding) => finding.code === code)!;
+      return refused({
+        status,
+        code,
+        because: `the version of the table is not proved: ${because}`,
+        value: null,
+      });
+    }
+    const { name, version, root } = proved.kind === 'row' ? proved.head : proved.record;
+    if (verifyListBlob(root, list) === null)
+      return refused(fails('TABLE_PROOF_MALFORMED', 'the list of pages is not that of the root'));
+    versions.push({ table: proved.table, name, version, root, pages: pagesOfList(root, list) });
+    const table = `the table ${oneLine(JSON.stringify(name))}`;
+    // A query names its tables without their owners, and ignores case.
+    parts.push({
+      ...stateParts(state)[0]!,
+      name: `${table} of the side file`,
+      id: `table ${name.toLowerCase()}`,
+    });
+    const terms = tableTerms(proved, state!.proof!.final.version!, table);
+    bounds.push({ kind: 'state', terms });
+  }
+  const exported = await readExports(versions, request);
+  if (exported.value === null) return refused(exported);
+  const tables = versions.map((version) => ({
+    ...version,
+    label: `${versionText(version)} (${hex(version.table)}, root ${idText(version.root)})`,
+    page: exported.value!.get(version) ?? fetchedPages(version, request),
+  }));
+  return { findings: [], tables, parts, bounds };
+}
+
+async function readExports(
+  versions: readonly SavedVersion[],
+  { copies, host }: VerifyRequest,
+): Promise<CheckOutcome<ReadonlyMap<SavedVersion, InputVersion['page']>>> {
+  const pages = new Map<SavedVersion, InputVersion['page']>();
+  for (const file of copies.rows ?? []) {
+    const made = await versionOfRows(objectTexts(file, host.signal));
+    const same = versions.filter(({ root }) => sameBytes(root, made.root));
+    const wanted = versions.map(versionText).join(' or ');
+    if (same.length === 0)
+      return untold('AUDIT_OTHER_INPUT', `${file.path} does not have the rows of ${wanted}`);
+    for (const version of same) pages.set(version, made.page);
+  }
+  return holds('each export has the rows of a proved version', pages);
+}
+
+function fetchedPages(version: SavedVersion, { host }: VerifyRequest): InputVersion['page'] {
+  const needed = `the rows of ${versionText(version)} are needed`;
+  return async (index) => {
+    if (version.pages[index]!.rows === 0) return new Uint8Array();
+    if (host.fetchPage === undefined) throw new TableError('TABLE_ROWS_NEEDED', needed);
+    return host.fetchPage(version, index).catch((cause: Error) => {
+      host.signal.throwIfAborted();
+      throw new TableError('TABLE_ROWS_NEEDED', `${needed}, and ${cause.message}`, {}, { cause });
+    });
+  };
+}

@@ -1,0 +1,105 @@
+/**
+ * The verifier: takes any receipt, bundle, proof or answer, and returns one report.
+ *
+ * `anwansi verify`, `anwansi-verify`, the audit page and `verify` of the library (`library.ts`) all call
+ * `verifyFile`. They gather the reader's files (`request.ts`) and display the report, and decide nothing.
+ *
+ * 1. `kinds.ts` recognizes the file.
+ * 2. The reader of that kind runs the audits of `protocol/receipt/`, compares the reader's copies, and
+ *    returns *evidence* (`evidence.ts`): findings, signed parts, error bounds and dependencies. The
+ *    readers are `job.ts` (with `chain.ts` for outputs and later jobs), `state.ts`, `table.ts` and
+ *    `answer.ts`.
+ * 3. `conclude.ts` applies the rules that are common to all kinds, and gives the verdict.
+ *
+ * `document.ts` has the JSON form of a report. A new kind needs an entry in `kinds.ts`, a reader, and a
+ * row in the matrix of test/node/client/verify-matrix.whole.test.ts.
+ */
+import { unreachable } from '../../../protocol/assert.ts';
+import { untold } from '../../../protocol/receipt/finding.ts';
+import { type AnswerFields, answerEvidence } from './answer.ts';
+import { type ChainFields, chainEvidence, outputEvidence } from './chain.ts';
+import { type CommonReport, conclude } from './conclude.ts';
+import { VerifyError } from './error.ts';
+import { type FileEvidence, reportFinding } from './evidence.ts';
+import type { JobFields } from './job.ts';
+import { type CopyRole, type FileKind, fileKindOf, fileKinds } from './kinds.ts';
+import type { ReaderCopies, VerifyRequest } from './request.ts';
+import { type StateFields, stateEvidence } from './state.ts';
+import { type TableFields, tableEvidence } from './table.ts';
+
+type UnknownFields = { readonly kind: 'unknown'; readonly proved: null };
+
+type AnyFields = JobFields | ChainFields | StateFields | TableFields | AnswerFields | UnknownFields;
+
+/** What a file proves and how sure that is. `kind` says which further fields there are. */
+export type VerifyReport = CommonReport & AnyFields;
+
+/**
+ * Any bytes give a report.
+ * @throws VerifyError for a copy that does not apply to this kind of file; errors of reading a copy
+ */
+export async function verifyFile(bytes: Uint8Array, request: VerifyRequest): Promise<VerifyReport> {
+  const kind = fileKindOf(bytes);
+  if (kind === null) return conclude(unknownEvidence, request.trust);
+  checkCopies(request.name, kind, request.copies);
+  const evidence = await readEvidence(kind, bytes, request);
+  // A sandbox that was interrupted reports that it could not run, which is not a verdict.
+  request.host.signal.throwIfAborted();
+  return conclude(evidence, request.trust);
+}
+
+async function readEvidence(
+  kind: FileKind,
+  bytes: Uint8Array,
+  request: VerifyRequest,
+): Promise<FileEvidence<AnyFields>> {
+  switch (kind) {
+    case 'receipt':
+    case 'bundle':
+      return isGiven(request.copies.next)
+        ? chainEvidence(bytes, request)
+        : outputEvidence(bytes, request);
+    case 'state-proof':
+      return stateEvidence(bytes, request);
+    case 'table-proof':
+      return tableEvidence(bytes, request);
+    case 'answer-proof':
+      return answerEvidence(bytes, request);
+    default:
+      return unreachable(kind);
+  }
+}
+
+function isGiven(copy: unknown): boolean {
+  return Array.isArray(copy) ? copy.length > 0 : copy !== undefined;
+}
+
+/** A copy that would be ignored must not pass for one that was compared. */
+function checkCopies(name: string, kind: FileKind, copies: ReaderCopies): void {
+  const { noun, accepts } = fileKinds[kind];
+  for (const role of Object.keys(copies) as CopyRole[])
+    if (isGiven(copies[role]) && !accepts.includes(role))
+      throw new VerifyError(role, `${name} is ${noun}, so the option ${role} does not apply`);
+  if (isGiven(copies.rows) && !isGiven(copies.table))
+    throw new VerifyError('rows', 'the option rows needs the option table');
+  for (const next of copies.next ?? []) {
+    const found = fileKindOf(next.bytes);
+    if (found !== null && !fileKinds[found].hasResult)
+      throw new VerifyError(
+        'next',
+        `${next.name} is ${fileKinds[found].noun}, not the receipt of a job`,
+      );
+  }
+}
+
+const unknownEvidence: FileEvidence<UnknownFields> = {
+  fields: { kind: 'unknown', proved: null },
+  title: '',
+  findings: [
+    reportFinding('file', untold('RECEIPT_NOT_A_RECEIPT', 'the file is not a receipt or a proof')),
+  ],
+  parts: [],
+  bounds: [],
+  question: [],
+  outcome: null,
+};

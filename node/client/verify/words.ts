@@ -1,0 +1,38 @@
+/** Small pieces of text that the reports of several kinds share. */
+import type { ProgramIdentity } from '../../../protocol/receipt/question.ts';
+import type { InputFile } from '../../program/input.ts';
+import { rootOf } from '../../sql/table-files.ts';
+import { oneLine } from '../../text.ts';
+
+export function capitalized(text: string): string {
+  return text.replace(/^./, (first) => first.toUpperCase());
+}
+
+export function sentence(clause: string): string {
+  return `${capitalized(clause)}.`;
+}
+
+export function counted(count: number, noun: string): string {
+  return `${count.toLocaleString('en')} ${noun}${count === 1 ? '' : 's'}`;
+}
+
+/** A chain time. A forged file can put it beyond all dates. */
+export function dateText(timeMs: number): string {
+  const date = new Date(timeMs);
+  if (Number.isNaN(date.getTime())) return `${timeMs} ms after 1970`;
+  return date.toISOString().replace(/T(.{8}).*/, ' $1 UTC');
+}
+
+/** The name of a program, which is believed only of the programs that Anwansi released. */
+export function programWords({ bundled, name, version }: ProgramIdentity): string {
+  if (bundled !== null) return `${bundled}, an example program of Anwansi`;
+  if (name === '') return 'an unknown program without a name';
+  const claimed = JSON.stringify(`${name} ${version}`.trimEnd());
+  return `an unknown program that calls itself ${oneLine(claimed)}`;
+}
+
+/** The files and folders that the reader named to get these files. */
+export function namedPaths(files: readonly InputFile[]): readonly string[] {
+  const named = files.map((file) => (file.isFound === true ? rootOf(file) || './' : file.path));
+  return [...new Set(named)];
+}

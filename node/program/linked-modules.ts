@@ -1,0 +1,21 @@
+/** Reads the modules of this package that are linked into programs, in Node and in bundled web pages. */
+
+/** The implementation of WASI that `exec` links into a command. */
+export function readShim(): Promise<Uint8Array> {
+  return readPackaged(new URL('../../programs/wasi/shim-1.wasm', import.meta.url));
+}
+
+/** The module that hashes the output files of a program. */
+export function readKeeper(): Promise<Uint8Array> {
+  return readPackaged(new URL('../../programs/outputs/keeper-1.wasm', import.meta.url));
+}
+
+/** Bundlers such as Vite and webpack copy the file of such a URL beside the page's script. */
+async function readPackaged(url: URL): Promise<Uint8Array> {
+  // Not an import, so that a bundler for pages ignores it.
+  const fs = globalThis.process?.getBuiltinModule?.('node:fs/promises');
+  if (fs !== undefined) return new Uint8Array(await fs.readFile(url));
+  const response = await fetch(url);
+  if (!response.ok) throw new Error(`${url} could not be loaded: status ${response.status}`);
+  return new Uint8Array(await response.arrayBuffer());
+}

@@ -1,0 +1,84 @@
+/** Sorts the files that a reader drops on the page into copies for the verifier. */
+import { isSideFile } from '../../node/client/tables/input.ts';
+import { type CopyRole, fileKindOf, fileKinds } from '../../node/client/verify/kinds.ts';
+import { moduleSource } from '../../node/client/verify/program.ts';
+import type { VerifyRequest } from '../../node/client/verify/request.ts';
+import { type InputFile, memoryFile } from '../../node/program/input.ts';
+import { savedText } from '../../node/saved-text.ts';
+import { moduleBytesMax } from '../../node/wasi/module.ts';
+import { programOrigin } from '../../node/wasi/origin.ts';
+import { sameBytes } from '../../protocol/brand.ts';
+import { claimedJob } from '../../protocol/receipt/bundle.ts';
+import { moduleMagic } from '../../protocol/wasm/outline.ts';
+
+/** The roles that the page has a button for. */
+export type ChosenRole = 'input' | 'program' | 'file';
+
+/** `supplied` is the program itself, for a receipt that only names it. */
+export type PageCopy = { readonly file: File; readonly role: CopyRole | 'supplied' };
+
+const bytesOf = async (file: Blob): Promise<Uint8Array> => new Uint8Array(await file.arrayBuffer());
+
+/**
+ * The role of a file, by its content and name; null if it is chosen as a program and is not one.
+ * @param earlier - The copies so far.
+ */
+export async function roleOf(
+  file: File,
+  proof: Uint8Array,
+  earlier: readonly PageCopy[],
+  chosen?: ChosenRole,
+): Promise<PageCopy['role'] | null> {
+  if (chosen === 'input' || chosen === 'file') return chosen;
+  const start = await bytesOf(file.slice(0, 256));
+  if (sameBytes(start.subarray(0, moduleMagic.length), moduleMagic)) {
+    if (file.size > moduleBytesMax) return null;
+    const isNamed =
+      claimedJob(proof)?.lacking && claimedJob(proof, [await bytesOf(file)])!.lacking === null;
+    return isNamed ? 'supplied' : 'program';
+  }
+  if (chosen === 'program') return null;
+  if (isSideFile(start)) return 'table';
+  const hasTable = earlier.some(({ role }) => role === 'table');
+  if (
+    hasTable &&
+    /^\{"key":".*?","value":/.test(savedText(start) ?? new TextDecoder().decode(start))
+  )
+    return 'rows';
+  const supplied = earlier.find(({ role }) => role === 'supplied');
+  const program = supplied ? await bytesOf(supplied.file) : claimedJob(proof)?.program;
+  const linked = (program && programOrigin(program)?.files) ?? [];
+  return linked.some(({ name }) => name.split('/').at(-1) === file.name) ? 'file' : 'input';
+}
+
+/** Whether a file of this kind can be compared with a copy in that role. */
+export function isAccepted(proof: Uint8Array, role: PageCopy['role']): boolean {
+  return fileKinds[fileKindOf(proof)!].accepts.includes(role === 'supplied' ? 'program' : role);
+}
+
+export async function requestCopies(
+  all: readonly PageCopy[],
+): Promise<Pick<VerifyRequest, 'copies' | 'supplied'>> {
+  const having = (role: PageCopy['role']): readonly File[] =>
+    all.filter((one) => one.role === role).map(({ file }) => file);
+  const filesOf = (role: CopyRole): readonly InputFile[] =>
+    having(role)
+      .toSorted((a, b) => (a.name < b.name ? -1 : 1))
+      .map((file) => memoryFile(file.name, file));
+  const input = filesOf('input');
+  const program = having('program').at(-1);
+  const table = having('table').at(-1);
+  return {
+    copies: {
+      input:
+        input.length === 0
+          ? undefined
+          : { name: input.map(({ name }) => name).join(', '), files: async () => input },
+      program: program && moduleSource({ name: program.name, bytes: await bytesOf(program) }),
+      file: filesOf('file'),
+      table: table && (await bytesOf(table)),
+      rows: filesOf('rows'),
+    },
+    supplied: await Promise.all(having('supplied').map(bytesOf)),
+  };
+}
