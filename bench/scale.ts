@@ -23,6 +23,7 @@ import { packageRoot } from '../test/support/anwansi-process.ts';
 import { logging, MachineWorld } from '../test/support/machine-world.ts';
 import type { Benchmark, Effort, Row } from './benchmark.ts';
 import { exactly, growthRow, paired, spread } from './measure.ts';
+import { grownNodeRows } from './scale-node.ts';
 import type { StartFigures } from './start-once.ts';
 import { withStoredState } from './stored-state.ts';
 
@@ -35,15 +36,18 @@ const addressOf = (machine: number): Uint8Array => hash('dev', 'machine', machin
 
 async function run(effort: Effort): Promise<readonly Row[]> {
   await installHashes();
+  // First, so that the garbage of the large states is not collected during its idle epochs.
+  const byNode = await grownNodeRows(effort.runs(7));
   const sizes: (readonly Row[])[] = [];
   for (const entries of entryCounts) sizes.push(await rowsOf(entries, effort.runs(7)));
-  return sizes[0]!.flatMap(({ what }, at) => [
+  const byEntries = sizes[0]!.flatMap(({ what }, at) => [
     ...sizes.map((rows, size) => ({ ...rows[at]!, what: `${entryCounts[size]} entries: ${what}` })),
     growthRow(
       `${what}, as entries grow`,
       sizes.map((rows, size) => [entryCounts[size]!, rows[at]!.figure.median]),
     ),
   ]);
+  return [...byNode, ...byEntries];
 }
 
 async function rowsOf(entries: number, runs: number): Promise<readonly Row[]> {
@@ -129,6 +133,6 @@ function blockTimes(world: MachineWorld, map: StateMap, runs: number): readonly 
 
 export const scale: Benchmark = {
   name: 'scale',
-  question: `What do ${machineCount} machines and their entries cost a node?`,
+  question: `What do ${machineCount} tables, accounts and machines, and their entries, cost a node?`,
   run,
 };
