@@ -108,7 +108,7 @@ export async function checkOwner(bytes: Uint8Array, options: IdentifierOptions):
 }
 
 /**
- * For whoever is to get tokens, a capability or a right.
+ * Checks the recipient of tokens, a capability or a right.
  * @param accepted - Whether a machine can be the recipient too.
  * @throws IdentifierError
  */

@@ -206,7 +206,7 @@ describe('the library', () => {
     expect(await tokensOf(bytesOf('deleted-machine'))).toBe(0n);
   });
 
-  test('refuses bytes that are no key, and lets a machine receive tokens', async () => {
+  test('refuses bytes that are not a key, and lets a machine receive tokens', async () => {
     await expect(forMachinesToo.transfer(new Uint8Array(32))).rejects.toMatchObject({
       detail: { kind: 'unknown' },
     });

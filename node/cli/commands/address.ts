@@ -26,7 +26,7 @@ function parseAddress(text: string): Uint8Array {
   const digits = text.startsWith(addressPrefix) ? text.slice(addressPrefix.length) : text;
   if (/^[0-9a-f]{64}$/i.test(digits)) return unhex(digits.toLowerCase())!;
   throw usageError(
-    `${plainText(text, 80)} is no address`,
+    `${plainText(text, 80)} is not an address`,
     'Give what `anwansi address publish` printed.',
   );
 }

@@ -254,7 +254,8 @@ test(
 );
 
 test('a restored backup forgets only when it takes over', patience, async () => {
-  const [original, backup] = [testFolder(), testFolder()];
+  const original = testFolder();
+  const backup = testFolder();
   const forgetIn = async (folder: string, options = {}): Promise<number> => {
     const peer = testPeer({ store: folderStore(folder) });
     const one = peer.collection('c', latest, { order: await peer.publicKey() });

@@ -99,7 +99,8 @@ describe.each(Object.keys(firstWrites) as (keyof typeof firstWrites)[])('after %
 });
 
 test('two peers that edit one plain value apart have it as their common ancestor', async () => {
-  const [a, b] = [open(latest), open(latest)];
+  const a = open(latest);
+  const b = open(latest);
   await a.put(key, { x: 0, y: 0 });
   await hand(a, b);
   await editDocument<object>(a, key, ({ value }) => ({ ...value, x: 1 }));
@@ -109,7 +110,8 @@ test('two peers that edit one plain value apart have it as their common ancestor
 });
 
 test('a put and a concurrent edit both survive the next edit', async () => {
-  const [a, b] = [open(latest), open(latest)];
+  const a = open(latest);
+  const b = open(latest);
   await a.put(key, old);
   await editDocument(b, key, () => ({ size: 2 }));
   await hand(a, b);
@@ -118,7 +120,8 @@ test('a put and a concurrent edit both survive the next edit', async () => {
 });
 
 test('a sum is read as a document with what all peers added', async () => {
-  const [a, b] = [open(sum), open(sum)];
+  const a = open(sum);
+  const b = open(sum);
   await a.add(key, 2);
   await b.add(key, 3);
   await hand(a, b);
