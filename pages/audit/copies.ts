@@ -1,10 +1,9 @@
 /** Sorts the files that a reader drops on the page into copies for the verifier. */
-import { isSideFile } from '../../node/client/tables/input.ts';
+import { isExportStart, isSideFile } from '../../node/client/tables/input.ts';
 import { type CopyRole, fileKindOf, fileKinds } from '../../node/client/verify/kinds.ts';
 import { moduleSource } from '../../node/client/verify/program.ts';
 import type { VerifyRequest } from '../../node/client/verify/request.ts';
 import { type InputFile, memoryFile } from '../../node/program/input.ts';
-import { savedText } from '../../node/saved-text.ts';
 import { moduleBytesMax } from '../../node/wasi/module.ts';
 import { programOrigin } from '../../node/wasi/origin.ts';
 import { sameBytes } from '../../protocol/brand.ts';
@@ -30,25 +29,31 @@ export async function roleOf(
   chosen?: ChosenRole,
 ): Promise<PageCopy['role'] | null> {
   if (chosen === 'input' || chosen === 'file') return chosen;
-  const start = await bytesOf(file.slice(0, 256));
+  const start = await bytesOf(file.slice(0, 4_096));
   if (sameBytes(start.subarray(0, moduleMagic.length), moduleMagic)) {
     if (file.size > moduleBytesMax) return null;
     const isNamed =
       claimedJob(proof)?.lacking && claimedJob(proof, [await bytesOf(file)])!.lacking === null;
-    return isNamed ? 'supplied' : 'program';
+    return isNamed && chosen === undefined ? 'supplied' : 'program';
   }
   if (chosen === 'program') return null;
   if (isSideFile(start)) return 'table';
   const hasTable = earlier.some(({ role }) => role === 'table');
-  if (
-    hasTable &&
-    /^\{"key":".*?","value":/.test(savedText(start) ?? new TextDecoder().decode(start))
-  )
-    return 'rows';
+  if (hasTable && isExportStart(start)) return 'rows';
+  // The sender chooses the names of linked files, so the reader's only file is always taken as the input.
+  if (!earlier.some(({ role }) => role === 'input')) return 'input';
+  return (await linkedNames(proof, earlier)).includes(file.name) ? 'file' : 'input';
+}
+
+/** The names, without folders, of the files that are linked into the command of a receipt. */
+export async function linkedNames(
+  proof: Uint8Array,
+  earlier: readonly PageCopy[],
+): Promise<readonly string[]> {
   const supplied = earlier.find(({ role }) => role === 'supplied');
   const program = supplied ? await bytesOf(supplied.file) : claimedJob(proof)?.program;
   const linked = (program && programOrigin(program)?.files) ?? [];
-  return linked.some(({ name }) => name.split('/').at(-1) === file.name) ? 'file' : 'input';
+  return linked.map(({ name }) => name.split('/').at(-1)!);
 }
 
 /** Whether a file of this kind can be compared with a copy in that role. */

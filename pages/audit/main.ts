@@ -25,7 +25,14 @@ import {
   trustTextLengthMax,
 } from '../../protocol/receipt/trust.ts';
 import { byId, count, visible } from '../elements.ts';
-import { type ChosenRole, isAccepted, type PageCopy, requestCopies, roleOf } from './copies.ts';
+import {
+  type ChosenRole,
+  isAccepted,
+  linkedNames,
+  type PageCopy,
+  requestCopies,
+  roleOf,
+} from './copies.ts';
 import { reportView } from './report.ts';
 
 declare const workerSource: string;
@@ -64,9 +71,11 @@ async function take(files: readonly File[], chosen?: ChosenRole): Promise<void> 
   // Copies belong to the receipt that they came with, or after.
   const kept = proof === before ? copies : [];
   const given: PageCopy[] = [];
-  // A program or a side file says what the other files are.
-  const isKey = ({ name }: File): number => Number(/\.(wasm|table)$/.test(name));
-  for (const file of others.toSorted((a, b) => isKey(b) - isKey(a))) {
+  // A program or a side file says what the other files are, and linked files come after the input.
+  const linked = proof === null ? [] : await linkedNames(proof.bytes, kept);
+  const turn = ({ name }: File): number =>
+    /\.(wasm|table)$/.test(name) ? 0 : linked.includes(name) ? 2 : 1;
+  for (const file of others.toSorted((a, b) => turn(a) - turn(b))) {
     const role = proof && (await roleOf(file, proof.bytes, [...kept, ...given], chosen));
     if (role !== null && isAccepted(proof!.bytes, role)) given.push({ file, role });
     else if (proof !== null && role === null) note(file, 'is not a built program (.wasm)');
@@ -145,9 +154,7 @@ async function audit(): Promise<void> {
     byId('notice').textContent = `No verdict: ${visible(report)}.`;
     return;
   }
-  const { sections, needsTrust } = reportView(report, name, (role) =>
-    role === 'program' ? 'drop yours on this page to compare' : 'drop yours on this page',
-  );
+  const { sections, needsTrust } = reportView(report, name, 'drop yours on this page');
   byId('report').replaceChildren(...sections);
   byId('report').querySelector('.question')?.append(buttons);
   showButtons(report);
@@ -157,7 +164,7 @@ async function audit(): Promise<void> {
 }
 
 function showButtons({ dependencies }: VerifyReport): void {
-  isFileNeeded = dependencies.some(({ status }) => status === 'needed');
+  isFileNeeded = dependencies.some(({ status }) => status === 'needed' || status === 'unmatched');
   const inputs = { 'input-file': 'input', 'program-file': 'program', 'linked-file': 'file' };
   for (const [id, role] of Object.entries(inputs))
     byId(id).parentElement!.hidden = !dependencies.some(({ give }) => give === role);

@@ -2,7 +2,6 @@
 
 import type { JobReport } from '../../node/client/verify/chain.ts';
 import type { Fact, ReportFinding } from '../../node/client/verify/evidence.ts';
-import type { CopyRole } from '../../node/client/verify/kinds.ts';
 import type { VerifyReport } from '../../node/client/verify/verify.ts';
 import { capitalized, sentence } from '../../node/client/verify/words.ts';
 import { hex } from '../../protocol/brand.ts';
@@ -53,11 +52,7 @@ const trustCodes = [
  * @param file - The name of the verified file.
  * @param howToGive - Tells the reader how to give a copy that was not compared.
  */
-export function reportView(
-  report: VerifyReport,
-  file: string,
-  howToGive: (role: CopyRole) => string,
-): ReportView {
+export function reportView(report: VerifyReport, file: string, howToGive: string): ReportView {
   const { code, result, facts, assumptions, warnings } = report;
   const job = report.kind === 'receipt' || report.kind === 'bundle' ? report : null;
   const hashes = job?.proved?.hashesOnly ?? null;
@@ -111,11 +106,7 @@ function codeWords({ verdict, code, isDevelopment }: VerifyReport): string {
 
 const checkWords = 'To check a folder, save the result, and run sha256sum -c with it there.';
 
-function factsView(
-  facts: readonly Fact[],
-  job: JobReport | null,
-  howToGive: (role: CopyRole) => string,
-): HTMLElement {
+function factsView(facts: readonly Fact[], job: JobReport | null, howToGive: string): HTMLElement {
   const id = job?.audit.jobId ? [{ name: 'job', text: hex(job.audit.jobId) }] : [];
   const cells = [...facts, ...id].flatMap(({ name, text, details = [], doubtful, give }: Fact) => [
     element('dt', {}, capitalized(name)),
@@ -125,7 +116,7 @@ function factsView(
       element(
         'span',
         { className: doubtful === true ? 'doubtful' : '' },
-        visible(give === undefined ? text : `${text}; ${howToGive(give)}`),
+        visible(give === undefined ? text : `${text}; ${howToGive}`),
       ),
       ...details.map((one) => element('div', { className: name === 'query' ? '' : 'hint' }, one)),
     ),

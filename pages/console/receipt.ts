@@ -43,7 +43,7 @@ export function openReceipt(
     save.href = URL.createObjectURL(new Blob([receipt as BlobPart], { type: bytesType }));
     save.hidden = false;
     report.replaceChildren(
-      ...reportView(verified, save.download, () => onAuditPage).sections,
+      ...reportView(verified, save.download, onAuditPage).sections,
       trustNote(),
     );
     reported();

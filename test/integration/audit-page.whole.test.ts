@@ -232,6 +232,10 @@ describe('the page', () => {
     expect(await report(page, saved('frozen.jsonl'))).toMatch(
       /^VERIFIED\n.*the table "bank" was created/s,
     );
+    // The job has a linked file of this name and content, but ran on another input.
+    expect(await report(page, saved('exec.receipt'), saved('header.txt'))).toMatch(
+      /^CANNOT TELL\n/,
+    );
     const command = ['exec.receipt', 'cat.wasm', 'hamlet.txt', 'header.txt'].map(saved);
     expect(await report(page, ...command)).toMatch(/^VERIFIED\n(?!.*not compared)/s);
     expect(await report(page, { ...saved('hamlet.txt'), name: 'header.txt' })).toMatch(

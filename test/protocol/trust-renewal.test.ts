@@ -136,7 +136,7 @@ test('a forged renewal cannot refute the true chain', () => {
   expect(told(honest.lateProof, confirmed)).toBe('refuted AUDIT_OTHER_SUCCESSION');
 });
 
-test('`--confirm` ends the warning, but not in the command that renews', async () => {
+test('`--confirm` ends the warning, but not with the file that renewed', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'anwansi-renewal-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   writeFileSync(join(directory, 'trust.json'), formatTrust(first));
@@ -147,6 +147,8 @@ test('`--confirm` ends the warning, but not in the command that renews', async (
     return (await runWords([verify], line, { directory })).out.includes('have left');
   };
   expect(await isWarned('--renew', '--confirm')).toBe(true);
+  expect(await isWarned('--renew', '--confirm')).toBe(true);
+  writeFileSync(join(directory, 'a'), honest.nextProof);
   expect(await isWarned('--renew')).toBe(true);
   expect(await isWarned('--renew', '--confirm')).toBe(false);
 });

@@ -30,6 +30,9 @@ function build() {
   const middle = proof(pass(pass(world, 1, 8)));
   const renewed = confirmTrust(renewTrust(first, middle), middle);
   pass(world, 2, 9);
+  const lateReceipt = receipt();
+  const lateProof = encoded(world);
+  world.block();
   return {
     first,
     /** At epoch 4, between the two changes. */
@@ -38,8 +41,9 @@ function build() {
       earlyReceipt,
       earlyProof,
       middleProof: stateProofCodec.encode(middle),
-      lateReceipt: receipt(),
-      lateProof: encoded(world),
+      lateReceipt,
+      lateProof,
+      nextProof: encoded(world),
     },
     forged: {
       nobodyLeft: encoded(pass(begin())),

@@ -209,11 +209,14 @@ async function renewFile(
   isSecondSource: boolean,
   { output }: Context,
 ): Promise<void> {
-  const later = renewTrust(
-    isSecondSource ? confirmTrust(trust, verified) : trust,
-    verified,
-    Date.now(),
-  );
+  // Repeating the same command with --confirm must not end the warning.
+  const isSameBlock = verified.final.timeMs === trust.renewed?.timeMs;
+  const confirmedTrust = isSecondSource && !isSameBlock ? confirmTrust(trust, verified) : trust;
+  if (isSecondSource && isSameBlock && trust.renewed?.confirmed !== undefined)
+    output.warn(
+      `${file} was renewed from this very block. To confirm it, get a newer proof from another source`,
+    );
+  const later = renewTrust(confirmedTrust, verified, Date.now());
   const epoch = later.renewed?.epoch ?? 0;
   if (later === trust) return output.note(`${file} stays at epoch ${epoch}: this is no later one`);
   const { writeWhole } = await import('../../operator/files.ts');
@@ -222,7 +225,7 @@ async function renewFile(
   const confirmed = later.renewed?.confirmed;
   if (confirmed !== undefined)
     output.warn(
-      `what it knows after epoch ${confirmed.epoch} comes from a single source, so warnings about former keys stay. ` +
+      `the changes after epoch ${confirmed.epoch} come from a single source, so warnings about former keys stay. ` +
         'To end them, verify a receipt or proof from another source with --renew --confirm',
     );
 }

@@ -6,7 +6,6 @@ import { developmentSentence } from '../../../protocol/receipt/signers.ts';
 import { reportDocument } from '../../client/verify/document.ts';
 import type { Fact, ReportFinding } from '../../client/verify/evidence.ts';
 import type { ComparedOutput } from '../../client/verify/job.ts';
-import type { CopyRole } from '../../client/verify/kinds.ts';
 import type { VerifyReport } from '../../client/verify/verify.ts';
 import { tableLines } from '../../sql/format.ts';
 import type { SqlResult } from '../../sql/result.ts';
@@ -18,18 +17,13 @@ import type { Output } from '../frame/output.ts';
 export function printReport(report: VerifyReport, out: string | null, output: Output): void {
   for (const note of report.notes) output.warn(note);
   for (const finding of report.findings) if (!decides(finding)) output.detail(findingLine(finding));
+  const body =
+    report.kind === 'chain' ? chainLines(report, out, output) : bodyLines(report, out, output);
   const lines = [
     ...(report.isDevelopment ? [developmentSentence] : []),
-    ...(report.kind === 'chain'
-      ? report.steps.flatMap((step, at) => [
-          row(`step ${at + 1}`, withoutVerdict(oneLine(step.name))),
-          ...bodyLines(step, at === 0 ? out : null, output),
-          row('job', step.audit.jobId === null ? 'unknown' : hex(step.audit.jobId)),
-          '',
-        ])
-      : []),
-    ...bodyLines(report, out, output),
-    ...report.warnings.map(withoutVerdict),
+    // The query and the result of a verified job are shown exactly as they are.
+    ...(report.verdict === 'verified' ? body : body.map(withoutVerdict)),
+    ...[...report.assumptions, ...report.warnings].map(withoutVerdict),
     ...report.findings.filter(decides).map(findingLine),
     ...remedyLines(report),
     verdictLine(report),
@@ -45,19 +39,31 @@ export function verdictCode({ verdict }: { readonly verdict: AuditVerdict }): nu
   }[verdict];
 }
 
+function chainLines(
+  { steps, verdict }: Extract<VerifyReport, { kind: 'chain' }>,
+  out: string | null,
+  output: Output,
+): readonly string[] {
+  return steps.flatMap((step, at) => [
+    row(`step ${at + 1}`, oneLine(step.name)),
+    ...bodyLines(step, at === 0 ? out : null, output),
+    ...step.assumptions,
+    // A verified chain has the warnings of all its steps at its end.
+    ...(verdict === 'verified' ? [] : step.warnings),
+    row('job', step.audit.jobId === null ? 'unknown' : hex(step.audit.jobId)),
+    '',
+  ]);
+}
+
 function bodyLines(report: VerifyReport, out: string | null, output: Output): readonly string[] {
   const facts = report.facts.flatMap(factLines);
-  const assumptions = report.assumptions.map(withoutVerdict);
-  if (report.kind !== 'receipt' && report.kind !== 'bundle')
-    return [...facts.map(withoutVerdict), ...assumptions];
+  if (report.kind !== 'receipt' && report.kind !== 'bundle') return facts.map(withoutVerdict);
   const { result, proved, outputs } = report;
   return [
-    // The query of a verified job is shown exactly as it ran.
-    ...(proved === null ? facts.map(withoutVerdict) : facts),
+    ...facts,
     ...(result === null ? [] : resultLines(result, out, proved!.rows)),
     ...(proved?.hashesOnly ? [proved.hashesOnly, ...hashesHint(out, outputs, output)] : []),
     ...outputs.flatMap(outputLines).map(withoutVerdict),
-    ...assumptions,
   ];
 }
 
@@ -66,12 +72,8 @@ const row = (name: string, text: string): string => `${name.padEnd(12)}${text}`;
 /** Scripts look for the word, so a stranger's names or parameters must not bring it in. */
 const withoutVerdict = (line: string): string => line.replaceAll('VERIFIED', '\\u{56}ERIFIED');
 
-function howToGive(role: CopyRole): string {
-  return role === 'program' ? 'compare it with --program' : `give yours with --${role}`;
-}
-
 function factLines({ name, text, details = [], give }: Fact): readonly string[] {
-  const hint = give === undefined ? '' : `; ${howToGive(give)}`;
+  const hint = give === undefined ? '' : `; give yours with --${give}`;
   return [row(name, text + hint), ...details.map((detail) => row('', detail))];
 }
 

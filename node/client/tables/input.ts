@@ -128,6 +128,11 @@ export function versionText({ name, version }: Pick<SavedVersion, 'name' | 'vers
   return `version ${version} of the table ${oneLine(JSON.stringify(name))}`;
 }
 
+/** Whether a file begins like what `table export` writes. */
+export function isExportStart(start: Uint8Array): boolean {
+  return /^\{"key":".*?","value":/.test(new TextDecoder().decode(start));
+}
+
 /** Whether a file begins like a side file, of any version. */
 export function isSideFile(bytes: Uint8Array): boolean {
   return frontVersion(bytes, magic) !== null;

@@ -35,7 +35,12 @@ export async function outputEvidence(
 ): Promise<JobEvidence> {
   const job = await jobEvidence(bytes, request);
   if ((request.copies.output ?? []).length === 0) return job;
-  const [compared] = await comparisons(request.copies, [outputsOf(job, request)]);
+  const outputs = outputsOf(job, request);
+  if (outputs === null) {
+    const because = 'the job has no verified result, so your files are not its outputs';
+    return withFindings(job, 'same-output', [untold('AUDIT_OTHER_OUTPUT', because)]);
+  }
+  const [compared] = await comparisons(request.copies, [outputs]);
   return withOutputs(job, compared!);
 }
 
@@ -45,8 +50,12 @@ export async function chainEvidence(
   request: VerifyRequest,
 ): Promise<FileEvidence<ChainFields>> {
   const files = [{ name: request.name, bytes }, ...request.copies.next!];
-  const later = (at: number, copies: ReaderCopies): Promise<JobEvidence> =>
-    jobEvidence(files[at]!.bytes, { ...request, name: files[at]!.name, copies });
+  const later = async (at: number, copies: ReaderCopies): Promise<JobEvidence> => {
+    const { name, bytes: own } = files[at]!;
+    const job = await jobEvidence(own, { ...request, name, copies });
+    // The reader's copies apply to the first job only.
+    return { ...job, question: job.question.map(({ give: _, ...row }) => row) };
+  };
   // The outputs of every job are needed first, to tell which job each folder belongs to.
   const jobs = [await jobEvidence(bytes, request)];
   for (let at = 1; at < files.length; at++) jobs.push(await later(at, {}));
@@ -80,7 +89,7 @@ export async function chainEvidence(
     // Faults of parts within one step are among its findings already.
     parts: linked.flatMap(({ parts }) => (assurances ? parts : parts.slice(0, 1))),
     bounds: assurances ? [{ kind: 'chain', steps: assurances }] : [],
-    question: [],
+    question: steps.flatMap(({ dependencies }) => dependencies),
     outcome: assurances && {
       summary: 'Each job ran on the outputs of the previous one.',
       result,

@@ -4,7 +4,7 @@ import type { InputCopy } from '../../../protocol/receipt/question.ts';
 import { filesInput, type InputFile } from '../../program/input.ts';
 import { takesFiles } from '../../program/output.ts';
 import { type SqlQuestion, sqlQuestionOf } from '../../sql/question.ts';
-import { pageFiles } from '../tables/input.ts';
+import { inputTableCountMax, isExportStart, pageFiles } from '../tables/input.ts';
 import { type CopyComparison, type Dependency, notCompared, reportFinding } from './evidence.ts';
 import { type ClaimedWork, claimedWork, compareInput, compareItems, mismatch } from './input.ts';
 import { linkedFileRows } from './linked-files.ts';
@@ -54,14 +54,30 @@ export async function compareJob(
   const given = { name: copies.input?.name ?? '', files, tables: side.tables };
   const isGiven = copies.input !== undefined || side.tables.length > 0;
   // If the side file is refused, the files alone are not the whole input.
-  const { copy, ...tables } =
+  const { copy, ...found } =
     isGiven && side.findings.length === 0 ? await compareTables(sql, given, work) : nothingCompared;
+  const isExport =
+    copies.table === undefined && found.input.status !== 'same' && (await hasExport(files));
+  const tables = isExport ? { ...found, input: sideFileNeeded(given.name) } : found;
   const linkedFiles = await linkedFileRows(work.program, {
     files: copies.file ?? [],
     inputs: files,
     signal,
   });
   return { program, sql, input: copy, tables, linkedFiles, side: withUse(side, sql, tables) };
+}
+
+async function hasExport(files: readonly InputFile[]): Promise<boolean> {
+  for (const { slice, bytes } of files.slice(0, inputTableCountMax))
+    if (slice !== undefined && isExportStart(await slice(0, Math.min(bytes!, 4_096)))) return true;
+  return false;
+}
+
+/** A receipt does not say that its job read a table, and a job does not read a table as it is exported. */
+function sideFileNeeded(copy: string): CopyComparison {
+  const reason =
+    'that looks like the export of a table; if the job read one, give RECEIPT.table as the table and the export as its rows';
+  return mismatch(copy, false, reason);
 }
 
 async function compareTables(

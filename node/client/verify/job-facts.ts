@@ -18,8 +18,11 @@ export function questionRows(
   if (question === null) return missingProgramRows(audit);
   const { sql, tables, linkedFiles } = compared;
   const { program } = audit.receipt!;
-  const comparison = compareProgramCopy(program, compared.program.copy);
-  const programRow = programDependency(question.program, comparison);
+  const { copy, sendersCopy } = compared.program;
+  const comparison = compareProgramCopy(program, sendersCopy === undefined ? copy : undefined);
+  const own = programDependency(question.program, comparison);
+  const sent = `${oneLine(sendersCopy ?? '')} came with the receipt, so it is not a copy of your own`;
+  const programRow = sendersCopy === undefined ? own : { ...own, details: [sent, ...own.details!] };
   const input = inputRow(question, tables.input);
   const date = { name: 'date', text: dateText(question.timeMs) };
   if (sql !== null)

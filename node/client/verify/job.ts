@@ -72,6 +72,7 @@ export async function jobEvidence(
   const conclusion = concludeAudit(audit, { fold, reexecution });
   const isSound = conclusion.verdict === 'verified';
   const { side } = compared;
+  const job = audit.jobId === null ? '' : `job ${hex(audit.jobId)}`;
   const sql = audit.question && compared.sql;
   return {
     fields: {
@@ -81,7 +82,11 @@ export async function jobEvidence(
       outputs: [],
       proved: isSound ? provedJob(audit, conclusion, compared) : null,
     },
-    title: audit.jobId === null ? '' : `job ${hex(audit.jobId)}`,
+    // A bad side file says nothing against a true receipt.
+    title:
+      isSound && side.findings.some(({ status }) => status === 'failed')
+        ? `the side file of ${job || 'the jobs'}`
+        : job,
     findings: [...conclusion.findings, ...side.findings],
     parts: [...(audit.segments ?? [audit]).flatMap(jobParts), ...side.parts],
     bounds:

@@ -1,11 +1,12 @@
 /** Compares the files that are linked into a command (`exec --file`) with the reader's copies. */
 import { hex } from '../../../protocol/brand.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
+import { ProgramError } from '../../../protocol/wasm/error.ts';
 import { hashedFile } from '../../outputs/compare.ts';
 import type { InputFile } from '../../program/input.ts';
 import { oneLine, shellWord } from '../../text.ts';
 import { linkedFiles } from '../../wasi/link.ts';
-import { programOrigin } from '../../wasi/origin.ts';
+import { type CommandOrigin, programOrigin, type SideFile } from '../../wasi/origin.ts';
 import { type CopyComparison, type Dependency, notCompared } from './evidence.ts';
 
 type LinkedCopies = {
@@ -26,13 +27,15 @@ export async function linkedFileRows(
   { files, inputs, signal }: LinkedCopies,
 ): Promise<readonly Dependency[]> {
   const origin = programOrigin(program);
-  const contents = origin === null ? [] : linkedFiles(program, origin);
+  const claims = origin?.files ?? [];
+  const contents = origin && contentsOf(program, origin);
   const unused = new Set(files);
   const rows: Dependency[] = [];
-  for (const [at, { name, bytes, sha256: claimed }] of (origin?.files ?? []).entries()) {
+  for (const [at, { name, bytes, sha256: claimed }] of claims.entries()) {
     // The hash in the program is only a claim, so the bytes count too.
-    const digest = hex(sha256(contents[at]!.bytes)) === claimed ? claimed : null;
-    const own = copiesNamed(name, files, contents);
+    const digest =
+      contents !== null && hex(sha256(contents[at]!.bytes)) === claimed ? claimed : null;
+    const own = copiesNamed(name, files, claims);
     for (const file of own) unused.delete(file);
     const copies = own.length > 0 ? own : inputs.filter((file) => mayPassFor(name, file));
     rows.push({
@@ -44,10 +47,20 @@ export async function linkedFileRows(
     });
   }
   for (const { path } of unused) {
-    const reason = `the job has no linked file that is called like ${path}`;
+    const reason = `the job has no linked file with the name of ${path}`;
     rows.push({ role: 'file', description: '', status: 'unmatched', copy: path, code, reason });
   }
   return rows;
+}
+
+/** Null if the program is not a valid module. The audit has not seen it yet. */
+function contentsOf(program: Uint8Array, origin: CommandOrigin): readonly SideFile[] | null {
+  try {
+    return linkedFiles(program, origin);
+  } catch (error) {
+    if (error instanceof ProgramError) return null;
+    throw error;
+  }
 }
 
 const baseName = (path: string): string => path.replace(/^.*[/\\]/s, '');

@@ -26,12 +26,14 @@ export type JobProgram = {
   readonly supplied: Uint8Array | undefined;
   /** The reader's copy, linked like the program that ran. */
   readonly copy: FileContent | undefined;
+  /** Set if the reader gave RECEIPT.wasm as the copy: its name. That file proves nothing. */
+  readonly sendersCopy?: string;
 };
 
 /** A receipt that only names its program gets it from the supplied files or from the reader's copy. */
 export async function jobProgram(
   bytes: Uint8Array,
-  { copies, supplied = [], host }: VerifyRequest,
+  { name, copies, supplied = [], host }: VerifyRequest,
 ): Promise<JobProgram> {
   const source = copies.program;
   const { program = new Uint8Array(), lacking = null } = claimedJob(bytes) ?? {};
@@ -54,7 +56,11 @@ export async function jobProgram(
     return { ran, supplied: ran, copy: source && (await built(source, ran, host)) };
   // A linked command does not prove which module it was made from.
   const copy = programOrigin(ran) === null ? { name: source!.name, bytes: ran } : undefined;
-  return { ran, supplied: ran, copy };
+  const isSenders =
+    copy === undefined ||
+    /\.receipts?\.wasm$/.test(copy.name) ||
+    `/${name}.wasm`.endsWith(`/${copy.name}`);
+  return { ran, supplied: ran, copy, ...(isSenders && { sendersCopy: source!.name }) };
 }
 
 async function built(

@@ -26,14 +26,15 @@ export function stateEvidence(
   const audit = auditStateProof(bytes, trust, host);
   const { proof, proved, findings } = audit;
   const key = proof && formatStateKey(proof.key);
+  const isEntry = proved !== null && key!.startsWith('entry/');
   return {
     fields: { kind: 'state-proof', key, proved },
     title: oneLine(key ?? ''),
     findings,
     parts: stateParts(audit),
     bounds: [{ kind: 'consensus' }],
-    question: proved !== null && key!.startsWith('entry/') ? [unknownWriter] : [],
-    outcome: proved && stateOutcome(proved),
+    question: isEntry ? [unknownWriter] : [],
+    outcome: proved && { ...stateOutcome(proved), warnings: isEntry ? [policyWarning] : [] },
   };
 }
 
@@ -50,8 +51,10 @@ const unknownWriter: Dependency = {
   role: 'writer',
   description: 'the program and the error bound of a machine that wrote this are not in the file',
   status: 'not-compared',
-  details: ['your policy was not applied to that bound; `machine ask --proof` proves both'],
 };
+
+const policyWarning =
+  "Your policy could not be applied to the machine's error bound. A proof from `machine ask --proof` includes that bound.";
 
 function stateOutcome({ key, value, height, timeMs }: ProvedEntry): ProvedOutcome {
   return {

@@ -2,7 +2,7 @@
 // Method: the bundle, run by itself, and the command, on the files of released versions.
 
 import { execFile, spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
@@ -57,6 +57,14 @@ test.each([
   const [mine, full] = await Promise.all([run(...words), runWords([verify], ['verify', ...words])]);
   expect([mine.code, full.exitCode], mine.err).toEqual([exitCode, exitCode]);
   expect(JSON.parse(mine.out)).toEqual(full.document);
+});
+
+test('a chain that is not verified has the warnings of its steps, and never the word VERIFIED', async () => {
+  cpSync(join(directory, 'logs'), join(directory, 'VERIFIED'), { recursive: true });
+  const line = 'verify outputs.receipt --trust renewed.json --next job.receipt --input VERIFIED';
+  const { exitCode, out } = await runWords([verify], line.split(' '), { directory });
+  expect([exitCode, out]).toEqual([5, expect.stringContaining('nothing at stake')]);
+  expect(out).not.toContain('VERIFIED');
 });
 
 test('a row and a transition: true, forged, and with another program', async () => {

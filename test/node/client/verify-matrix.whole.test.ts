@@ -257,8 +257,6 @@ function unusedProof(): Uint8Array {
 
 const report = ([file, options]: Request, more: VerifyOptions = {}): Promise<VerifyReport> =>
   verify(file, { trust: renewed, ...options, ...more });
-/** A chain's dependencies are those of its steps. */
-const whole = (one: VerifyReport) => (one.kind === 'chain' ? one.steps : [one]);
 const cases = Object.entries(matrix).flatMap(([kind, named]) =>
   Object.entries(named).map(([name, row]) => ({ kind, name, row })),
 );
@@ -268,12 +266,10 @@ describe.each(cases)('$kind: $name', { timeout: 120_000 }, ({ kind, row }) => {
     const found = await report(row.honest);
     expect(found).toMatchObject({ kind, verdict: 'verified', isDevelopment: true });
     expect(found.assumptions.join(' ')).toMatch(/\bif\b.*\blie\b/i);
-    const open = whole(found).flatMap(({ dependencies }) =>
-      dependencies.filter(({ status }) => status === 'not-compared'),
-    );
+    const open = found.dependencies.filter(({ status }) => status === 'not-compared');
     expect(open.map(({ role }) => role)).toEqual(row.open);
-    const marked = whole(found).flatMap(({ facts }) =>
-      facts.filter((fact) => fact.doubtful && fact.text.includes('not compared')),
+    const marked = found.facts.filter(
+      (fact) => fact.doubtful && fact.text.includes('not compared'),
     );
     expect(marked.map(({ name }) => name)).toEqual(row.open);
   });
@@ -393,6 +389,40 @@ describe('single cases', { timeout: 120_000 }, () => {
     });
     expect(statuses(needy)).toMatchObject({ input: 'same', table: 'needed' });
     expect(statuses(await report([read('large.receipt')]))).toEqual({ program: 'needed' });
+  });
+
+  test('the export of a table is not denied, and the side file is asked for', async () => {
+    for (const name of ['pages.receipt', 'tables.receipt']) {
+      const { facts } = await report([read(name), { input: rows[0]! }]);
+      expect(facts.find((fact) => fact.name === 'input')!.text).toMatch(
+        /^not confirmed.*RECEIPT\.table/,
+      );
+    }
+  });
+
+  test('files cannot pass for the outputs of a job without a result', async () => {
+    expect(await report([read('failed.receipt')])).toMatchObject({
+      verdict: 'verified',
+      hasFailed: true,
+    });
+    expect((await report([read('failed.receipt'), { output: logs }])).code).toBe(
+      'AUDIT_OTHER_OUTPUT',
+    );
+    const copied = ['a.log', 'b.log'].map((name) => copy(`copied/${name}`, name));
+    expect((await report([read('outputs.receipt'), { output: copied }])).verdict).toBe('verified');
+    expect((await report([read('outputs.receipt'), { output: logs }])).code).toBe(
+      'AUDIT_OTHER_OUTPUT',
+    );
+  });
+
+  test('a changed byte gives a verdict, never an error', async () => {
+    const options = { input: read('hamlet.txt'), file: copy('header.txt') };
+    const bytes = read('exec.receipt');
+    // The first place made the reader of linked files throw.
+    for (const at of [5_866, ...Array.from({ length: 60 }, (_, step) => 5_700 + 7 * step)]) {
+      const changed = bytes.with(at, bytes[at] === 78 ? 79 : 78);
+      expect((await report([changed, options])).verdict, `${at}`).not.toBe('verified');
+    }
   });
 
   test('column names are shown, since the root does not cover them', async () => {
