@@ -12,7 +12,8 @@ export const prices: Prices = {
   leastPrice: (leastFee) => (leastFee > 0n ? leastFee : 1n),
   maySubmit: () => true,
   share: (tokens, seats) => {
-    const [each, odd] = [tokens / BigInt(seats), tokens % BigInt(seats)];
+    const each = tokens / BigInt(seats);
+    const odd = tokens % BigInt(seats);
     return Array.from({ length: seats }, (_, place) => (place === 0 ? each + odd : each));
   },
 };

@@ -123,7 +123,8 @@ export type AwakeTimer = {
 export function awakeTimer(ms: number, fire?: () => void): AwakeTimer {
   const slices = Math.max(4, Math.ceil(ms / gapMsMax));
   const sliceMs = Math.min(ms / slices || gapMsMax, ms);
-  let [done, sinceMs] = [0, performance.now()];
+  let done = 0;
+  let sinceMs = performance.now();
   const next = (): void => {
     [done, sinceMs] = [done + 1, performance.now()];
     if (done < slices) timer = setTimeout(next, sliceMs);

@@ -77,7 +77,8 @@ function arithmetic(addon: SodiumAddon) {
 function isExact(addon: SodiumAddon): boolean {
   const { add, timesBase } = arithmetic(addon);
   // The secret scalar and the nonce are both 1.
-  const [key, message] = [timesBase(1n), new Uint8Array(1)];
+  const key = timesBase(1n);
+  const message = new Uint8Array(1);
   for (let [r, count] = [key, 0]; count < 8; [r, count] = [add(r, torsion), count + 1]) {
     const s = scalarBytes(Curve.Fn.create(1n + hashToScalar(r, key, message)));
     const isAccepted = addon.crypto_sign_verify_detached(concatBytes(r, s), message, key);
@@ -156,7 +157,8 @@ function sodiumLibrary(addon: SodiumAddon): CurveLibrary {
       // RFC 8032 section 5.1.5. The portable code would first build its tables of the base point.
       const expanded = sha512Of(secretKey);
       const clamped = (littleEndian(expanded.subarray(0, 32)) & (2n ** 254n - 8n)) | (2n ** 254n);
-      const [scalar, prefix] = [Curve.Fn.create(clamped), expanded.subarray(32)];
+      const scalar = Curve.Fn.create(clamped);
+      const prefix = expanded.subarray(32);
       const publicKey = timesBase(scalar);
       return (alpha) => {
         const point = encodeToCurve(publicKey, alpha);

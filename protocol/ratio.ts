@@ -5,7 +5,8 @@ import { assert } from './assert.ts';
 export type Ratio = { readonly numerator: bigint; readonly denominator: bigint };
 
 function gcd(a: bigint, b: bigint): bigint {
-  let [x, y] = [a, b];
+  let x = a;
+  let y = b;
   while (y > 0n) [x, y] = [y, x % y];
   return x;
 }
@@ -70,7 +71,8 @@ export function formatRatio(a: Ratio): string {
   if (a.numerator === 0n) return '0';
   if (compare(a, one) === 0) return '1';
   let power = 0;
-  let [numerator, denominator] = [a.numerator, a.denominator];
+  let numerator = a.numerator;
+  let denominator = a.denominator;
   while (numerator < denominator) {
     numerator *= 10n;
     power -= 1;

@@ -32,19 +32,40 @@ export type RulesFeatures = {
 };
 
 const one: RulesFeatures = {
-  ...{ hiddenLanes: false, tiers: false, entryFees: false, transactions: false },
-  ...{ epochs: false, shortWindows: false, machines: false },
-  ...{ namedRules: false, fixedOrder: false, weights: false, paidCombines: false },
-  ...{ guardedSeats: false, sharedLanes: false, tables: false },
+  hiddenLanes: false,
+  tiers: false,
+  entryFees: false,
+  transactions: false,
+  epochs: false,
+  shortWindows: false,
+  machines: false,
+  namedRules: false,
+  fixedOrder: false,
+  weights: false,
+  paidCombines: false,
+  guardedSeats: false,
+  sharedLanes: false,
+  tables: false,
 };
 const two: RulesFeatures = {
-  ...{ ...one, hiddenLanes: true, tiers: true, entryFees: true, transactions: true },
-  ...{ epochs: true, shortWindows: true },
+  ...one,
+  hiddenLanes: true,
+  tiers: true,
+  entryFees: true,
+  transactions: true,
+  epochs: true,
+  shortWindows: true,
 };
 const three: RulesFeatures = { ...two, machines: true };
 const four: RulesFeatures = {
-  ...{ ...three, namedRules: true, fixedOrder: true, weights: true, paidCombines: true },
-  ...{ guardedSeats: true, sharedLanes: true, tables: true },
+  ...three,
+  namedRules: true,
+  fixedOrder: true,
+  weights: true,
+  paidCombines: true,
+  guardedSeats: true,
+  sharedLanes: true,
+  tables: true,
 };
 const versions = new Map([
   [1, one],

@@ -34,7 +34,8 @@ export function dissentRate(answers: number, dissents: number): DissentRate {
   const middle = dissents + z95 ** 2 / 2;
   const half = z95 * Math.sqrt((dissents * (answers - dissents)) / answers + z95 ** 2 / 4);
   const end = (sign: number): number => (middle + sign * half) / (answers + z95 ** 2);
-  const [low, high] = [dissents === 0 ? 0 : end(-1), dissents === answers ? 1 : end(1)];
+  const low = dissents === 0 ? 0 : end(-1);
+  const high = dissents === answers ? 1 : end(1);
   return { answers, dissents, low, high };
 }
 

@@ -27,36 +27,55 @@ const tally = { round: count, messages: count, refused: count };
 
 export const tableSchema = z
   .object({
-    ...{ address, owner: address, name: z.string(), program: cid.nullable() },
+    address,
+    owner: address,
+    name: z.string(),
+    program: cid.nullable(),
     /** Beside the owner; null for anybody. */
     writers: z.array(address).nullable(),
-    ...{ loss: z.string(), adversary: z.enum(adversaryWords), version: count, ...size },
-    ...{ deposit: amount, transitions: count, deleted: z.boolean() },
+    loss: z.string(),
+    adversary: z.enum(adversaryWords),
+    version: count,
+    ...size,
+    deposit: amount,
+    transitions: count,
+    deleted: z.boolean(),
     /** The transition that is under way. It has a job, or counts the seats that have stored. */
     run: z
       .object({
-        ...{ ...wish, ...tally, stage: z.enum(['gather', 'step', 'storing']) },
-        ...{ job: address.nullable(), parts: count.nullable(), stored: count.nullable() },
+        ...wish,
+        ...tally,
+        stage: z.enum(['gather', 'step', 'storing']),
+        job: address.nullable(),
+        parts: count.nullable(),
+        stored: count.nullable(),
       })
       .nullable(),
     queue: z.array(z.object(wish)),
     /** Of the final block that this is of. */
-    ...{ height: count, timeMs: count },
+    height: count,
+    timeMs: count,
   })
   .openapi('Table');
 export type TableView = z.infer<typeof tableSchema>;
 
 export const transitionSchema = z
   .object({
-    ...{ number: count, ...batch, ...tally, program: cid.nullable() },
-    ...{ timeMs: count, endedHeight: count },
+    number: count,
+    ...batch,
+    ...tally,
+    program: cid.nullable(),
+    timeMs: count,
+    endedHeight: count,
     before: z.object({ version: count, root: cid }),
     /** Either this, or the failure. */
     after: z.object({ version: count, ...size }).nullable(),
     failure: z
       .object({
-        ...{ code: z.string(), detail: z.string() },
-        ...{ key: z.string().nullable(), line: count.nullable() },
+        code: z.string(),
+        detail: z.string(),
+        key: z.string().nullable(),
+        line: count.nullable(),
       })
       .nullable(),
   })
@@ -65,7 +84,9 @@ export type TransitionView = z.infer<typeof transitionSchema>;
 
 export const tableRowSchema = z
   .object({
-    ...{ key: z.string(), version: count, root: cid },
+    key: z.string(),
+    version: count,
+    root: cid,
     /** Null if there is no such row. */
     value: z.unknown(),
   })
@@ -73,7 +94,11 @@ export const tableRowSchema = z
 
 export const tablePageSchema = z
   .object({
-    ...{ index: count, prefix: z.string().regex(/^[01]*$/), cid, rows: count, bytes: count },
+    index: count,
+    prefix: z.string().regex(/^[01]*$/),
+    cid,
+    rows: count,
+    bytes: count,
     /** Whether the version before lacks it; null if that is kept no more. */
     changed: z.boolean().nullable(),
   })
@@ -84,7 +109,8 @@ export const tableHoldingSchema = z
   .object({
     seat: count,
     /** The pages of its buckets, and how many of them it says it has; null if it does not answer. */
-    ...{ due: count, held: count.nullable() },
+    due: count,
+    held: count.nullable(),
   })
   .openapi('TableHolding');
 export type TableHoldingView = z.infer<typeof tableHoldingSchema>;
@@ -97,9 +123,13 @@ export function sizeView({ root, pages, rows, bytes }: TableSize) {
 
 function batchView(of: Omit<TableWish, 'expected' | 'budget'>) {
   return {
-    ...{ writer: hex(of.writer), tag: `${of.tag}` },
+    writer: hex(of.writer),
+    tag: `${of.tag}`,
     batch: of.batch && { cid: cidView(of.batch.cid), bytes: of.batch.bytes },
-    ...{ each: of.each, edit: of.isEdit, fuel: `${of.fuel}`, roundsMax: of.rounds },
+    each: of.each,
+    edit: of.isEdit,
+    fuel: `${of.fuel}`,
+    roundsMax: of.rounds,
   };
 }
 
@@ -111,8 +141,14 @@ export function transitionView(record: TransitionRecord): TransitionView {
   const { number, round, messages, refused, program, timeMs, endedHeight, version, outcome } =
     record;
   return {
-    ...{ number, ...batchView(record), round, messages, refused },
-    ...{ program: program && cidView(program), timeMs, endedHeight },
+    number,
+    ...batchView(record),
+    round,
+    messages,
+    refused,
+    program: program && cidView(program),
+    timeMs,
+    endedHeight,
     before: { version, root: cidView(record.root) },
     after: outcome.kind === 'done' ? { version: version + 1, ...sizeView(outcome) } : null,
     failure: outcome.kind === 'failed' ? outcome.failure : null,

@@ -114,7 +114,8 @@ function isWork(action: Action): boolean {
 function accountView(node: AnwansiNode, key: Uint8Array): AccountView {
   const { final, pool } = node.state();
   const { header, map } = final;
-  const [cursor, epoch] = [new StateCursor(map), epochOf(node)];
+  const cursor = new StateCursor(map);
+  const epoch = epochOf(node);
   const owns = seatsOwnedBy(epoch, key);
   return {
     key: hex(key),

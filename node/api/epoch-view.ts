@@ -117,8 +117,12 @@ function seatViews(
 ): EpochSeat[] {
   const views = new Map<Hex, EpochSeat>();
   const view = ({ seat, owner, bond }: SeatHolding): EpochSeat => ({
-    ...{ seat: null, key: hex(seat.publicKey), owner: owner === null ? null : hex(owner) },
-    ...{ bond: String(bond), joins: null, leaves: null },
+    seat: null,
+    key: hex(seat.publicKey),
+    owner: owner === null ? null : hex(owner),
+    bond: String(bond),
+    joins: null,
+    leaves: null,
   });
   for (const [ahead, holders] of epochs.entries()) {
     const here = new Set<Hex>();
@@ -164,7 +168,8 @@ export function bondsOf(cursor: StateCursor, view: EpochView, account: Uint8Arra
   const joining = changes.flatMap((change) => (change.kind === 'join' ? [change.member] : []));
   const isOwn = ({ owner }: Pick<Member, 'owner'>): boolean => sameBytes(owner, account);
   const staked = [...cursor.members(), ...joining].filter(isOwn).map(({ seat, bond }): BondView => {
-    const [key, tokens] = [hex(seat.publicKey), String(bond)];
+    const key = hex(seat.publicKey);
+    const tokens = String(bond);
     const { joins = null, leaves = null } = view.seats.find((one) => one.key === key) ?? {};
     // With other keys a seat keeps its bond, although the old key leaves.
     const isRekeyed = changes.some((one) => one.kind === 'rekey' && hex(one.key) === key);

@@ -84,7 +84,8 @@ export function machineRoutes({ node }: ApiParts): readonly Route[] {
       handle: ({ params: { address }, query }) =>
         pageFrom(machines.holders(address, query.cursor), query, (place): HolderView => {
           const store = machines.store();
-          const [holder, key] = [place.slice(0, address.length), place.slice(address.length)];
+          const holder = place.slice(0, address.length);
+          const key = place.slice(address.length);
           const capabilities = heldIn(store.entry(unhex(holder)!, key).get())
             .filter((one) => hex(machineOf(one)) === address)
             .map((one) => capabilityView(store, one));
@@ -266,10 +267,17 @@ function machineView(store: MachineStore, address: string): MachineView {
   const machine = machineAt(store, address);
   const { program, suspended, published, lossExponent, revision, turn, lastFailure } = machine;
   return {
-    ...{ address, program: formatCid(program as Cid), suspended, published: [...published] },
-    ...{ loss: `1e-${lossExponent}`, tokens: `${store.cursor.tokens(unhex(address)!)}` },
-    ...{ revision, waiting: waitingCount(machine), turn: turn && hex(turn) },
-    ...{ alone: machine.isAlone ?? false, deleted: machine.isDeleted ?? false },
+    address,
+    program: formatCid(program as Cid),
+    suspended,
+    published: [...published],
+    loss: `1e-${lossExponent}`,
+    tokens: `${store.cursor.tokens(unhex(address)!)}`,
+    revision,
+    waiting: waitingCount(machine),
+    turn: turn && hex(turn),
+    alone: machine.isAlone ?? false,
+    deleted: machine.isDeleted ?? false,
     lastFailure: lastFailure && { code: lastFailure.code, detail: lastFailure.detail },
   };
 }
@@ -297,7 +305,12 @@ function capabilityView(
 ): EntryView['capabilities'][number] {
   const { to, context, use, methods, expiresMs, links } = capability;
   return {
-    ...{ to: hex(to), context, use, methods: methods && [...methods], expiresMs },
-    ...{ through: links.map(({ maker }) => hex(maker)), revoked: isRevoked(store, capability) },
+    to: hex(to),
+    context,
+    use,
+    methods: methods && [...methods],
+    expiresMs,
+    through: links.map(({ maker }) => hex(maker)),
+    revoked: isRevoked(store, capability),
   };
 }

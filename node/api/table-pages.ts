@@ -45,7 +45,8 @@ export function rootOfVersion(
 ): Uint8Array | null {
   if (version === head.version) return head.root;
   const recordAt = (number: number): TransitionRecord => store.transition(table, number).get()!;
-  let [low, high] = [oldestRecord(head), head.transitions];
+  let low = oldestRecord(head);
+  let high = head.transitions;
   while (low < high) {
     const middle = Math.floor((low + high) / 2);
     if (recordAt(middle).version < version) low = middle + 1;

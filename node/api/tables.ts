@@ -79,7 +79,8 @@ function unknown(what: string): never {
 function tableAt(node: ApiParts['node'], address: string) {
   const { header, map } = node.state().final;
   const cursor = new StateCursor(map);
-  const [store, table] = [tableStore(cursor), unhex(address)!];
+  const store = tableStore(cursor);
+  const table = unhex(address)!;
   const head = store.head(table).get() ?? unknown(`no table at ${address}`);
   return { header, cursor, store, table, head };
 }
@@ -91,7 +92,8 @@ function headRoutes({ node }: ApiParts): readonly Route[] {
       path: '/v1/tables',
       summary: 'Tables that are not deleted, in the order of their addresses',
       query: z.strictObject({
-        ...{ cursor: z.string().max(64).default(''), limit: countText(100, 100) },
+        cursor: z.string().max(64).default(''),
+        limit: countText(100, 100),
         owner: hex32.optional(),
       }),
       answers: answer('A page of tables.', pageOf(tableSchema)),
@@ -134,13 +136,22 @@ function headRoutes({ node }: ApiParts): readonly Route[] {
 function tableView({ header, cursor, store, table, head }: ReturnType<typeof tableAt>): TableView {
   const run = store.run(table).get();
   return {
-    ...{ address: hex(table), owner: hex(head.owner), name: head.name },
-    ...{ program: head.program && cidView(head.program), writers: head.writers?.map(hex) ?? null },
-    ...{ loss: `1e-${head.lossExponent}`, adversary: head.adversary, version: head.version },
-    ...{ ...sizeView(head), deposit: `${head.deposit}`, transitions: head.transitions },
-    ...{ deleted: head.isDeleted, run: run && runView(cursor, run) },
+    address: hex(table),
+    owner: hex(head.owner),
+    name: head.name,
+    program: head.program && cidView(head.program),
+    writers: head.writers?.map(hex) ?? null,
+    loss: `1e-${head.lossExponent}`,
+    adversary: head.adversary,
+    version: head.version,
+    ...sizeView(head),
+    deposit: `${head.deposit}`,
+    transitions: head.transitions,
+    deleted: head.isDeleted,
+    run: run && runView(cursor, run),
     queue: (store.queue(table).get() ?? []).map(wishView),
-    ...{ height: header.height, timeMs: header.timeMs },
+    height: header.height,
+    timeMs: header.timeMs,
   };
 }
 
@@ -168,8 +179,11 @@ function transitionRoutes({ node, stateProof }: ApiParts, reader: Reader): reado
       summary: 'Transitions that have ended, the latest first',
       params: ofTable,
       query: z.strictObject({
-        ...{ cursor: number.optional(), limit: countText(1_000, 100), since: number.optional() },
-        ...{ writer: hex32.optional(), tag: z.string().max(20).optional() },
+        cursor: number.optional(),
+        limit: countText(1_000, 100),
+        since: number.optional(),
+        writer: hex32.optional(),
+        tag: z.string().max(20).optional(),
         version: number.optional(),
       }),
       answers: answer(
@@ -307,7 +321,9 @@ function versionRoutes({ node }: ApiParts, reader: Reader): readonly Route[] {
         );
         const data = pages.slice(cursor, cursor + limit).map(
           (page, at): TablePageView => ({
-            ...{ index: cursor + at, ...page, cid: cidView(page.cid) },
+            index: cursor + at,
+            ...page,
+            cid: cidView(page.cid),
             changed: before && before.get(page.prefix) !== hex(page.cid),
           }),
         );

@@ -92,7 +92,8 @@ export async function benchProgram(
   const { sandboxed, items, measured, limits } = estimate;
   const unrun = measured.unrun?.reason ?? null;
   const ended = (run: Pick<Bench, 'benched' | 'unrun' | 'stoppedMs'>): Bench => ({
-    ...{ ...estimate, ...run },
+    ...estimate,
+    ...run,
     ...summary(items, run.benched),
   });
   // A failure is already certain, so only report what was measured.

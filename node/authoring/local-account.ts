@@ -33,7 +33,8 @@ export function localAccount(ledger: () => MachineLedger, address: Uint8Array): 
     apply,
     send: async (name, method, data, terms) => {
       const draft = draftUpdate(async (key) => ledger().entry(address, key).get());
-      const [to, value] = [await draft.take(name), await draft.value(data)];
+      const to = await draft.take(name);
+      const value = await draft.value(data);
       apply(draft.sending([{ to, method, value, ...terms }]));
     },
     take: (serial, nameOf) => {

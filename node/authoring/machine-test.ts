@@ -50,7 +50,8 @@ export async function testMachine(
   });
   if (inputPath === null || expected === null)
     return failed(`the test of a machine is tests/${name}.input and tests/${name}.expected`);
-  const [lines, wantedLines] = [linesOf(await readFile(inputPath)), linesOf(expected)];
+  const lines = linesOf(await readFile(inputPath));
+  const wantedLines = linesOf(expected);
   if (lines === null || wantedLines === null)
     return failed(
       `tests/${name}.${lines === null ? 'input' : 'expected'} is not UTF-8 or UTF-16: save it as UTF-8`,
@@ -72,7 +73,8 @@ export async function testMachine(
       answers.push(`${error.code}: ${error.message}`);
     }
   }
-  const [wanted, found] = [wantedLines.join('\n'), answers.join('\n')];
+  const wanted = wantedLines.join('\n');
+  const found = answers.join('\n');
   if (wanted === found) return { ...failed(''), state: 'passed', fault: null };
   const differing = { expected: utf8(wanted), found: utf8(found) };
   return { ...failed(differenceText(differing.expected, differing.found)), differing };
@@ -106,7 +108,8 @@ async function openWorld(sandboxed: SandboxedProgram) {
   );
   const account = genesis.accounts[0]!.key;
   const firstNames = ['machine', 'machine.admin'];
-  let [seen, named] = [0, 0];
+  let seen = 0;
+  let named = 0;
   const own = localAccount(() => ledger, account);
   const send = (to: string, method: string, data: unknown, brought = 0n): Promise<void> =>
     own.send(to, method, data, { tokens: brought, budget: tokens, reply: replyTo(account, '') });

@@ -112,7 +112,8 @@ function apart(count: number) {
     while (left > 0 && answers.length < rows.length) {
       const [first, ...messages] = rows[answers.length]!;
       const name = first!.slice(2, textEnd(first!, 2));
-      let [row, last] = [first!, ''];
+      let row = first!;
+      let last = '';
       const lines: string[] = [];
       while (messages.length > 0) {
         const answer = (yield* call([
@@ -158,7 +159,8 @@ export async function checkTable(
   const onFuel = (used: bigint, messages: number): void => {
     if (messages === 1 && used > (fuel ?? 0n)) fuel = used;
   };
-  const [alone, mixed] = [apart(runs), shuffledTwice(seed)];
+  const alone = apart(runs);
+  const mixed = shuffledTwice(seed);
   const variations: Readonly<Record<string, TestVariation>> = {
     'with a call for each message': { wrap: (work) => regrouped(work, alone, onFuel) },
     'with shuffled keys, after other messages': { wrap: (work) => regrouped(work, mixed, onFuel) },

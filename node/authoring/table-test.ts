@@ -77,7 +77,8 @@ function readLines(file: string, bytes: Uint8Array, take: (data: unknown, line: 
 /** The lines are described in programs/template-step/README.md. @throws KitError PROGRAM_TEST_FILE */
 export function readBatches(file: string, bytes: Uint8Array): readonly TestBatch[] {
   const batches: TestBatch[] = [];
-  let [writer, timeMs]: [Uint8Array, number] = [new Uint8Array(32), 0];
+  let writer: Uint8Array = new Uint8Array(32);
+  let timeMs: number = 0;
   let open: TestBatch | null = null;
   readLines(file, bytes, (data, line) => {
     const given = data === undefined ? {} : inputLine.safeParse(data).data;
@@ -205,7 +206,8 @@ export function firstOtherLine(
 
 /** As the results of a run are written: refusals and failures, then rows by their keys. */
 function readExpected(file: string, bytes: Uint8Array): readonly string[] {
-  const [events, rows]: [string[], { key: string; text: string }[]] = [[], []];
+  const events: string[] = [];
+  const rows: { key: string; text: string }[] = [];
   readLines(file, bytes, (data) => {
     if (data === undefined) return;
     const given = expectedLine.safeParse(data).data;

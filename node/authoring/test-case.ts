@@ -63,7 +63,9 @@ export async function testCase(
 }
 
 const failed = (fault: string, differing: ResultDifference | null = null): Fault => ({
-  ...{ state: 'failed', fault, differing },
+  state: 'failed',
+  fault,
+  differing,
 });
 
 /** Rewords an error about the input or parameters for the files of a test. */

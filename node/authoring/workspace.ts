@@ -230,7 +230,9 @@ export async function estimateItems(
 /** Items with their sizes and offsets in the input. */
 export function sizedItems({ count, source, line, file, isReformed = false }: Items): JobItems {
   const starts: number[] = [];
-  let [bytes, largest, most] = [0, 0, 0];
+  let bytes = 0;
+  let largest = 0;
+  let most = 0;
   for (let index = 0; index < count; index++) {
     const item = source(index);
     if (item.kind !== 'file') return { count, bytes: null, largest: null, source };

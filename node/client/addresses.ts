@@ -67,7 +67,8 @@ export async function publishAddress(
   { keys, metadata = {}, places, replicas = [], forMs = 3_600_000, signal }: AddressWish,
 ): Promise<{ readonly address: Uint8Array; readonly expiresMs: number; readonly peers: number }> {
   const network = networkId(await node.genesis({ signal }));
-  const [resource, seenMs] = [resourceOf(keys.publicKey, metadata), Date.now()];
+  const resource = resourceOf(keys.publicKey, metadata);
+  const seenMs = Date.now();
   const record = { resource, places, replicas, seenMs, expiresMs: seenMs + forMs };
   const body = withinLimits(() =>
     signedAddressCodec.encode({ record, signature: keys.sign(addressMessage(network, record)) }),

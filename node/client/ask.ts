@@ -60,7 +60,8 @@ export async function askMachine(
   for (let run = 0; run < runCountMax; run++) {
     read = [...read, ...(await Promise.all(missing.map(prove)))];
     const last = await prove(record);
-    const [before, after] = [machineIn(first, message), machineIn(last, message)];
+    const before = machineIn(first, message);
+    const after = machineIn(last, message);
     if (!sameBytes(before.program, after.program)) break;
     if (before.revision !== after.revision) {
       [first, missing, read] = [last, read.map(({ key }) => key), []];

@@ -111,7 +111,10 @@ export async function compareNodes(
     const folded = await askAll(jobMsMax, async (node, at, signal) => {
       if (tips[at] === null) return null;
       const { audit, conclusion } = await settleReceipt(await node.receipt(id, { signal }), trust, {
-        ...{ executor, files: executor.files, suite: portableSuite, signal },
+        executor,
+        files: executor.files,
+        suite: portableSuite,
+        signal,
         programOf: (cid) => fetchProgram(node, cid, signal),
       });
       const { verdict, code, result } = conclusion;

@@ -248,6 +248,7 @@ export function createClient(options: ClientOptions): Client {
   const stores = storeQuestions(transport);
   return {
     url: transport.url,
+    // A spread, because this key is not part of the public type.
     ...{ [transportKey]: transport },
     ...stores,
     ...chainQuestions(transport),

@@ -49,7 +49,8 @@ export function parseInvitation(text: string): Invitation {
   const bytes = base64UrlBytes(secret, seedBytes + pinBytes + checkBytes);
   const use = capabilityUses.find((one) => one === suffix);
   if (bytes !== null && use !== undefined) {
-    const [seed, pin] = [bytes.slice(0, seedBytes), bytes.slice(seedBytes, -checkBytes)];
+    const seed = bytes.slice(0, seedBytes);
+    const pin = bytes.slice(seedBytes, -checkBytes);
     const invitation = { address: unhex(address)!, use, seed, pin };
     if (formatInvitation(invitation) === text) return invitation;
   }

@@ -193,7 +193,8 @@ export async function prepareJob(
     fuelRender: limits.render,
     ...sharedAmongWorkers({
       isOfDataSet: wish.supplied !== undefined,
-      ...{ items: items.count, subtasks: wish.subtasks ?? wish.usualSubtasks ?? null },
+      items: items.count,
+      subtasks: wish.subtasks ?? wish.usualSubtasks ?? null,
       seats: gateway.seats,
       keptSubtasks: keptSubtasks(program.bytes, items, measured),
       slowItemMs: slowItemMs(measured, fetcherCount(gateway)),
@@ -224,8 +225,12 @@ export async function prepareJob(
 function withPaidCombines(job: Job, wish: JobOptions, found: MeasuredJob, seats: number): Job {
   const { subtasks } = job;
   const terms = paidTerms({
-    ...{ ...found, limits: limitsOf(job), wished: wish.fuel ?? {} },
-    ...{ subtasks, isNamed: wish.subtasks !== null, seats },
+    ...found,
+    limits: limitsOf(job),
+    wished: wish.fuel ?? {},
+    subtasks,
+    isNamed: wish.subtasks !== null,
+    seats,
     lanes: planOf({ ...job, subtasks: subtaskCountMax }, seats, 0).lanes,
   });
   return { ...job, ...paidFields(terms, job.input.items), input: job.input };
@@ -416,7 +421,9 @@ export async function storeInput(
   const lines: number[] = [];
   const paths: (string | undefined)[] = [];
   const first: Uint8Array[] = [];
-  let [largest, largestBytes, end] = [0, 0, 0];
+  let largest = 0;
+  let largestBytes = 0;
+  let end = 0;
   const uploads = itemUploads(gateway, signal);
   const upload = (index: number, bytes: Uint8Array): Promise<void> =>
     uploads.add(bytes, (cid) => {

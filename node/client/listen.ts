@@ -93,7 +93,8 @@ export async function listenTo(
   { count = Number.POSITIVE_INFINITY, trouble, hasChanged }: ListenOptions = {},
 ): Promise<void> {
   const { signal } = parts.patience;
-  let [least, limit] = [0, 1];
+  let least = 0;
+  let limit = 1;
   /** The node cannot tell which sealed contexts are of this endpoint. */
   const nextOwn = async () => {
     for (const { key, bytes } of await nextMessages(parts, { cursor: `${least}`, limit })) {

@@ -200,7 +200,8 @@ export async function openAccount(
   const remembered = recent<OwnedEntry | null>(rememberedCountMax);
   const unanswered = new Map<string, Semaphore>();
   const reader = openReader(node, signal);
-  const [programs, ownExecutor] = [recent<Uint8Array>(programCountMax), threadExecutor()];
+  const programs = recent<Uint8Array>(programCountMax);
+  const ownExecutor = threadExecutor();
 
   const entry: ReadEntry = sharing(async (key) => {
     const { value } = await node.state(machineKeys.entry(address, key), { signal });
@@ -343,7 +344,9 @@ export async function openAccount(
     );
   };
   const askParts = async ({ trust, executor = ownExecutor }: AskOptions): Promise<AskParts> => ({
-    ...{ executor, signal, programs },
+    executor,
+    signal,
+    programs,
     trust: trust ?? parseTrust(await node.trust({ signal })),
   });
   /** A message as `ask` runs it, and whether sending it would use up a capability. */
@@ -446,16 +449,25 @@ export async function openAccount(
     formatCid(await node.putBlob(program, { signal }));
 
   return {
-    ...{ address, entry, send, create, accept, update, endpoint, give },
+    address,
+    entry,
+    send,
+    create,
+    accept,
+    update,
+    endpoint,
+    give,
     listen: async (name, adapter, options) => {
       await endpoint(name);
-      const [plain, sealer] = [endpointOf(address, name).context, sealerOf(name)];
+      const plain = endpointOf(address, name).context;
+      const sealer = sealerOf(name);
       const opened = async (context: string) =>
         context === plain ? {} : (sealer?.open(context) ?? null);
       await listenTo({ ...inbox, price, entry, update }, opened, adapter, options);
     },
     seal: async (target, context, name) => {
-      const [plain, sealer] = [endpointOf(address, target), sealerOf(target)];
+      const plain = endpointOf(address, target);
+      const sealer = sealerOf(target);
       if (sealer === null) throw new TypeError('to seal a context, the keys need keyedHash');
       if (capabilityName(await draftUpdate(entry).take(target)) !== capabilityName(plain))
         throw new MachineError('MACHINE_NAME', `${target} is no endpoint of yours`);

@@ -31,7 +31,8 @@ export type FileDelivery = {
 
 /** Values of 16 MiB at most that are held. */
 const fetchedAtOnce = 3;
-const [lagMsUsual, retryMs] = [10_000, 500];
+const lagMsUsual = 10_000;
+const retryMs = 500;
 
 /**
  * Each file is checked against its hash in the result before it is written.
@@ -47,7 +48,9 @@ export async function deliver(
 ): Promise<FileDelivery> {
   const wanted = new Map<string, OutputFile>();
   const refusals: string[] = [];
-  let [present, written, overflowed] = [0, 0, 0];
+  let present = 0;
+  let written = 0;
+  let overflowed = 0;
   const inTurn = <T>(some: readonly T[], width: number, work: (one: T) => Promise<void>) =>
     eachOf(some, width, work, source?.patience.signal);
   const write = async (file: OutputFile, bytes: Uint8Array): Promise<void> => {

@@ -26,7 +26,8 @@ export function peerWatch(node: Pick<Client, 'peers'>): {
   return {
     hasChanged: async (signal) => {
       if (performance.now() - lookedMs < lookMsMin) return false;
-      const [before, now] = [connected, [] as string[]];
+      const before = connected;
+      const now = [] as string[];
       let cursor: string | undefined;
       for (let pages = 0; pages < pageCountMax; pages++) {
         const page = await outlast(() => node.peers({ cursor, limit: 500, signal }), { signal });

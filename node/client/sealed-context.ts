@@ -52,7 +52,8 @@ export function contextSealer(
         ? base64UrlBytes(context.slice(prefix.length), nonceBytes + plainBytes + tagBytes)
         : null;
       if (bytes === null) return null;
-      const [iv, sealed] = [bytes.subarray(0, nonceBytes), bytes.subarray(nonceBytes)];
+      const iv = bytes.subarray(0, nonceBytes);
+      const sealed = bytes.subarray(nonceBytes);
       const plain = await crypto.subtle
         .decrypt({ name: 'AES-GCM', iv }, await key(), sealed)
         .catch(() => null);

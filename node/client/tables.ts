@@ -138,14 +138,17 @@ export async function openTables(options: TablesOptions): Promise<TableAccount> 
     outcome: (ticket) => outcomeOf(session, ticket),
     get: async (table, key) => {
       const { head, text, proof } = await provedRow(session, address(table), key);
-      const [root, loss] = [cidView(head.root), `1e-${head.lossExponent}`];
+      const root = cidView(head.root);
+      const loss = `1e-${head.lossExponent}`;
       return { value: parseJson(text ?? 'null'), version: head.version, root, loss, proof };
     },
     rows: async (table, wished) => {
       const opened = await provedVersion(session, address(table), wished);
       const { version, root, pages } = opened;
       return {
-        ...{ version, root, count: pages.reduce((sum, { rows }) => sum + rows, 0) },
+        version,
+        root,
+        count: pages.reduce((sum, { rows }) => sum + rows, 0),
         async *[Symbol.asyncIterator]() {
           for await (const page of pagesOf(opened))
             for (const line of linesOfBytes(page)) {
@@ -195,8 +198,15 @@ export async function openSession(options: TablesOptions): Promise<TableSession>
   const trust = options.trust ?? anyTerms(parseTrust(await node.trust({ signal })));
   let executor: Promise<FiledExecutor> | undefined;
   return {
-    ...{ node, keys, signal, patience, genesis, trust, network: networkId(genesis) },
-    ...{ ask: tableQuestions(node, { signal }), account: (keys ?? devAccount(0)).publicKey },
+    node,
+    keys,
+    signal,
+    patience,
+    genesis,
+    trust,
+    network: networkId(genesis),
+    ask: tableQuestions(node, { signal }),
+    account: (keys ?? devAccount(0)).publicKey,
     executor: () => (executor ??= options.executor?.() ?? Promise.resolve(threadExecutor())),
   };
 }

@@ -250,7 +250,8 @@ async function* chunksOf(
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const reader = response.body?.getReader();
   const idleMs = request.idleMs ?? answerMs;
-  let [received, elapsedMs] = [0, 0];
+  let received = 0;
+  let elapsedMs = 0;
   try {
     for (;;) {
       const timer = late(idleMs, 'nothing more of the answer came');

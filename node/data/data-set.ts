@@ -105,7 +105,8 @@ export type DataChanges = Readonly<Record<'added' | 'changed' | 'removed', reado
 
 export function changesOf(before: readonly DataFile[], now: readonly DataFile[]): DataChanges {
   const left = new Map(before.map((file) => [file.url, file]));
-  const [added, changed]: [string[], string[]] = [[], []];
+  const added: string[] = [];
+  const changed: string[] = [];
   for (const { url, bytes, etag } of now) {
     const known = left.get(url);
     left.delete(url);

@@ -61,7 +61,8 @@ export async function listItems(
   const versions = new Map(set.files.map((file) => [file.url, file]));
   const entries: ManifestEntry[] = [];
   const items: DataItem[] = [];
-  let [cutCount, bytes] = [0, 0];
+  let cutCount = 0;
+  let bytes = 0;
   for (const file of input.files) {
     const { url, etag, bytes: size } = versions.get(file.path)!;
     const version = { url, bytes: size, etag, context: shortHash(cutter.context(file)) };
@@ -145,7 +146,8 @@ const heldBytesMax = 4 * itemBytesMax;
 function rangeFinder(file: InputFile) {
   /** The bytes from `offset` on; null once an item was no range. */
   let held: Uint8Array[] | null = [];
-  let [offset, heldBytes] = [0, 0];
+  let offset = 0;
+  let heldBytes = 0;
   const open: InputFile['open'] = async function* (signal) {
     for await (const piece of file.open(signal)) {
       heldBytes += piece.length;

@@ -170,7 +170,8 @@ export async function openSupply(data: OpenDataSet, options: SupplyOptions): Pro
   };
   const inputOf: DataSupply['inputOf'] = async (all, items) => {
     await complete(all, items);
-    const [cids, places] = [items.map(cidOf), items.map(placeOf)];
+    const cids = items.map(cidOf);
+    const places = items.map(placeOf);
     const starts = [0];
     for (const { bytes } of items) starts.push(starts.at(-1)! + bytes);
     const held = async (index: number): Promise<Uint8Array | undefined> => {
@@ -184,7 +185,12 @@ export async function openSupply(data: OpenDataSet, options: SupplyOptions): Pro
     const { parameters, notes, reading } = all;
     const isWhole = items.length === all.items.length;
     return {
-      ...{ parameters, notes, reading, cids, starts, held },
+      parameters,
+      notes,
+      reading,
+      cids,
+      starts,
+      held,
       isReformed: all.isReformed || !isWhole,
       isPart: !isWhole,
       bytes: isWhole ? all.bytes : starts.at(-1)!,

@@ -26,9 +26,18 @@ export function localNode({
     failure.abort(new ClientError({ code: 'NODE_FAILED', reason: String(event.reason) }));
   });
   const app = createApi({
-    ...{ node, executor, scratch, software: 'anwansi embedded', token: null, allowedHosts: [] },
-    ...{ peers: () => [], addresses: () => [], findings: async () => [], log: () => undefined },
-    ...{ duties: node.duties, stateProof: node.stateProof },
+    node,
+    executor,
+    scratch,
+    software: 'anwansi embedded',
+    token: null,
+    allowedHosts: [],
+    peers: () => [],
+    addresses: () => [],
+    findings: async () => [],
+    log: () => undefined,
+    duties: node.duties,
+    stateProof: node.stateProof,
   });
   const fetch = async (url: string, init: RequestInit) => app.request(url, uncopied(init));
   return { node: createClient({ url: 'http://localhost', fetch }), failed: failure.signal };

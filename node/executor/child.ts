@@ -32,7 +32,8 @@ const pathCountMax = 1_024;
 const programs = recent<OpenedProgram>(programCountMax);
 /** Hashes by path. A path always has the same program. */
 const digests = recent<string>(pathCountMax);
-let [lastStepMs, stepIntervalMs] = [0, 5];
+let lastStepMs = 0;
+let stepIntervalMs = 5;
 
 const unreadable = (reason: string): HostFailure => new HostFailure('killed', reason);
 
@@ -154,7 +155,10 @@ function limitItem(bytes: number, path: string): void {
 }
 
 const host: TaskHost = {
-  ...{ programAt, withItem, sha256, step },
+  programAt,
+  withItem,
+  sha256,
+  step,
   workedNs: () => {
     const { user, system } = process.cpuUsage();
     return BigInt(user + system) * 1_000n;

@@ -78,7 +78,8 @@ export function examineEngine({ runs, calls }: EngineVectors): EngineReport {
   let fault: EngineReport['fault'] = null;
   let slowest = { picosecondsPerFuel: 0, dearest: '' };
   const compare = (name: string, expected: VectorAnswer, find: () => VectorAnswer): void => {
-    const [wanted, found] = [shown(expected), shown(attempt(find))];
+    const wanted = shown(expected);
+    const found = shown(attempt(find));
     if (wanted !== found) fault ??= { vector: name, expected: wanted, found };
   };
   for (const vector of runs) {
@@ -162,7 +163,8 @@ function runOnce(
       if (!(error instanceof engine.RuntimeError)) throw error;
       returned = false;
     }
-    const [fuel, depth] = [BigInt(fuelLeft.value), Number(depthLeft.value)];
+    const fuel = BigInt(fuelLeft.value);
+    const depth = Number(depthLeft.value);
     return runOutcome({ returned, fuel, depth });
   };
   const begun = exports[startExport] === undefined ? 'ok' : enter(startExport, []);
@@ -188,7 +190,8 @@ export function foundByCall(vector: CallQuestion): VectorAnswer {
 function callOnce(vector: CallQuestion): CallResult {
   const program = openProgram(fromBase64(vector.program));
   const fuel = BigInt(vector.fuel);
-  const [parameters, seed] = [fromHex(vector.parameters), fromHex(vector.seed)];
+  const parameters = fromHex(vector.parameters);
+  const seed = fromHex(vector.seed);
   const item = vector.item.startsWith('#') ? BigInt(vector.item.slice(1)) : fromHex(vector.item);
   const values = vector.values.map(fromHex);
   const [value = new Uint8Array(0), other = value] = values;

@@ -25,7 +25,9 @@ import {
 export function subtaskTask(runs: readonly SubtaskRun[]): SubtaskTask {
   const { programPath, parameters, fuel } = runs[0]!;
   return {
-    ...{ kind: 'subtasks', programPath, parameters },
+    kind: 'subtasks',
+    programPath,
+    parameters,
     items: runs.length === 1 ? runs[0]!.items : runs.flatMap(({ items }) => items),
     fuel: { item: fuel.item, combine: fuel.combine, ...(fuel.isRationed && { isRationed: true }) },
     plans: runs.map(({ plan }) => (plan instanceof Int32Array ? plan : Int32Array.from(plan))),

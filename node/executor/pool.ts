@@ -162,7 +162,9 @@ export async function createExecutor(options: ExecutorOptions): Promise<ChildPoo
       };
     });
     const task: Task = {
-      ...{ kind: 'machine', isShared, turns },
+      kind: 'machine',
+      isShared,
+      turns,
       entry: (turn, key) => runs[turn]!.input.owner.entry(key),
       // The last batch begins while less than the fuel of one is used, and so does the last turn.
       fuel: 2n * batchFuelMax + (isShared ? laneFuelUsedMax : 0n),
@@ -366,7 +368,10 @@ function openPool(command: ChildCommand, places: number, options: ExecutorOption
         waiting.settle(stopped('cancelled'));
       };
       const waiting: Waiting = {
-        ...{ task, guard, turn, member: null },
+        task,
+        guard,
+        turn,
+        member: null,
         settle: (result) => {
           signal.removeEventListener('abort', cancel);
           resolve(result);
@@ -448,8 +453,14 @@ export function gatherCrew(
     }
     if (closed) return child.kill();
     const member: Member = {
-      ...{ process: child, task: null, halted: false, overdue: false, long: false },
-      ...{ slice: undefined, taskCount: 0, weighedMs: 0 },
+      process: child,
+      task: null,
+      halted: false,
+      overdue: false,
+      long: false,
+      slice: undefined,
+      taskCount: 0,
+      weighedMs: 0,
     };
     members.add(member);
     void child.exited.then(() => {

@@ -99,8 +99,10 @@ export function mapItem(
 ): CallResult {
   return withItem(program, parameters, item, fuel, (argument, left) =>
     callProgram(program, {
-      ...{ name: 'anw_map', arguments: [parameters, argument] },
-      ...{ valueBytesMax, fuel: left },
+      name: 'anw_map',
+      arguments: [parameters, argument],
+      valueBytesMax,
+      fuel: left,
     }),
   );
 }
@@ -121,8 +123,11 @@ export function mapEncoded(
     let used = 0n;
     const call = (name: string, given: Argument, most: number, noise = {}): CallResult => {
       const made = callProgram(program, {
-        ...{ name, arguments: [parameters, given], ...noise },
-        ...{ valueBytesMax: most, fuel: limit - used },
+        name,
+        arguments: [parameters, given],
+        ...noise,
+        valueBytesMax: most,
+        fuel: limit - used,
       });
       if (made.ok) used += made.fuel;
       return made.ok ? { ...made, fuel: used } : made;
@@ -159,8 +164,11 @@ function withItem(
   if (typeof item !== 'bigint') return use(item, fuel);
   mark('X69');
   const made = callProgram(program, {
-    ...{ name: 'anw_item', arguments: [parameters], index: item },
-    ...{ valueBytesMax: itemBytesMax, fuel },
+    name: 'anw_item',
+    arguments: [parameters],
+    index: item,
+    valueBytesMax: itemBytesMax,
+    fuel,
   });
   if (!made.ok) return made;
   const used = use(made.value, fuel - made.fuel);

@@ -44,7 +44,8 @@ async function extend(
   name: string,
   args: readonly string[],
 ): Promise<readonly string[] | null> {
-  const [path, nothing] = [locate(name), locate('true')];
+  const path = locate(name);
+  const nothing = locate('true');
   if (path === null || nothing === null) return null;
   const longer = [...wrapper, path, ...args];
   try {

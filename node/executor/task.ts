@@ -171,7 +171,8 @@ export type ItemPart = {
 /** Packs items. @param place - Converts a path for the child. */
 export function packItems(items: readonly ItemSource[], place: (path: string) => string): ItemPart {
   const indices = new Int32Array(items.length).fill(-1);
-  const [files, starts] = [new Uint32Array(items.length), new Uint32Array(items.length)];
+  const files = new Uint32Array(items.length);
+  const starts = new Uint32Array(items.length);
   const lengths = new Int32Array(items.length).fill(-1);
   const numbers = new Map<string, number>();
   for (const [at, item] of items.entries()) {

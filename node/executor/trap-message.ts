@@ -38,7 +38,8 @@ export function failureMessage(
   const { memory, [explainExport]: explain } = exports;
   if (typeof explain !== 'function' || !(memory instanceof engine.Memory))
     return trapMessage(exports);
-  const [fuelLeft, depthLeft] = [fuel.value, depth.value];
+  const fuelLeft = fuel.value;
+  const depthLeft = depth.value;
   [fuel.value, depth.value] = [explainFuel, depthLimit];
   try {
     const text: unknown = explain();

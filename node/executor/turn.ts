@@ -17,7 +17,8 @@ const lookedAtBytesMax = 65_536;
 export function runMachineTask({ turns, isShared }: MachineTask, host: TaskHost): TaskResult {
   const startMs = performance.now();
   // Turns run one after another, so only the entries of one are held.
-  let [at, held] = [-1, recent<OwnedEntry | null>(1)];
+  let at = -1;
+  let held = recent<OwnedEntry | null>(1);
   /** The last answers of the program since the parent was asked. */
   let outputs: Uint8Array[] = [];
   const entry = (turn: number, key: string): OwnedEntry | null => {

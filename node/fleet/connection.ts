@@ -50,9 +50,17 @@ export async function dial({ url, user, password, ca }: FleetLogin): Promise<Nat
   const tls = { host: hostname.replace(/^\[|\]$/g, ''), ...(ca === null ? {} : { ca }) };
   try {
     return await connect({
-      ...{ servers: host, user, pass: password, tls },
-      ...{ inboxPrefix: `inbox.${user}`, name: user, timeout: requestMs, pingInterval: pingMs },
-      ...{ reconnect: false, ignoreClusterUpdates: true, noAsyncTraces: true },
+      servers: host,
+      user,
+      pass: password,
+      tls,
+      inboxPrefix: `inbox.${user}`,
+      name: user,
+      timeout: requestMs,
+      pingInterval: pingMs,
+      reconnect: false,
+      ignoreClusterUpdates: true,
+      noAsyncTraces: true,
     });
   } catch (cause) {
     if (cause instanceof AuthorizationError)

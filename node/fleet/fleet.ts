@@ -100,7 +100,9 @@ export function openFleet(options: FleetOptions): Fleet {
   const watchers = new Set<() => void>();
   const cores = (): number => (queue.problem() === null ? roster.cores() : 0);
   const status = (): FleetStatus => ({
-    ...{ problem: queue.problem(), cores: cores(), workers: roster.workers() },
+    problem: queue.problem(),
+    cores: cores(),
+    workers: roster.workers(),
     tasks: { ...counts, open: watchers.size },
   });
   const queue = openQueue({ ...options, roster, status, repeated: () => void counts.repeated++ });
@@ -137,7 +139,8 @@ function openLane(parts: FleetParts, { nameAt, program, windowMs }: LaneFacts): 
   const own = semaphore(ownCores);
   const hasFreeCore = (): boolean => local && own.count() < ownCores;
   /** Tasks that are with workers, and how long the last ones were. */
-  let [away, usualMs] = [0, 0];
+  let away = 0;
+  let usualMs = 0;
 
   // A lease would outlast the window. But a lane that is still here after a quarter of it needs help.
   const isShort = (): boolean =>
@@ -161,7 +164,9 @@ function openLane(parts: FleetParts, { nameAt, program, windowMs }: LaneFacts): 
     new Promise<Ran>((resolve, reject) => {
       if (signal.aborted) return resolve(failure('cancelled'));
       const firstMs = performance.now();
-      let [sentMs, mannedMs, isOnSeat] = [firstMs, firstMs, false];
+      let sentMs = firstMs;
+      let mannedMs = firstMs;
+      let isOnSeat = false;
       const withdrawals: (() => void)[] = [];
       const end = (ran: Ran): void => {
         if (!watchers.delete(watch)) return;

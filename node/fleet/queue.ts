@@ -285,12 +285,17 @@ async function createStream(nats: NatsConnection, leaseMs: number): Promise<JetS
   const api = await jetstreamManager(nats, { timeout: requestMs });
   await api.streams.delete(streamName).catch(() => false);
   await api.streams.add({
-    ...{ name: streamName, subjects: ['task.*'] },
-    ...{ retention: RetentionPolicy.Workqueue, storage: StorageType.Memory },
+    name: streamName,
+    subjects: ['task.*'],
+    retention: RetentionPolicy.Workqueue,
+    storage: StorageType.Memory,
   });
   await api.consumers.add(streamName, {
-    ...{ durable_name: consumerName, ack_policy: AckPolicy.Explicit, ack_wait: nanos(leaseMs) },
-    ...{ max_ack_pending: -1, max_waiting: waitingCountMax },
+    durable_name: consumerName,
+    ack_policy: AckPolicy.Explicit,
+    ack_wait: nanos(leaseMs),
+    max_ack_pending: -1,
+    max_waiting: waitingCountMax,
   });
   return api;
 }

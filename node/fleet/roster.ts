@@ -50,7 +50,10 @@ export function openRoster(leaseMs: number, log: FleetLog): Roster {
     if (!records.has(name))
       records.set(name, {
         processes: new Map(),
-        ...{ done: 0, failed: 0, lastFailure: null, ignored: null },
+        done: 0,
+        failed: 0,
+        lastFailure: null,
+        ignored: null,
       });
     return records.get(name)!;
   };

@@ -119,7 +119,9 @@ export async function withSubtasks<T>(
   };
   const runs = task.runs.map(({ items, plan, noise }) => ({
     ...(noise && { noise }),
-    ...{ programPath, parameters: task.parameters, fuel: task.fuel },
+    programPath,
+    parameters: task.parameters,
+    fuel: task.fuel,
     items: items.flatMap(sourcesOf),
     plan: new Int32Array(new Uint8Array(plan).buffer),
   }));

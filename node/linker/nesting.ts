@@ -42,7 +42,8 @@ function longestChain({ constructs, instructions }: ParsedBody): Construct[] {
  */
 export function flatten(bytes: Uint8Array, body: ParsedBody, count: number): Uint8Array {
   const outer = longestChain(body).slice(0, count);
-  const [top, last] = [outer[0]!, outer.at(-1)!];
+  const top = outer[0]!;
+  const last = outer.at(-1)!;
   const place = new Map(outer.map((construct, at) => [construct, at]));
   const isOuter = (target: Construct | null) => target !== null && place.has(target);
   const selector = body.parameters + body.locals.reduce((sum, [many]) => sum + many, 0);

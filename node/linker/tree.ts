@@ -79,7 +79,9 @@ export function readBody(bytes: Uint8Array, module: ParsedModule, at: number): P
     } else if (kind !== form.else && kind !== form.return && kind !== form.unreachable)
       passOver(reader, kind, scope);
     instructions.push({
-      ...{ start, end: reader.at, kind },
+      start,
+      end: reader.at,
+      kind,
       ...(targets && { targets }),
       ...(opens && { opens }),
     });

@@ -75,8 +75,10 @@ export function addressDirectory(
   };
   /** An expired record goes first, else the farthest. */
   const makeRoom = (): void => {
-    const [nowMs, ownName] = [now(), BigInt(`0x${hex(own)}`)];
-    let [worst, farthest] = ['', -1n];
+    const nowMs = now();
+    const ownName = BigInt(`0x${hex(own)}`);
+    let worst = '';
+    let farthest = -1n;
     for (const [name, { record }] of records) {
       const far = record.expiresMs <= nowMs ? 2n ** 256n : BigInt(`0x${name}`) ^ ownName;
       if (far > farthest) [worst, farthest] = [name, far];
@@ -95,7 +97,8 @@ export function addressDirectory(
     return null;
   };
   const mayCheck = (peer: string): boolean => {
-    const [second, known] = [Math.floor(now() / 1_000), checks.get(peer)];
+    const second = Math.floor(now() / 1_000);
+    const known = checks.get(peer);
     const used = known?.second === second ? known : { second, count: 0 };
     checks.set(peer, used);
     return ++used.count <= addressCheckCountMax;

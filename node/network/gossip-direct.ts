@@ -7,7 +7,8 @@ import type { GossipInternals } from './gossip-patches.ts';
 /** Peers up to which a node serves all of them. */
 const directPeerCountMax = 16;
 /** Milliseconds after which a list is told again, and after which it is no longer believed. */
-const [retellMs, believedMs] = [20_000, 60_000];
+const retellMs = 20_000;
+const believedMs = 60_000;
 const listBytesMax = 4_096;
 
 /**
@@ -23,11 +24,13 @@ export function gossipDirectly(
   mayHear: (peer: string) => boolean,
 ): () => void {
   const lists = new Map<string, { readonly served: ReadonlySet<string>; readonly atMs: number }>();
-  let [isSmall, isDirect] = [false, false];
+  let isSmall = false;
+  let isDirect = false;
   let told = { text: '', hearers: '', atMs: -Infinity };
 
   const review = (): void => {
-    const [peers, nowMs] = [[...inside.streamsOutbound.keys()], performance.now()];
+    const peers = [...inside.streamsOutbound.keys()];
+    const nowMs = performance.now();
     for (const [peer, { atMs }] of lists)
       if (nowMs - atMs > believedMs || !inside.streamsInbound.has(peer)) lists.delete(peer);
     isSmall = peers.length <= directPeerCountMax;
@@ -45,7 +48,8 @@ export function gossipDirectly(
     inside.publish(topic, list, { floodPublish: true }).catch(() => undefined);
   };
   inside.topicValidators.set(topic, (from, { data }) => {
-    const [peer, text] = [from.toString(), Buffer.from(data.subarray(0, listBytesMax)).toString()];
+    const peer = from.toString();
+    const text = Buffer.from(data.subarray(0, listBytesMax)).toString();
     lists.set(peer, { served: new Set(text.split(' ').slice(1)), atMs: performance.now() });
     return TopicValidatorResult.Ignore;
   });

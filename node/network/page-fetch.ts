@@ -69,7 +69,8 @@ export function pageFetcher(
   ): Promise<void> => {
     const places = [...pages.keys()].filter((at) => pages[at] === null);
     const wanted = places.map((at) => cids[at]!);
-    const [pace, beganMs] = [paceOf(peer), performance.now()];
+    const pace = paceOf(peer);
+    const beganMs = performance.now();
     pace.busy += 1;
     const either = AbortSignal.any([signal, AbortSignal.timeout(requestMsMax)]);
     const found = await network

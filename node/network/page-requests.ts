@@ -62,7 +62,8 @@ export async function answerTableRequest(
     });
   mark('W73');
   const field = (at: number) => body.subarray(1 + at * digestBytes, 1 + (at + 1) * digestBytes);
-  const [table, cids] = [field(0), Array.from({ length: count }, (_, at) => rawCid(field(at + 1)))];
+  const table = field(0);
+  const cids = Array.from({ length: count }, (_, at) => rawCid(field(at + 1)));
   if (kind === 'presence') return Uint8Array.from(cids, (cid) => Number(shelf.has(table, cid)));
   return encodeBatchAnswer(await shelf.read(table, cids));
 }

@@ -51,7 +51,8 @@ type RelayPeer = {
 export function withRelays(inner: Network): Network {
   const neighbours = new Map<string, RelayPeer>();
   let routes: readonly string[] = [];
-  let [isStale, looks] = [false, 0];
+  let isStale = false;
+  let looks = 0;
   let timer: NodeJS.Timeout | undefined;
 
   const neighbourOf = (peer: string): RelayPeer => {
@@ -75,7 +76,8 @@ export function withRelays(inner: Network): Network {
     }
   };
   const look = (): void => {
-    const [here, list] = [new Set(inner.peers()), ownList()];
+    const here = new Set(inner.peers());
+    const list = ownList();
     for (const peer of neighbours.keys()) if (!here.has(peer)) isStale = neighbours.delete(peer);
     for (const peer of here) {
       const neighbour = neighbourOf(peer);
@@ -149,7 +151,8 @@ function forwarder(
   const reserve = relayQuota();
   return async (body, from, sent) => {
     mark('W71');
-    const [protocol, end] = [forwarded[body[1] ?? -1], 3 + (body[2] ?? 0)];
+    const protocol = forwarded[body[1] ?? -1];
+    const end = 3 + (body[2] ?? 0);
     const request = body.subarray(end);
     if (protocol === undefined || request.length === 0 || isForRelays(protocol, request))
       throw malformed('a request for a blob or for places');

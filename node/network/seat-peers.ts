@@ -52,7 +52,8 @@ export function peerKeys(
     entry.againMs = performance.now() + againMs[proof === null ? 'silent' : 'answered'];
     entry.asking = null;
     if (proof === null) return;
-    const [key, signature] = [proof.subarray(0, publicKeyBytes), proof.subarray(publicKeyBytes)];
+    const key = proof.subarray(0, publicKeyBytes);
+    const signature = proof.subarray(publicKeyBytes);
     const isProved =
       signature.length === signatureBytes &&
       rules.suite.verify(key, messageOf(rules.network, targetOf(peer)), signature);

@@ -124,7 +124,9 @@ export async function addWorker(directory: string, name: string): Promise<string
   const { url } = ((await readToml(at('seat.toml')))?.fleet ?? {}) as { url?: unknown };
   if (typeof url !== 'string') throw new FleetError('FLEET_NONE', `${at('seat.toml')} has no url`);
   const ca = await readFile(at('ca.pem'), 'utf8');
-  const [file, lock, draft] = [at(`${name}.toml`), at('users.lock'), at('users.draft')];
+  const file = at(`${name}.toml`);
+  const lock = at('users.lock');
+  const draft = at('users.draft');
   for (const untilMs = Date.now() + lockMs; !(await writeOnce(lock, '')); await wait(50))
     if (Date.now() > untilMs)
       throw unusable(directory, 'another `fleet add` is running; if none is, delete users.lock');

@@ -38,7 +38,12 @@ export async function startFleet(
   const { config, executor, log } = options;
   const { lease_ms: leaseMs, attempts, recheck, local } = config.fleet;
   const fleet = openFleet({
-    ...{ login: await seatLogin(options), leaseMs, attempts, recheck, local, executor },
+    login: await seatLogin(options),
+    leaseMs,
+    attempts,
+    recheck,
+    local,
+    executor,
     log: {
       info: (facts, message) => log.info({ module: 'fleet', ...facts }, message),
       warn: (facts, message) => log.warn({ module: 'fleet', ...facts }, message),
@@ -48,7 +53,8 @@ export async function startFleet(
     lanes: (parts) => fleetLanes(parts, fleet),
     findings: () => fleetFindings(fleet.status(), local),
     measures: gauges.map(([name, help, read]) => ({
-      ...{ name: `anwansi_fleet_${name}`, help },
+      name: `anwansi_fleet_${name}`,
+      help,
       read: () => read(fleet.status()),
     })),
     close: fleet.close,

@@ -66,7 +66,8 @@ export async function startWorker(
   await installHashes();
   const folder = temporaryFolder('worker');
   try {
-    const [directory, scratch] = [join(folder, 'blobs'), join(folder, 'scratch')];
+    const directory = join(folder, 'blobs');
+    const scratch = join(folder, 'scratch');
     await makeFolder(scratch);
     const cache = await openBlobStore({ directory, quotaBytes: cacheBytes, isTemporary: true });
     const pool = await createExecutor({ children: options.cores, readable: [directory, scratch] });

@@ -14,8 +14,11 @@ export type SeatOffer = { readonly seat: Seat; readonly consent: Uint8Array };
 
 export function formatOffer(offer: SeatOffer, owner: Uint8Array, network: Uint8Array): string {
   const written = {
-    ...{ schema: offerSchema, network: hex(network), owner: hex(owner) },
-    ...{ ...seatFields(offer.seat), consent: hex(offer.consent) },
+    schema: offerSchema,
+    network: hex(network),
+    owner: hex(owner),
+    ...seatFields(offer.seat),
+    consent: hex(offer.consent),
   };
   return `${JSON.stringify(written, null, 2)}\n`;
 }
@@ -31,7 +34,8 @@ export async function readOffer(
   };
   const names = ['network', 'owner', 'consent'];
   const { seat, bytes } = await readPublicFile(file, offerSchema, names, refuse);
-  const [itsNetwork, itsOwner] = [bytes('network', digestBytes), bytes('owner', publicKeyBytes)];
+  const itsNetwork = bytes('network', digestBytes);
+  const itsOwner = bytes('owner', publicKeyBytes);
   if (!sameBytes(itsNetwork, network))
     refuse(`it is for network ${hex(itsNetwork)}, not for ${hex(network)}`);
   if (!sameBytes(itsOwner, owner))

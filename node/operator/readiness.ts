@@ -48,7 +48,8 @@ export async function readReady({ ready: file }: OperatorPaths): Promise<number 
 export function followReadiness(node: AnwansiNode, paths: OperatorPaths, log: Log): () => void {
   if (!hasEpochs(node.rules)) return () => undefined;
   const module = 'rules';
-  let [told, version]: [number | null, number] = [null, node.rules.version];
+  let told: number | null = null;
+  let version: number = node.rules.version;
   let [fault, warning]: (string | undefined)[] = [];
   let timer: NodeJS.Timeout | undefined;
   let isStopped = false;

@@ -35,7 +35,8 @@ export function seatLines(log: FactLog, node: AnwansiNode): () => void {
 /** Logs the seat of the own key, once until something about it changes. */
 export function seatWords(log: FactLog): (epoch: EpochView) => void {
   const module = 'seat';
-  let [told, had] = ['', false];
+  let told = '';
+  let had = false;
   return ({ number: epoch, seats, own }) => {
     if (own === null) return;
     const mine = seats.find(({ key }) => key === own);

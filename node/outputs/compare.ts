@@ -52,7 +52,8 @@ export function compareOutputs(
   { isFolder, files }: OutputCopy,
 ): OutputComparison {
   const proved = new Map<string, InputFile>();
-  const [changed, foreign] = [new Set<string>(), new Set<string>()];
+  const changed = new Set<string>();
+  const foreign = new Set<string>();
   for (const { file, digest } of files) {
     const name = isFolder ? file.name.normalize('NFC') : singleName({ file, digest }, outputs);
     const output = outputs.get(name);

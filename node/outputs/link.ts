@@ -33,7 +33,8 @@ import {
   unsigned,
 } from '../wasi/module.ts';
 
-const [i64, end] = [0x7e, 0x0b];
+const i64 = 0x7e;
+const end = 0x0b;
 const needed = ['anw_alloc', 'anw_map', 'anw_combine', 'anw_render', 'explain_trap'];
 /** The sections of a module, in their order. */
 const sectionIds = [1, 2, 3, 4, 5, 6, 7, 8, 9, 12, 10, 11];
@@ -95,7 +96,9 @@ function assemble(inner: OpenedModule, keeper: OpenedModule): Uint8Array {
   };
   const sized = (bytes: Uint8Array): Instructions => [...unsigned(bytes.length), ...bytes];
   const exports = sectionOf(inner, 7).list((one) => {
-    const [name, kind, index] = [one.name(), one.byte(), one.u32()];
+    const name = one.name();
+    const kind = one.byte();
+    const index = one.u32();
     return [...sized(utf8(name)), kind, ...unsigned(replaced.get(name) ?? index)];
   });
   const types = [

@@ -96,7 +96,8 @@ export async function smallestRun(
   fails: (first: number, end: number) => Promise<boolean | null>,
 ): Promise<Run | null> {
   // The first `end` lines fail, the first `sound` do not. An empty item is assumed not to fail.
-  let [sound, end] = [0, count];
+  let sound = 0;
+  let end = count;
   while (end - sound > 1) {
     const middle = (sound + end) >> 1;
     const failing = await fails(0, middle);
@@ -107,7 +108,8 @@ export async function smallestRun(
   if (end === 1) return { first: 0, end, least: true };
   const alone = await fails(end - 1, end);
   if (alone === true) return { first: end - 1, end, least: true };
-  let [first, late] = [0, end - 1];
+  let first = 0;
+  let late = end - 1;
   let told = alone !== null;
   while (told && late - first > 1) {
     const middle = (first + late) >> 1;

@@ -35,9 +35,15 @@ export function foreseenFailures(
   const sure = failing.find((item) => isSure(item.class!, item.fuel, limits.item));
   if (sure !== undefined)
     found.push({
-      ...{ what: 'item', item: sure.index, class: sure.class!, said: sure.said, place: sure.place },
+      what: 'item',
+      item: sure.index,
+      class: sure.class!,
+      said: sure.said,
+      place: sure.place,
       lines: sure.lines,
-      ...{ limit: sure.fuel, tried: items.length, failed: failing.length },
+      limit: sure.fuel,
+      tried: items.length,
+      failed: failing.length,
     });
   const had = measured.limits;
   if (combine?.class != null && isSure(combine.class, had.combine, limits.combine)) {
@@ -222,7 +228,8 @@ function outputBytes({ measured: { items: tried }, items, inputBytes }: SizedJob
   if (tried.length === 0) return 0;
   const sum = (of: (item: MeasuredItem) => number | null | undefined): number =>
     tried.reduce((all, item) => all + (of(item) ?? 0), 0);
-  const [read, made] = [sum((item) => item.bytes), sum((item) => item.valueBytes)];
+  const read = sum((item) => item.bytes);
+  const made = sum((item) => item.valueBytes);
   // The largest item is always tried, so going by the number of items alone would overrate the rest.
   return Math.round(made * Math.min(items / tried.length, Math.max(inputBytes / read, 1)));
 }

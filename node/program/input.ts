@@ -101,7 +101,9 @@ export function filesInput(files: readonly InputFile[]): JobInput {
   const cutter = (job: InputOf) =>
     isNumberedForm(programForm(job.program)) ? numberedCutter(files, job) : formCutter(files, job);
   const read: JobInput['read'] = async (job, keep) => {
-    let [count, start, bytes] = [0, 0, 0];
+    let count = 0;
+    let start = 0;
+    let bytes = 0;
     let goesOn = true;
     const onRead = (length: number): void => {
       bytes += length;
@@ -201,7 +203,8 @@ function numberedCutter(files: readonly InputFile[], job: InputOf): FileCutter<n
     isNumbered: true,
     context: ({ name }) => `${count} ${name}`,
     cut: async (file, keep) => {
-      let [index, line] = [count, isWhole ? 0 : 1];
+      let index = count;
+      let line = isWhole ? 0 : 1;
       try {
         for await (const part of partsOf(file)) {
           const item = numberedItem(index++, part, hasPaths ? file.name : undefined);

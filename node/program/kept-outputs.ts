@@ -32,7 +32,8 @@ export function* keptFiles(value: Uint8Array): Generator<KeptFile, void, undefin
     const end = start + (isWhole ? view.getUint32(at + 4, true) : 0);
     const path = utf8Text(value.subarray(at + headBytes, start));
     if (end > value.length) return;
-    const [item, digest] = [view.getUint32(at, true), hex(value.subarray(at + 8, at + 40))];
+    const item = view.getUint32(at, true);
+    const digest = hex(value.subarray(at + 8, at + 40));
     if (path !== null)
       yield { item, path, digest, bytes: isWhole ? value.subarray(start, end) : null };
     at = end;

@@ -46,7 +46,8 @@ export function typedValue(json: string): unknown {
     if (token === '{') fields.push(new Set());
     if (token === '}') fields.pop();
     if (tokens[at + 1] !== ':') continue;
-    const [known, name] = [fields.at(-1)!, JSON.parse(token)];
+    const known = fields.at(-1)!;
+    const name = JSON.parse(token);
     if (known.has(name)) refuse(`the field ${token} is given twice`);
     known.add(name);
   }

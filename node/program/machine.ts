@@ -76,7 +76,8 @@ export type Draft = {
 };
 
 export function draftUpdate(read: ReadEntry): Draft {
-  const [uses, moved] = [new Set<string>(), new Set<string>()];
+  const uses = new Set<string>();
+  const moved = new Set<string>();
   const take = async (name: string): Promise<Capability> => {
     const address = publicAddress(name);
     if (address !== null) return publicCapability(address);

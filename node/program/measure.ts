@@ -124,7 +124,8 @@ export async function measureJob(
   wished: Partial<FuelLimits> = {},
 ): Promise<Measured> {
   checkLimits(wished);
-  const [item, value] = [measureFuel, valueFuelMin];
+  const item = measureFuel;
+  const value = valueFuelMin;
   const limits = { item, combine: value, fold: value, render: value, ...wished };
   // A failing item is charged its whole limit, so one that suffices for the others is tried first.
   const largestBytes = items.largest === null ? 0 : (items.size?.(items.largest) ?? 0);
@@ -141,7 +142,10 @@ export async function measureJob(
     return { limits, items: sorted, ...unmeasured, ...paid, unrun, ...rest };
   };
   const { sure, others } = measuredIndices(items);
-  let [fuel, bytes, failed, isOver] = [0n, 0, false, false];
+  let fuel = 0n;
+  let bytes = 0;
+  let failed = false;
+  let isOver = false;
   const startedAt = performance.now();
   const order = [...sure, ...others];
   for (let place = 0; place < order.length && !isOver; place += measuredAtOnce) {
@@ -419,7 +423,8 @@ export async function countItems({
   const counted = await executor.count(programPath, parameters, signal, measureFuel);
   if (counted.kind !== 'ok')
     throw new ClientError({
-      ...{ code: 'COUNT_FAILED', reason: counted.reason },
+      code: 'COUNT_FAILED',
+      reason: counted.reason,
       given: parameters.length > 0,
     });
   const { buffer, byteOffset } = counted.value;

@@ -16,7 +16,8 @@ export const outputSection = 'anwansi.output';
 
 /** A module with a custom section appended. */
 export function withSection(module: Uint8Array, name: string, text: string): Uint8Array {
-  const [body, section] = [new Writer(), new Writer()];
+  const body = new Writer();
+  const section = new Writer();
   body.sized(utf8(name));
   body.copy(utf8(text));
   section.byte(0);

@@ -58,9 +58,11 @@ function combineModel({ measured, items }: MeasuredJob): CombineModel {
   // The value of k items has mean * k^growth bytes: 0 for a sum, 1 for a list.
   const growth = Math.max(0, Math.log(peak / mean) / Math.log(made.lastIndexOf(peak) + 2));
   const byBytes = samples.toSorted((a, b) => a.argumentBytes - b.argumentBytes);
-  const [small, large] = [byBytes[0]!, byBytes.at(-1)!];
+  const small = byBytes[0]!;
+  const large = byBytes.at(-1)!;
   const fuels = samples.map(({ fuel }) => Number(fuel));
-  const [least, most] = [Math.min(...fuels), Math.max(...fuels)];
+  const least = Math.min(...fuels);
+  const most = Math.max(...fuels);
   const span = large.argumentBytes - small.argumentBytes;
   // Samples of about one size do not tell what a call costs from what its bytes do.
   const [rise, run] =
@@ -106,7 +108,8 @@ function foldFuel(combine: (items: number) => number, subtasks: number, size: nu
 
 function foldsFuel(model: CombineModel, items: number, subtasks: number, lanesMax: number): number {
   const lanes = Math.min(lanesMax, subtasks);
-  const [each, longer] = [Math.floor(subtasks / lanes), subtasks % lanes];
+  const each = Math.floor(subtasks / lanes);
+  const longer = subtasks % lanes;
   const of = (count: number) => foldFuel(model.usual, count, items / subtasks);
   return longer * of(each + 1) + (lanes - longer) * of(each);
 }
@@ -170,7 +173,11 @@ function within(fuel: number, most: bigint): bigint {
 /** The fields of a job of version 2 with these terms. */
 export function paidFields({ subtasks, limits }: PaidTerms, items: number): FuelTerms {
   return {
-    ...{ version: paidJobVersion, input: { items }, subtasks },
-    ...{ fuelItem: limits.item, fuelCombine: limits.combine, fuelFold: limits.fold },
+    version: paidJobVersion,
+    input: { items },
+    subtasks,
+    fuelItem: limits.item,
+    fuelCombine: limits.combine,
+    fuelFold: limits.fold,
   };
 }

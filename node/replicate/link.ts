@@ -63,7 +63,8 @@ export class PeerLink {
   async *frames(): AsyncGenerator<ReturnType<typeof peerFrameCodec.decode>> {
     const { bytesMax } = peerFrameCodec;
     const head = new Uint8Array(4);
-    let [target, filled] = [head, 0];
+    let target = head;
+    let filled = 0;
     for (let read = await this.#reader.read(); !read.done; read = await this.#reader.read()) {
       this.silentTicks = 0;
       for (let at = 0; at < read.value.length; ) {

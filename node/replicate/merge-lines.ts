@@ -65,7 +65,8 @@ export type Difference = Readonly<Record<'from' | 'to' | 'start' | 'end', number
 /** In order. Where comparing would take too long, all between the common ends is one difference. */
 export function differences(was: Lines, now: Lines): Difference[] {
   const [head, tail] = commonEnds([was, now]);
-  const [old, next] = [was.slice(head, was.length - tail), now.slice(head, now.length - tail)];
+  const old = was.slice(head, was.length - tail);
+  const next = now.slice(head, now.length - tail);
   const found =
     pairCount(old, next) > pairCountMax
       ? [{ buffer1: [0, old.length], buffer2: [0, next.length] } as const]
@@ -81,7 +82,8 @@ export function differences(was: Lines, now: Lines): Difference[] {
 function commonEnds(sides: readonly Lines[]): [head: number, tail: number] {
   const shortest = Math.min(...sides.map(({ length }) => length));
   const isCommon = (at: number): boolean => sides.every((one) => one.at(at) === sides[0]!.at(at));
-  let [head, tail] = [0, 0];
+  let head = 0;
+  let tail = 0;
   while (head < shortest && isCommon(head)) head++;
   while (head + tail < shortest && isCommon(-1 - tail)) tail++;
   return [head, tail];

@@ -77,7 +77,8 @@ function mergeLists(
   const [base, other, kept] = sides;
   const byPlace = mergedByPlace(sides);
   if (byPlace !== undefined) return byPlace;
-  const [a, b] = [changeOf(base, other), changeOf(base, kept)];
+  const a = changeOf(base, other);
+  const b = changeOf(base, kept);
   const merged: unknown[] = [];
   const add = (origin: number): void => {
     const changed = [a.now.get(origin), b.now.get(origin)];
@@ -145,14 +146,18 @@ function changeOf(base: Elements, side: Elements): ListChange {
   const isInPlace = was.length === is.length && [...origins].every(([at, from]) => at === from);
   if (isInPlace && edits.length <= 2 * found.reduce((sum, { from, to }) => sum + to - from, 0))
     found = edits;
-  let [old, next] = [0, 0];
+  let old = 0;
+  let next = 0;
   for (const { from, to, start, end } of found) {
     while (old < from) change.now.set(old++, side[next++]);
     const gone = range(from, to).filter((at) => !known.has(at));
     const isOneForOne = gone.length === range(start, end).filter((at) => !origins.has(at)).length;
-    let [place, paired] = [from, 0];
+    let place = from;
+    let paired = 0;
     for (const at of range(start, end)) {
-      const [value, origin, replaced] = [side[at], origins.get(at), gone[paired]];
+      const value = side[at];
+      const origin = origins.get(at);
+      const replaced = gone[paired];
       if (
         origin === undefined &&
         replaced !== undefined &&
@@ -192,7 +197,8 @@ function idOf(element: unknown): string | undefined {
  * most traits (its whole value, or that of a field) that no other element of either list has.
  */
 function recognized(base: Elements, side: Elements): Map<number, number> {
-  const [was, is] = [ownTraits(base), ownTraits(side)];
+  const was = ownTraits(base);
+  const is = ownTraits(side);
   const pairs = new Map<string, { readonly from: number; readonly at: number; count: number }>();
   for (const [trait, at] of is) {
     const from = was.get(trait) ?? null;

@@ -62,8 +62,15 @@ export type CharterSummary = {
 };
 
 const noTerms: CharterTerms = {
-  ...{ quota: null, revoked: [], granted: null, horizons: [], firsts: [] },
-  ...{ cut: 0, base: '', basePages: 0, keyPages: 0 },
+  quota: null,
+  revoked: [],
+  granted: null,
+  horizons: [],
+  firsts: [],
+  cut: 0,
+  base: '',
+  basePages: 0,
+  keyPages: 0,
 };
 const pageNameCount = Math.floor(entryValueBytesMax / 40);
 /** Room for some small values. */

@@ -203,8 +203,17 @@ async function audited(
   const later = entriesOf(cuts.slice(cut)).concat(await entriesSince(collection, cuts));
   const since = [...new Set(later.map(({ key }) => key))].sort();
   return {
-    ...{ program, params, result, values: work.values, cut, job: hex(audit.jobId!) },
-    ...{ assurance, sentence: assuranceSentence(assurance), receipt, since, final: true },
+    program,
+    params,
+    result,
+    values: work.values,
+    cut,
+    job: hex(audit.jobId!),
+    assurance,
+    sentence: assuranceSentence(assurance),
+    receipt,
+    since,
+    final: true,
   };
 }
 

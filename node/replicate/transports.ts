@@ -91,10 +91,8 @@ export function readableOf(
 
 /** Two ends of one connection. */
 export function duplexPair(): readonly [ByteDuplex, ByteDuplex] {
-  const [a, b] = [
-    new TransformStream<Uint8Array, Uint8Array>(),
-    new TransformStream<Uint8Array, Uint8Array>(),
-  ];
+  const a = new TransformStream<Uint8Array, Uint8Array>();
+  const b = new TransformStream<Uint8Array, Uint8Array>();
   return [
     { readable: a.readable, writable: b.writable },
     { readable: b.readable, writable: a.writable },

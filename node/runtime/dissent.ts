@@ -32,7 +32,8 @@ const usualLimits = { all: 1, seat: 2 * seatCountMax, program: 1_024 };
 type CountKind = keyof typeof usualLimits;
 const listedProgramsMax = 20;
 /** The rows lie in the bucket `meta`, behind those of the machine index. */
-const [front, end] = [Uint8Array.of(3), Uint8Array.of(4)];
+const front = Uint8Array.of(3);
+const end = Uint8Array.of(4);
 
 const whole = uint(Number.MAX_SAFE_INTEGER);
 const countCodec = codec(
@@ -114,7 +115,8 @@ export function createDissentCounter(rules: LedgerRules, limits = usualLimits): 
         known.delete(oldest!);
         changed.set(`${kind}/${oldest}`, null);
       };
-      const [old, now] = [new StateCursor(before.map), new StateCursor(chain.map)];
+      const old = new StateCursor(before.map);
+      const now = new StateCursor(chain.map);
       for (const job of ended) {
         const program = programs.get(hex(job.id));
         programs.delete(hex(job.id));

@@ -92,7 +92,8 @@ export function drive(booted: Stepped, { store, keeper, clock, perform }: Driver
   const stepGroup = (): readonly Effect[] => {
     const effects: Effect[] = [];
     let wake: Effect | null = null;
-    const [beganMs, usedMs] = [performance.now(), processorMs()];
+    const beganMs = performance.now();
+    const usedMs = processorMs();
     // Others wait for a vote, and a final chain is performed beside the state that it led to.
     for (let isUrgent = false; !isUrgent && queue.length > 0; ) {
       const next = queue.shift()!;

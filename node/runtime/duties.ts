@@ -109,7 +109,9 @@ export function startDuties({ lane, finished, failed, ...limits }: DutiesParts):
     forget,
     waiting: () =>
       [...waiting.values()].map(({ key, job, lane: number }, before) => ({
-        ...{ key, job: hex(job), lane: number },
+        key,
+        job: hex(job),
+        lane: number,
         reason:
           `waits for one of ${countMax} places: ${running.size} lanes run` +
           (leaving.size > 0 ? `, ${leaving.size} are being broken off` : '') +

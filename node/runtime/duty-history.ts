@@ -83,11 +83,13 @@ export function dutyChanges(
       const at = { id, record, number, paid: null };
       // An unchanged lane is the same object and can be skipped.
       if (hidesClaims(record)) {
-        const [known, lane] = [old.hidden(id, number), now.hidden(id, number)!];
+        const known = old.hidden(id, number);
+        const lane = now.hidden(id, number)!;
         const rowsAt = (one: HiddenLane) => hiddenRows({ ...at, lane: one }, parameters, seat);
         if (known !== lane) putChanged(known === null ? [] : rowsAt(known), rowsAt(lane));
       } else {
-        const [known, lane] = [old.lane(id, number), now.lane(id, number)!];
+        const known = old.lane(id, number);
+        const lane = now.lane(id, number)!;
         const rowsAt = (one: LaneState) => dutyRows({ ...at, lane: one }, rules, seat);
         if (known !== lane) putChanged(known === null ? [] : rowsAt(known), rowsAt(lane));
       }

@@ -29,7 +29,8 @@ export function drawChance(plans: readonly JobPlan[]): Ratio {
 
 /** Probability of at least one of some independent events. */
 function anyOf(chances: readonly Ratio[]): Ratio {
-  let [none, all] = [1n, 1n];
+  let none = 1n;
+  let all = 1n;
   for (const { numerator, denominator } of chances) {
     none *= denominator - numerator;
     all *= denominator;
@@ -54,7 +55,8 @@ export function dutySummary(
   const cursor = new StateCursor(map);
   const names = new Set<Hex>();
   const blocks = new Map<number, JobPlan[]>();
-  let [firstSlots, laterSlots] = [0, 0];
+  let firstSlots = 0;
+  let laterSlots = 0;
   for (const id of ids) {
     const record = cursor.job(id);
     if (record === null || record.plan === null || names.has(hex(id))) continue;

@@ -103,7 +103,12 @@ export async function startEmbedded(options: EmbeddedOptions): Promise<Embedded>
       const neighbours = () =>
         nodes.flatMap(({ blobs }, at) => (at === seat || faultOf(at) === 'silent' ? [] : [blobs]));
       return startSeat(options, {
-        ...{ genesis, seat, network: hosts[seat]!, executor, directory, blobQuotaBytes },
+        genesis,
+        seat,
+        network: hosts[seat]!,
+        executor,
+        directory,
+        blobQuotaBytes,
         stores,
         fault: faultOf(seat),
         embedded: sharesItems ? { neighbours, isTemporary } : undefined,

@@ -46,7 +46,8 @@ export function laneFold(
   const isPaid = paysCombines(duty.signed.job);
   const used = { items: 0n, combines: 0n, fold: 0n };
   let held: Uint8Array[] = [];
-  let [hasFailed, lacksValue] = [false, false];
+  let hasFailed = false;
+  let lacksValue = false;
   const ration = (): bigint => unpaidFuelMax(used.items) - used.combines - used.fold;
 
   const fold = async (): Promise<void> => {

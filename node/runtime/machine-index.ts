@@ -73,7 +73,8 @@ export function createMachineIndex(
   const ownerOf = ownerReader();
 
   const noteEntry = (key: Uint8Array, isIn: boolean): void => {
-    const [owner, name] = [ownerOf(key), nameOf(key)];
+    const owner = ownerOf(key);
+    const name = nameOf(key);
     noteMember(keys, owner, name, isIn);
     if (name.startsWith('inbox/')) noteMember(received, owner, serialOf(name), isIn);
   };
@@ -153,7 +154,8 @@ function differences(from: StateMap, to: StateMap): Differences {
     // The record of a job changes often, its row never.
     if (rowOf === jobRow && old !== null && value !== null) continue;
     const shared = rowOf === jobRow && value !== null ? sharedRow(key, to) : null;
-    const [before, after] = [old && rowOf(old), shared ?? (value && rowOf(value))];
+    const before = old && rowOf(old);
+    const after = shared ?? (value && rowOf(value));
     const isSame = before === null || after === null ? before === after : sameBytes(before, after);
     if (!isSame) found.rows.push({ key, before, value: after });
   }

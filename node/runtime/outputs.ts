@@ -166,8 +166,13 @@ async function blobFrom(
     blob = bytes;
   };
   await fetchBlob({
-    ...{ network, cid, store: { has: async () => false, putAs }, peers: () => [peer] },
-    ...{ bytesMax: outputTag.length + valueBytesMax, absentMsMax: 0, blame: () => lied.abort() },
+    network,
+    cid,
+    store: { has: async () => false, putAs },
+    peers: () => [peer],
+    bytesMax: outputTag.length + valueBytesMax,
+    absentMsMax: 0,
+    blame: () => lied.abort(),
     signal: AbortSignal.any([signal, lied.signal, AbortSignal.timeout(valueMsMax)]),
   }).catch(() => undefined);
   return blob;

@@ -162,14 +162,22 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
   const listeners: Parts['listeners'] = new Set();
   let parts: Parts | undefined;
   const outputs = await openKeptOutputs({
-    ...{ directory: join(directory, 'outputs'), blobs, bytesMax: quotaBytes * outputShare },
+    directory: join(directory, 'outputs'),
+    blobs,
+    bytesMax: quotaBytes * outputShare,
     isOpen: (job) => parts !== undefined && isOpenJob(parts, job),
   });
   const failed = (reason: unknown): void =>
     tell({ listeners, options }, { kind: 'failed', reason, fatal: false });
   const tables = await openTables({
-    ...{ directory: join(directory, 'tables'), retiredBytesMax: quotaBytes * retiredShare },
-    ...{ rules, keys, network, blobs, programs, failed },
+    directory: join(directory, 'tables'),
+    retiredBytesMax: quotaBytes * retiredShare,
+    rules,
+    keys,
+    network,
+    blobs,
+    programs,
+    failed,
     fetchBlob: (cid, bytesMax, { signal, patienceMs }) =>
       fetch({ network, blobs }, cid, bytesMax, signal, { absentMsMax: patienceMs }),
   }).catch(async (error: unknown) => {
@@ -177,7 +185,15 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
     throw error;
   });
   parts = {
-    ...{ options, rules, store, blobs, network, listeners, origin, outputs, tables },
+    options,
+    rules,
+    store,
+    blobs,
+    network,
+    listeners,
+    origin,
+    outputs,
+    tables,
     journals: await openJournals({ directory: join(directory, 'lanes') }),
     peerSeats: peerSeats(peerKeys(network, rules)),
     lastHeard: new Map(),
@@ -243,7 +259,11 @@ export function laneParts(parts: Parts, duty: Duty): LaneParts {
       if (isRetry && unfit.size > 0 && retries++ < batchRetryCountMax) unfit.clear();
       const { network } = parts;
       return fetchBatch({
-        ...{ network, store: blobs, cids, unfit, signal },
+        network,
+        store: blobs,
+        cids,
+        unfit,
+        signal,
         peers: peersFrom(network, first),
       });
     },

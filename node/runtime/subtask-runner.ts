@@ -51,8 +51,15 @@ export async function* runSubtasks(
   const ready: PreparedSubtask[] = [];
   const done = new Map<number, RanSubtask>();
   const failures: unknown[] = [];
-  let [next, begun, readyItems, doneBytes] = [first, first, 0, 0];
-  let [preparing, preparingMax, running, runningMax, groupSize] = [0, 1, 0, 1, 1];
+  let next = first;
+  let begun = first;
+  let readyItems = 0;
+  let doneBytes = 0;
+  let preparing = 0;
+  let preparingMax = 1;
+  let running = 0;
+  let runningMax = 1;
+  let groupSize = 1;
   /** Most bytes that a group has returned; null before the first. */
   let groupBytes: number | null = null;
   let isOver = false;

@@ -90,7 +90,9 @@ function startConfirmations(parts: HolderParts): Confirmations {
     { readonly root: Uint8Array; readonly seatSet: Uint8Array; id?: Hex; atMs?: number }
   >();
   const say = (name: Hex): void => {
-    const [final, table, word] = [parts.final(), unhex(name)!, words.get(name)!];
+    const final = parts.final();
+    const table = unhex(name)!;
+    const word = words.get(name)!;
     const stage = storingOf(final, table);
     const { seatSet } = final.rules;
     // Among other seats it has other buckets.
@@ -104,7 +106,9 @@ function startConfirmations(parts: HolderParts): Confirmations {
     if (word.id !== undefined && (parts.isWaiting(word.id) || now < word.atMs! + repeatMs)) return;
     mark('B23');
     const transaction: Transaction = {
-      ...{ network: final.rules.network, account: keys!.publicKey, price: 0n },
+      network: final.rules.network,
+      account: keys!.publicKey,
+      price: 0n,
       nonce: randomBytes(8).readBigUInt64BE(),
       latestMs: final.chain.header.timeMs + jobLifeMsMax / 2,
       actions: [{ kind: 'table', change: { kind: 'stored', table, root: word.root, seatSet } }],
@@ -182,7 +186,8 @@ export function startHolder(parts: HolderParts): TableHolder {
 
   /** Returns false if it lacks something that a later try may bring. */
   const reconcile = async (name: Hex): Promise<boolean> => {
-    const [final, table] = [parts.final(), unhex(name)!];
+    const final = parts.final();
+    const table = unhex(name)!;
     const { chain, rules } = final;
     const store = tableStore(new StateCursor(chain.map));
     const head = store.head(table).get();

@@ -88,7 +88,11 @@ export function tableSupply(parts: TableSupplyParts): TableSupply {
         const cids = group.slice(at, at + askedPageCountMax.pages).map(({ cid }) => cid);
         await work.add(async (signal) => {
           const found = await parts.fetchPages({
-            ...{ ...limits, table: of.table, cids, holders: keys, signal },
+            ...limits,
+            table: of.table,
+            cids,
+            holders: keys,
+            signal,
             // The patience is that of all pages together.
             patienceMs: isLacking ? 0 : limits.patienceMs,
           });

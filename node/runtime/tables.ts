@@ -115,11 +115,17 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
   let proof: Uint8Array | undefined;
   const keysOf = peerKeys(network, parts.rules);
   const supply = tableSupply({
-    ...{ ...parts, shelf, fetchPages: pageFetcher(network, keysOf) },
+    ...parts,
+    shelf,
+    fetchPages: pageFetcher(network, keysOf),
     rules: () => final.rules,
   });
   const holder = startHolder({
-    ...{ shelf, supply, keys, failed, final: () => final },
+    shelf,
+    supply,
+    keys,
+    failed,
+    final: () => final,
     submit: (signed) => void driver.take({ kind: 'submitted-transaction', signed }),
     isWaiting: (id) => driver.state().pool.transactions.own.has(id),
   });
@@ -128,7 +134,8 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
   const inputs = new Map<Hex, { program: Uint8Array | null; pinned: readonly Uint8Array[] }>();
   const keepInputs = (table: Uint8Array): void => {
     const store = index.store();
-    const [head, run] = [store.head(table).get()!, store.run(table).get()];
+    const head = store.head(table).get()!;
+    const run = store.run(table).get();
     const batches = [...(run ? [run] : []), ...(store.queue(table).get() ?? [])];
     const pinned = [run?.program, ...batches.map(({ batch }) => batch?.cid)].flatMap(
       (cid) => cid ?? [],

@@ -73,7 +73,8 @@ async function shrink(
   for (let size = best.steps.length; size > 0; ) {
     const before = best;
     for (let at = 0; at < best.steps.length; ) {
-      const [tried, steps] = [best, best.steps.toSpliced(at, size)];
+      const tried = best;
+      const steps = best.steps.toSpliced(at, size);
       const movesOthers = size === 1 && best.steps[at]!.kind !== 'action';
       for (const by of ['atMs', 'occasion'] as const) {
         if (by === 'occasion' && (best !== tried || !movesOthers)) break;

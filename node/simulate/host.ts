@@ -60,7 +60,9 @@ export class HostProcess implements SimulatedHost, Reach {
     const { links, hosts, calls } = this.#parts;
     demand(typeof to === 'string', 'a message goes to the name of a host or a machine');
     if (!this.#runs()) return;
-    const [from, text, host] = [this.name, sentJson(data), hosts.get(to)];
+    const from = this.name;
+    const text = sentJson(data);
+    const host = hosts.get(to);
     const message = () => ({ from, method, value: JSON.parse(text) });
     const link = { from, to, what: method };
     if (host !== undefined) {
@@ -125,7 +127,9 @@ export class HostProcess implements SimulatedHost, Reach {
   fetch(message: HostMessage): void {
     const { links } = this.#parts;
     links.transmit({
-      ...{ from: message.from, to: this.name, what: message.method },
+      from: message.from,
+      to: this.name,
+      what: message.method,
       arrive: () => this.#hear(structuredClone(message)),
       lost: () => links.after(retryMs, () => this.fetch(message)),
     });

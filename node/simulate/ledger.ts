@@ -35,7 +35,8 @@ import { type Schedule, tickMs } from './schedule.ts';
 import { type BlockState, formatSnapshot, parseSnapshot } from './snapshot.ts';
 
 /** Tokens of each account; of a new machine and of a budget, as the client gives them. */
-const [accountTokens, usualTokens] = [10n ** 15n, 10_000n];
+const accountTokens = 10n ** 15n;
+const usualTokens = 10_000n;
 /** A turn is ordered, drawn and published in three blocks. */
 const turnMs = 2 * tickMs;
 /** Blocks for all that follows from one message of the set-up. */
@@ -169,7 +170,8 @@ export class SimulatedLedger {
   async block(endsAll = false): Promise<void> {
     const { seed, schedule } = this.#parts;
     const { height: below, timeMs: before, due } = this.#last;
-    const [height, timeMs] = [below + 1, schedule.nowMs];
+    const height = below + 1;
+    const timeMs = schedule.nowMs;
     const own = { height, view: height, timeMs, proposer: height % seats };
     const parent = { hash: zeroDigest, height: below, view: below, timeMs: before };
     const block = {
@@ -203,7 +205,8 @@ export class SimulatedLedger {
   /** Runs a step on the last state, and keeps nothing of it. @throws MachineError */
   ask(name: string, method: string, data: unknown): unknown {
     const { entry, machine, price, timeMs } = this.#ledger;
-    const [to, from] = [this.#capability(name), addressOf(maker)];
+    const to = this.#capability(name);
+    const from = addressOf(maker);
     const message = plainMessage(to, method, { text: sentJson(data), capabilities: [] });
     const messages = [{ ...message, reply: replyTo(from, 'ask') }];
     const batches = [{ from, payer: from, budget: accountTokens, messages, upgrade: null }];

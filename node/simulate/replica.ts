@@ -71,7 +71,11 @@ export class SimulatedReplica {
     this.#parts = parts;
     this.#all = all;
     this.#scope = {
-      ...{ id: collectionId(definition), definition, verify, location: '', bytesMax: 2 ** 28 },
+      id: collectionId(definition),
+      definition,
+      verify,
+      location: '',
+      bytesMax: 2 ** 28,
       signer: nativeKeys(hash('dev', 'simulated peer', parts.host)),
       nonce: () => hash('dev', parts.host, ++nonces).subarray(0, 8),
     };

@@ -6,12 +6,20 @@ import { demand } from './error.ts';
 export type FaultRates = Readonly<Record<keyof typeof usualFaults, number>>;
 
 const usualFaults = {
-  ...{ loss: 0.1, duplicates: 0.1, delays: 0.2 },
-  ...{ partitions: 0.05, crashes: 0.05, failedTurns: 0.1 },
+  loss: 0.1,
+  duplicates: 0.1,
+  delays: 0.2,
+  partitions: 0.05,
+  crashes: 0.05,
+  failedTurns: 0.1,
 };
 export const noFaults: FaultRates = {
-  ...{ loss: 0, duplicates: 0, delays: 0 },
-  ...{ partitions: 0, crashes: 0, failedTurns: 0 },
+  loss: 0,
+  duplicates: 0,
+  delays: 0,
+  partitions: 0,
+  crashes: 0,
+  failedTurns: 0,
 };
 
 /** Something that happened and need not have. */

@@ -4,10 +4,17 @@ import type { SqlOrigin } from './names.ts';
 import type { SqlFilter } from './parameters.ts';
 import { bare, numberText } from './syntax.ts';
 
-const [below, equal, above, missing] = [1, 2, 4, 8];
+const below = 1;
+const equal = 2;
+const above = 4;
+const missing = 8;
 const accepted: Readonly<Record<string, number>> = {
-  ...{ Less: below, LessEquals: below | equal, Equals: equal },
-  ...{ Greater: above, GreaterEquals: above | equal, NotEquals: below | above },
+  Less: below,
+  LessEquals: below | equal,
+  Equals: equal,
+  Greater: above,
+  GreaterEquals: above | equal,
+  NotEquals: below | above,
 };
 /** The engine tries each constant in turn; for more, SQLite's index is faster. */
 const constantCountMax = 12;

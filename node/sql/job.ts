@@ -139,7 +139,9 @@ export function sqlInput(
             `${pathsOf(files)} has more rows than the table of the job`,
           );
     };
-    let [count, start, rows] = [0, 0, 0];
+    let count = 0;
+    let start = 0;
+    let rows = 0;
     let isSplit = false;
     const table = await readTable(files, options, job, async (bytes, columns) => {
       // A misspelt column is told before gigabytes are read.

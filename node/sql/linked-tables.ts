@@ -17,7 +17,8 @@ export const enginePages = 32;
 /** The address of the segment, behind all that the engine has at its start. */
 export const tablesAddress = 14 * 65_536;
 
-const [memorySection, dataSection] = [5, 11];
+const memorySection = 5;
+const dataSection = 11;
 
 /** The order of tables in a program and in its parameters. */
 export function byName<Table extends SqlTable>(tables: readonly Table[]): Table[] {

@@ -139,9 +139,18 @@ export function resolveNames(
     columns.map(({ name, type }, index) => ({ name, type, table, index })),
   );
   const names: Resolver = {
-    ...{ text, tables, origins, places: new Map() },
-    ...{ depth: 0, steps: 0, usesOuterAlias: false },
-    ...{ references: [], fields: new Map(), aliases: new Map(), edits: [], uses: new Map() },
+    text,
+    tables,
+    origins,
+    places: new Map(),
+    depth: 0,
+    steps: 0,
+    usesOuterAlias: false,
+    references: [],
+    fields: new Map(),
+    aliases: new Map(),
+    edits: [],
+    uses: new Map(),
     outputs: { all: [], isOpen: false },
   };
   names.outputs = resolveSelect(names, select, {});
@@ -401,7 +410,8 @@ function mergeColumn(
 ): void {
   spend(names, sides.left.length);
   const source = sides.right.find(({ byName }) => byName.has(name));
-  const [left, right] = [fieldsNamed(sides.left, name)[0], source?.byName.get(name)];
+  const left = fieldsNamed(sides.left, name)[0];
+  const right = source?.byName.get(name);
   if (source === undefined || left === undefined || right === undefined) return;
   const origins = union(names, [left.origins, right.origins]);
   use(names, origins, 'plain');
@@ -415,7 +425,10 @@ function resolveTable(names: Resolver, table: SelectTable, draft: FromDraft): vo
     spend(names, fields.all.length);
     const byName = new Map(fields.all.toReversed().map((field) => [folded(field.name), field]));
     draft.sources.push({
-      ...{ ...fields, byName, merged: new Map(), ...(renamed !== undefined && { renamed }) },
+      ...fields,
+      byName,
+      merged: new Map(),
+      ...(renamed !== undefined && { renamed }),
       qualifiers: alias === undefined ? qualifiers : [alias],
     });
     if (draft.sources.length > 64)
@@ -462,7 +475,8 @@ function findTable(
   const place = names.tables.findIndex((table) => table.name === name);
   if (place < 0) throw errorAt('SQL_UNKNOWN_NAME', written.span, `no table ${name} was given`);
   const all = names.origins[place]!.map((column) => ({
-    ...{ name: column.name, column },
+    name: column.name,
+    column,
     origins: [column],
   }));
   // With its schema, the name cannot mean a table of WITH.
@@ -593,7 +607,8 @@ function resolveExpr(names: Resolver, expr: Expr, scope: NameScope): SqlOrigin[]
     if (operands.some((one) => numberText(one) !== null)) use(names, of(operands), 'order');
   };
   if (isCall(expr)) {
-    const [name, origins] = [functionName(expr), of(argumentsOf(expr))];
+    const name = functionName(expr);
+    const origins = of(argumentsOf(expr));
     if (computing.includes(name)) use(names, origins, 'arithmetic');
     if (name === 'min' || name === 'max') use(names, origins, 'order');
     // `nullif(x, 'NA')` is how a query says that it knows about such cells.

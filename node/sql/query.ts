@@ -99,7 +99,8 @@ function refusal(node: AstNode): string | null {
 }
 
 function callRefusal(call: SqlCall): string | null {
-  const [name, given] = [functionName(call), argumentsOf(call)];
+  const name = functionName(call);
+  const given = argumentsOf(call);
   if (!allowedFunctions.includes(name)) {
     if (name === 'now') return noClock;
     if (name.startsWith('random')) return `${name}() differs between validators`;

@@ -202,7 +202,8 @@ function orderOf({ select, core, names, identity }: Splitter) {
     return value < 0 ? otherwise : Math.min(value, noLimit);
   };
   const shape = {
-    ...{ width: all.length + hidden.length, shown: all.length },
+    width: all.length + hidden.length,
+    shown: all.length,
     sort: sort.length > 0 ? sort : [[0, 0, 0] as const],
     distinct: isDistinct ? 1 : 0,
     offset: count(select.limit?.offset, 0),
@@ -249,7 +250,9 @@ function splitRows(splitter: Splitter): SqlSplit {
     orderText(splitter, shape) + (isLimited ? `, keep ${shape.offset + shape.limit}` : '');
   return {
     steps: {
-      ...{ ...wholeSteps(partial), filters, bound: isLimited ? bound : -1 },
+      ...wholeSteps(partial),
+      filters,
+      bound: isLimited ? bound : -1,
       shape: { mode: 'rows', keys: 0, states: '', ...shape },
     },
     explanation: [
@@ -366,7 +369,11 @@ function splitGroups(splitter: Splitter, groupBy: readonly Expr[]): SqlSplit {
   ];
   return {
     steps: {
-      ...{ filters, sources: parts.map(({ source }) => source), bound: -1, partial, final },
+      filters,
+      sources: parts.map(({ source }) => source),
+      bound: -1,
+      partial,
+      final,
       shape: { mode: 'groups', keys, states, ...shape },
     },
     explanation: [

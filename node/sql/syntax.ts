@@ -83,7 +83,8 @@ export function isInside(inner: SqlRange, { offset, length }: SqlRange): boolean
 /** A part of the query, with those edits that lie inside it. Edits do not overlap. */
 export function textOf(text: string, range: SqlRange, edits: readonly SqlEdit[] = []): string {
   const inside = edits.filter(({ span }) => isInside(span, range));
-  let [out, at] = ['', range.offset];
+  let out = '';
+  let at = range.offset;
   for (const { span, text: other } of inside.sort((a, b) => a.span.offset - b.span.offset)) {
     out += text.slice(at, span.offset) + other;
     at = span.offset + span.length;

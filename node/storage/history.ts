@@ -25,7 +25,8 @@ export function appendHashes(
   for (const hash of hashes) {
     changes.push({ bucket: 'history', key: historyKey(hashLevel, size), value: hash });
     let node = leafHash(hash);
-    let [level, rest] = [0, size];
+    let level = 0;
+    let rest = size;
     while (rest % 2 === 1) {
       rest = (rest - 1) / 2;
       level += 1;

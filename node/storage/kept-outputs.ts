@@ -128,7 +128,8 @@ export async function openKeptOutputs(options: KeptOutputsOptions): Promise<Kept
   makeRoom(0, null);
 
   const put: KeptOutputs['put'] = async (id, valueHash, value) => {
-    const [job, key] = [hex(id), outputKey(id, valueHash)];
+    const job = hex(id);
+    const key = outputKey(id, valueHash);
     const bytes = Math.max(countedBytesMin, outputTag.length + value.length);
     if (values.has(hex(key))) return true;
     if (!makeRoom(bytes, job)) return false;

@@ -69,7 +69,9 @@ export async function openJournals(options: JournalOptions): Promise<LaneJournal
     const path = join(directory, name);
     let last = chained(layout, name);
     let held: DoneOutcome[] = [];
-    let [heldBytes, writtenAt, isClosed] = [0, now(), false];
+    let heldBytes = 0;
+    let writtenAt = now();
+    let isClosed = false;
 
     async function* replay(): AsyncGenerator<DoneOutcome, void, undefined> {
       const size = sizes.get(name);

@@ -190,8 +190,10 @@ export function withPacks(files: BlobsOfFiles, { quota, packs, store, checked }:
       }),
     readAll: async (cids) => {
       const found: (Uint8Array | null)[] = [];
-      let [lastName, lastBytes]: [string, Uint8Array | null] = ['', null];
-      let [read, returned] = [0, 0];
+      let lastName: string = '';
+      let lastBytes: Uint8Array | null = null;
+      let read = 0;
+      let returned = 0;
       for (const cid of cids) {
         if (found.length > 0 && (read > readBytesMax || returned > returnedBytesMax)) break;
         const place = find(cid);

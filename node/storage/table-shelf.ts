@@ -47,8 +47,12 @@ const leaseCodec = codec(
   'table lease',
   256,
   struct({
-    ...{ isPage: bool, bytes: count, isHeld: bool },
-    ...{ leftEpoch: nullable(count), runMs: nullable(count), untilMs: count },
+    isPage: bool,
+    bytes: count,
+    isHeld: bool,
+    leftEpoch: nullable(count),
+    runMs: nullable(count),
+    untilMs: count,
   }),
 );
 
@@ -186,8 +190,13 @@ export async function openTableShelf(options: TableShelfOptions): Promise<TableS
   const extended = (table: Uint8Array, blob: LeasedBlob, why: LeaseReason): Lease => {
     const name = hex(blob.cid);
     const lease = find(table, name) ?? {
-      ...{ ...blob, table: hex(table), name },
-      ...{ isHeld: false, leftEpoch: null, runMs: null, untilMs: 0 },
+      ...blob,
+      table: hex(table),
+      name,
+      isHeld: false,
+      leftEpoch: null,
+      runMs: null,
+      untilMs: 0,
     };
     if ('isHeld' in why) return { ...lease, isHeld: true, leftEpoch: null };
     if ('runMs' in why) return { ...lease, runMs: Math.max(lease.runMs ?? 0, why.runMs) };
@@ -195,7 +204,8 @@ export async function openTableShelf(options: TableShelfOptions): Promise<TableS
   };
 
   const found = (await database.leases()).flatMap(([key, value]): Lease[] => {
-    const [table, cid] = [key.subarray(1, 1 + digestBytes), key.subarray(1 + digestBytes)];
+    const table = key.subarray(1, 1 + digestBytes);
+    const cid = key.subarray(1 + digestBytes);
     const terms = tryDecode(leaseCodec, value);
     return terms === null || !isCid(cid)
       ? []
@@ -263,7 +273,8 @@ export async function openTableShelf(options: TableShelfOptions): Promise<TableS
     settle: async (table, needs) => {
       let isHandingOver = false;
       await inTurn(async () => {
-        const [changed, ended]: [Lease[], Lease[]] = [[], []];
+        const changed: Lease[] = [];
+        const ended: Lease[] = [];
         for (const lease of tables.get(hex(table))?.active ?? []) {
           const next = settledLease(lease, needs);
           isHandingOver ||= next.leftEpoch !== null;
@@ -320,8 +331,11 @@ function shelfDatabase(directory: string) {
   const open = async () => {
     await makeFolder(directory, 0o700);
     const database = new ClassicLevel<Uint8Array, Uint8Array>(directory, {
-      ...{ keyEncoding: 'view', valueEncoding: 'view' },
-      ...{ compression: false, writeBufferSize: 16 * 1024 * 1024, maxFileSize: 16 * 1024 * 1024 },
+      keyEncoding: 'view',
+      valueEncoding: 'view',
+      compression: false,
+      writeBufferSize: 16 * 1024 * 1024,
+      maxFileSize: 16 * 1024 * 1024,
     });
     await database.open();
     return database;

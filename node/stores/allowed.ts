@@ -97,7 +97,9 @@ export async function allowedStores(
     const prefix = parsePrefix(one.prefix)!;
     const { region = usualRegion, credentials_file: file } = one;
     return {
-      ...{ prefix, region, address: prefixAddress(prefix, one.endpoint ?? null, region) },
+      prefix,
+      region,
+      address: prefixAddress(prefix, one.endpoint ?? null, region),
       keys: file === undefined ? async () => null : fileKeys(resolve(folder, file)),
       submitters: one.submitters ?? null,
       bytesPerJob: one.bytes_per_job ?? Number.POSITIVE_INFINITY,

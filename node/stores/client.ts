@@ -120,7 +120,9 @@ async function userAccess(url: string, options: OpenStoreOptions): Promise<Store
   if (!isRegion(region))
     throw new StoreError('OBJECT_NAME', region, 'expected a region such as eu-west-1');
   return {
-    ...{ prefix, region, address: prefixAddress(prefix, endpoint, region) },
+    prefix,
+    region,
+    address: prefixAddress(prefix, endpoint, region),
     keys: user?.keys ?? (async () => null),
     submitters: null,
     bytesPerJob: Number.POSITIVE_INFINITY,
@@ -176,7 +178,9 @@ async function listBelow(
 ): Promise<StoredObject[]> {
   const { XMLParser } = await import('fast-xml-parser');
   const parser = new XMLParser({
-    ...{ parseTagValue: false, trimValues: false, htmlEntities: true },
+    parseTagValue: false,
+    trimValues: false,
+    htmlEntities: true,
     isArray: (name) => name === 'Contents',
   });
   const malformed = (reason: string) => new StoreError('OBJECT_ANSWER', target.url, reason);

@@ -53,11 +53,9 @@ export function keyValues(text: string, profile: string): KeyValues {
 }
 
 function keysOf(values: KeyValues, origin: string): StoreKeys | null {
-  const [accessKeyId, secretAccessKey, sessionToken] = [
-    values.get('accesskeyid'),
-    values.get('secretaccesskey'),
-    values.get('sessiontoken'),
-  ];
+  const accessKeyId = values.get('accesskeyid');
+  const secretAccessKey = values.get('secretaccesskey');
+  const sessionToken = values.get('sessiontoken');
   if (!accessKeyId && !secretAccessKey) return null;
   if (!accessKeyId || !secretAccessKey)
     throw new StoreError('OBJECT_CREDENTIALS', origin, 'an access key id needs its secret key');

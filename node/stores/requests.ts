@@ -148,7 +148,8 @@ type StoreRetries = {
 };
 
 function retries({ url, address, patience }: StoreTarget, signal: AbortSignal): StoreRetries {
-  let [failures, silences] = [0, 0];
+  let failures = 0;
+  let silences = 0;
   return {
     after: async (error) => {
       signal.throwIfAborted();

@@ -173,7 +173,9 @@ function assemble(guest: Guest, shim: OpenedModule, setting: Uint8Array): Uint8A
 
   const base = guest.functions.length;
   const own = (name: string): number => base + shim.exported.get(name)!;
-  const [stackPointer, left, shift] = [guest.globals, guest.globals + 1, guest.globals + 2];
+  const stackPointer = guest.globals;
+  const left = guest.globals + 1;
+  const shift = guest.globals + 2;
   const getShift = [0x23, ...unsigned(shift)];
   const leaveIfLeft = [0x23, ...unsigned(left), 0x0d, 0];
   const started = guest.start === null ? [] : [...call(guest.start), ...leaveIfLeft];
@@ -199,7 +201,8 @@ function assemble(guest: Guest, shim: OpenedModule, setting: Uint8Array): Uint8A
   out.copy(moduleMagic);
   /** Writes a section with `count` entries, behind those of the guest if it `keeps` them. */
   const section = (id: number, keeps: boolean, count: number, write?: (to: Writer) => void) => {
-    const [content, old] = [new Writer(), sectionOf(guest, id)];
+    const content = new Writer();
+    const old = sectionOf(guest, id);
     content.unsigned(count + (keeps ? old.u32() : 0));
     if (keeps) content.copy(old.bytes, old.at, old.end);
     write?.(content);

@@ -116,7 +116,8 @@ export function edited(
 ): { readonly locals: Uint8Array; readonly code: Uint8Array } {
   const out = new Writer(bytes.length + 64);
   const first = instructions[0]?.start ?? bytes.length;
-  let [copied, depth] = [first, 0];
+  let copied = first;
+  let depth = 0;
   for (const { kind, start, end, opens } of instructions) {
     if (opens !== undefined) depth++;
     if (kind === form.end) depth--;

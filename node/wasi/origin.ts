@@ -43,8 +43,14 @@ export function packOrigin(
   files: readonly SideFile[],
 ): Uint8Array {
   const origin: CommandOrigin = {
-    ...{ linker: linkerVersion, module: hex(sha256(module)) },
-    ...{ name, combine, cut, memoryMiB, okStatuses, extension },
+    linker: linkerVersion,
+    module: hex(sha256(module)),
+    name,
+    combine,
+    cut,
+    memoryMiB,
+    okStatuses,
+    extension,
     files: files.map((file) => ({
       name: file.name,
       bytes: file.bytes.length,

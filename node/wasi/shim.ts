@@ -67,7 +67,8 @@ export type ShimLinks = {
   readonly shift: Instructions;
 };
 
-const [firstStore, add] = [0x36, 0x6a];
+const firstStore = 0x36;
+const add = 0x6a;
 const wideStores = [0x37, 0x3c, 0x3d, 0x3e];
 
 /** The shim has neither floats nor vectors. Three more locals hold the operands above an address. */
@@ -76,7 +77,9 @@ export function shimBodies(shim: OpenedModule, links: ShimLinks): Uint8Array[] {
   return shim.bodies.map((_, at) => {
     const body = bodyOf(shim, shim.importedFunctions + at);
     const first = body.locals.reduce((sum, [count]) => sum + count, body.parameters);
-    const [narrow, length, wide] = [first, first + 1, first + 2];
+    const narrow = first;
+    const length = first + 1;
+    const wide = first + 2;
     const below = (local: number, code: Instructions): Instructions => [
       ...[0x21, ...unsigned(local), ...code, 0x20, ...unsigned(local)],
     ];

@@ -24,8 +24,15 @@ export function buildReplicate(tsc: string): void {
   );
   rmSync(dist, { recursive: true, force: true });
   const { metafile } = buildSync({
-    ...{ absWorkingDir: root, entryPoints: entries, outdir: dist, metafile: true },
-    ...{ bundle: true, splitting: true, format: 'esm', platform: 'node', packages: 'external' },
+    absWorkingDir: root,
+    entryPoints: entries,
+    outdir: dist,
+    metafile: true,
+    bundle: true,
+    splitting: true,
+    format: 'esm',
+    platform: 'node',
+    packages: 'external',
   });
   const imported = Object.values(metafile.outputs)
     .flatMap(({ imports }) => imports)

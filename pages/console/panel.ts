@@ -9,7 +9,8 @@ export function lookingAt(
   details: HTMLElement,
   show: () => Promise<void>,
 ): () => void {
-  let [looking, isQueued] = [Promise.resolve(), false];
+  let looking = Promise.resolve();
+  let isQueued = false;
   const look = (): void => {
     if (isQueued || panel.hidden) return;
     isQueued = true;

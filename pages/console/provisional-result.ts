@@ -63,7 +63,9 @@ function questionOf(job: JobView | null) {
   if (provisional === null || values.length === 0 || program == null || !isWhole) return null;
   const { lanes, lanesAll } = provisional.coverage;
   return {
-    ...{ program: program.cid, parameters, values },
+    program: program.cid,
+    parameters,
+    values,
     lanes: `${lanes} of ${count(lanesAll, 'lane')}`,
   };
 }

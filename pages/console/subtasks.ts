@@ -33,7 +33,8 @@ export function openGrid(): SubtaskGrid {
     if (width === 0 || subtasks === 0) return;
     const shape = gridShape(subtasks, width, heightMax);
     const scale = devicePixelRatio;
-    const [across, down] = [shape.columns * shape.side, shape.rows * shape.side];
+    const across = shape.columns * shape.side;
+    const down = shape.rows * shape.side;
     canvas.width = across * scale;
     canvas.height = down * scale;
     canvas.style.width = `${across}px`;

@@ -117,8 +117,16 @@ export function* subtaskWorkStretches(
   const result = resultOf(trace, committed);
   const rootB = result.ok ? yield* evaluationRoot(trace) : null;
   return {
-    ...{ subtask, first, committed, states, hashes, saltKey },
-    ...{ treeA, rootA: treeA.root, rootB, result },
+    subtask,
+    first,
+    committed,
+    states,
+    hashes,
+    saltKey,
+    treeA,
+    rootA: treeA.root,
+    rootB,
+    result,
   };
 }
 

@@ -35,7 +35,8 @@ export function readDecimal(
     const shown = shifted(whole.replace(/\D/g, ''), part, exponent);
     return { ...shown, text: `${isMinus(minus) ? '-' : ''}${shown.text}`, sign };
   };
-  const [point, comma] = [read('.'), read(',')];
+  const point = read('.');
+  const comma = read(',');
   if (point === null && comma === null) return null;
   if (point === null || comma === null || point.text !== comma.text)
     return { '.': point, ',': comma };

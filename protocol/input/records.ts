@@ -7,7 +7,9 @@ import { cellsOf, escapedLineEnds } from './table.ts';
 import { shownCells, type TableLayout } from './table-layout.ts';
 import { rowLabels, type SummedColumn, TotalFinder } from './totals.ts';
 
-const [tab, lineFeed, blank] = [0x09, 0x0a, 0x20];
+const tab = 0x09;
+const lineFeed = 0x0a;
+const blank = 0x20;
 const byteOrderMark = utf8('\ufeff');
 
 /** Columns that are added up to recognize totals; each costs time in every row. */
@@ -185,7 +187,8 @@ export class RecordFilter {
   #note(finding: RecordKind, record: Uint8Array, line = this.#line): void {
     if (finding === 'total') mark('X124');
     const found = this.#found.get(finding) ?? {
-      ...{ count: 0, lines: [] as number[] },
+      count: 0,
+      lines: [] as number[],
       first: shownCells(cellsIn(record)),
     };
     found.count += 1;

@@ -116,7 +116,9 @@ function shownLayout(found: Survey): Pick<TableLayout, 'header' | 'dataFrom' | '
   const [first = null] = lead;
   if (numeric.length === 0)
     return { header: first, dataFrom: first === null ? 0 : first + 1, doubtful: null };
-  let [header, dataFrom, dataRows]: [number | null, number, number] = [null, 0, 0];
+  let header: number | null = null;
+  let dataFrom: number = 0;
+  let dataRows: number = 0;
   for (const at of lead) {
     const kind = rowKind(found, at);
     if (kind === 'data' || kind === 'doubtful') {

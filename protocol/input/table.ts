@@ -7,9 +7,17 @@ import { InputError } from './error.ts';
 import type { FirstRows } from './table-layout.ts';
 
 const nothing = new Uint8Array(0);
-const [tab, lineFeed, blank, quote] = [0x09, 0x0a, 0x20, 0x22];
-const [comma, minus, point, zero, nine] = [0x2c, 0x2d, 0x2e, 0x30, 0x39];
-const [semicolon, backslash] = [0x3b, 0x5c];
+const tab = 0x09;
+const lineFeed = 0x0a;
+const blank = 0x20;
+const quote = 0x22;
+const comma = 0x2c;
+const minus = 0x2d;
+const point = 0x2e;
+const zero = 0x30;
+const nine = 0x39;
+const semicolon = 0x3b;
+const backslash = 0x5c;
 
 /**
  * Size of the head, from which the separator and the named column are detected; it ends with a
@@ -279,7 +287,8 @@ export class TableReader {
     while (at < length) {
       if (!hasNumbers) at = this.#simpleRecords(text, at, separator);
       if (at === length) break;
-      const [record, written] = [at, this.#end];
+      const record = at;
+      const written = this.#end;
       const { end, lines } = this.#record(text, at, separator, isLast);
       if (end < 0) {
         // The record is incomplete; it is read again when the rest has arrived.
@@ -322,7 +331,10 @@ export class TableReader {
     const out = this.#out;
     // No record becomes longer here, and none is one that is too long.
     const last = Math.min(text.length, start + out.length - this.#end, start + itemBytesMax);
-    let [record, written, end, lines] = [start, this.#end, this.#end, 0];
+    let record = start;
+    let written = this.#end;
+    let end = this.#end;
+    let lines = 0;
     let isQuoted = false;
     for (let at = start; at < last; at++) {
       const byte = text[at]!;

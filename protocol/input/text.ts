@@ -139,7 +139,9 @@ export class TextReader {
 
 /** How many bytes are control characters that no text has many of. */
 function controls(head: Uint8Array): number {
-  const [tab, escapes, deleted] = [0x09, 0x1b, 0x7f];
+  const tab = 0x09;
+  const escapes = 0x1b;
+  const deleted = 0x7f;
   const isControl = (byte: number): boolean =>
     byte < tab || (byte > carriageReturn && byte < 0x20 && byte !== escapes) || byte === deleted;
   return head.reduce((count, byte) => count + Number(isControl(byte)), 0);

@@ -38,7 +38,8 @@ export function rowLabels(records: Uint8Array): ReadonlyMap<number, RowLabel> {
   const labels = new Map<number, RowLabel>();
   // One pass finds the few records that are worth a closer look.
   const search = new RegExp(anyWord, 'gi');
-  let [index, start] = [0, 0];
+  let index = 0;
+  let start = 0;
   for (let hit = search.exec(text); hit !== null; hit = search.exec(text)) {
     let end = text.indexOf('\n', start);
     for (; end < hit.index; end = text.indexOf('\n', start)) [index, start] = [index + 1, end + 1];
@@ -70,13 +71,18 @@ const amountBytesMax = 64;
 /** Earlier totals from which a sum may begin: groups inside groups. */
 const startsMax = 64;
 
-const [tab, minus, zero, nine] = [0x09, 0x2d, 0x30, 0x39];
+const tab = 0x09;
+const minus = 0x2d;
+const zero = 0x30;
+const nine = 0x39;
 const decoder = new TextDecoder();
 
 function amountOf(text: Uint8Array, start: number, end: number, sign: DecimalSign): bigint | null {
   if (start === end || end - start > amountBytesMax) return null;
   const first = text[start] === minus ? start + 1 : start;
-  let [at, units, point] = [first, 0, -1];
+  let at = first;
+  let units = 0;
+  let point = -1;
   for (; at < end && at - first < fastDigitsMax; at++) {
     const byte = text[at]!;
     if (byte >= zero && byte <= nine) units = 10 * units + byte - zero;
@@ -179,7 +185,8 @@ export class TotalFinder {
 
   #amounts(text: Uint8Array, start: number, end: number): Amounts {
     const amounts: (bigint | null)[] = [];
-    let [at, column] = [start, 0];
+    let at = start;
+    let column = 0;
     for (const wanted of this.#columns) {
       for (; column < wanted.column && at < end; at++) if (text[at] === tab) column++;
       const cell = at;

@@ -54,7 +54,8 @@ export function escrowFuel(job: FuelTerms, seats: number): bigint {
   if (job.version !== paidJobVersion) return job.fuelItem;
   mark('F16');
   const { fuelCombine, fuelFold, fuelProgram } = paidFuelOf(job);
-  const [items, subtasks] = [BigInt(job.input.items), BigInt(job.subtasks)];
+  const items = BigInt(job.input.items);
+  const subtasks = BigInt(job.subtasks);
   const lanes = BigInt(Math.min(job.subtasks, seats));
   const folds = BigInt(foldCountMax(job.subtasks, seats));
   const more = (items - subtasks) * fuelCombine + folds * fuelFold + lanes * fuelProgram;

@@ -124,8 +124,14 @@ function foundEpochs(cursor: StateCursor, { genesis, seatSet, leaderSeed }: Ledg
     })),
   );
   cursor.setEpoch({
-    ...{ number: 0, height: 0, view: 0, endMs: timeMs + epochMs, closed: null },
-    ...{ leaderSeed, seats: seatSet, next: seatSet },
+    number: 0,
+    height: 0,
+    view: 0,
+    endMs: timeMs + epochMs,
+    closed: null,
+    leaderSeed,
+    seats: seatSet,
+    next: seatSet,
   });
 }
 

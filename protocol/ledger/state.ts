@@ -208,7 +208,8 @@ export class StateCursor {
   attempt(change: () => string | null): string | null {
     const outer = this.#before;
     const before = new Map<string, EntryChange | undefined>();
-    const [touched, transactions] = [this.touched.size, this.transactions];
+    const touched = this.touched.size;
+    const transactions = this.transactions;
     let refusal: string | null | undefined;
     this.#before = before;
     try {

@@ -67,7 +67,9 @@ export function* runSharedLane(
 ): Generator<SharedRequest, readonly TurnOutcome[], StepReply> {
   mark('F34');
   const bytesMax = ledgerValueBytesMax - frameBytes - turnBytes - hintBytesMax;
-  let [bytesLeft, weightLeft, used] = [bytesMax, resultWeightMax, 0n];
+  let bytesLeft = bytesMax;
+  let weightLeft = resultWeightMax;
+  let used = 0n;
   const done: TurnOutcome[] = [];
   let isFirst = true;
   const room: ResultRoom = {

@@ -98,7 +98,8 @@ export function installPairHasher(next: PairHasher = oneByOne): void {
   // Libraries have other code for 16, 8, 4, 2 and 1 at once.
   const count = 31;
   const sample = Uint8Array.from({ length: 64 * count }, (_, at) => at % 251);
-  const [found, expected] = [new Uint8Array(32 * count), new Uint8Array(32 * count)];
+  const found = new Uint8Array(32 * count);
+  const expected = new Uint8Array(32 * count);
   next(sample, found);
   oneByOne(sample, expected);
   assert(sameBytes(found, expected), 'the hasher of pairs computes SHA-256');
@@ -131,9 +132,11 @@ function pairHash(left: Uint8Array, right: Uint8Array): Digest {
 
 /** Nodes that are hashed in one call; their 24 KiB stay in the processor's first cache. */
 const groupCount = 256;
-const [pairs, digests] = [new Uint8Array(64 * groupCount), new Uint8Array(32 * groupCount)];
+const pairs = new Uint8Array(64 * groupCount);
+const digests = new Uint8Array(32 * groupCount);
 // Words only go back into bytes on the same host, so its byte order does not matter.
-const [pairWords, digestWords] = [new Int32Array(pairs.buffer), new Int32Array(digests.buffer)];
+const pairWords = new Int32Array(pairs.buffer);
+const digestWords = new Int32Array(digests.buffer);
 
 /**
  * Hash of a node, or of an empty subtree; computed once.

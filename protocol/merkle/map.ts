@@ -128,7 +128,8 @@ function leafChanges(
   changes: MapChange[],
 ): void {
   for (let i = 0, k = 0; i < old.length || k < next.length; ) {
-    const [was, is] = [old[i], next[k]];
+    const was = old[i];
+    const is = next[k];
     const order = was === undefined ? 1 : is === undefined ? -1 : comparePaths(was, is);
     if (order < 0) changes.push({ key: leafKey(was!), value: null });
     else if (order > 0 || !sameLeaves(was!, is!))

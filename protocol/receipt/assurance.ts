@@ -79,7 +79,8 @@ export function assuranceOf(
         : laneRules(record, plan, genesis.parameters, lane);
       return larger(most, acceptedBound(state, rules, bad));
     }, zero);
-  const [bound, boundAtFaulty] = [worst(adversarial), worst(faulty)];
+  const bound = worst(adversarial);
+  const boundAtFaulty = worst(faulty);
   const certain = bound.numerator === 0n;
   mark(certain ? 'V37' : 'V38');
   return {

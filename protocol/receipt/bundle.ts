@@ -64,7 +64,8 @@ export function isBundle(bytes: Uint8Array): boolean {
  */
 export function encodeBundle(segments: readonly Segment[]): Uint8Array {
   return bundleCodec.encode({
-    ...{ magic: bundleMagic, version: bundleVersion },
+    magic: bundleMagic,
+    version: bundleVersion,
     program: receiptCodec.decode(segments[0]!.receipt).program,
     segments: segments.map(({ receipt, cids }) => ({
       receipt: receiptCodec.encode({ ...receiptCodec.decode(receipt), program: new Uint8Array() }),
@@ -163,9 +164,19 @@ export function auditBundle(
     return ruling.value;
   };
   const unproved = (): Audit => ({
-    ...{ findings, verdict: verdictOf(findings).verdict, receipt: null, jobId: null, job: null },
-    ...{ record: null, signers: null, question: null, assurance: null, lanes: null, work: null },
-    ...{ failure: null, reexecution: null },
+    findings,
+    verdict: verdictOf(findings).verdict,
+    receipt: null,
+    jobId: null,
+    job: null,
+    record: null,
+    signers: null,
+    question: null,
+    assurance: null,
+    lanes: null,
+    work: null,
+    failure: null,
+    reexecution: null,
   });
   const segments = tell('receipt', readBundle(bytes))?.segments;
   if (segments === undefined) return unproved();

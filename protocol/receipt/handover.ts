@@ -70,8 +70,10 @@ export function proveHandover(
   assert(sameBytes(certificate.block, headerHash(header)), 'the votes are for this header');
   const key = stateKeys.epoch();
   return {
-    ...{ header, votes: finalVotes(certificate) },
-    ...{ epoch: mapGet(map, key)!, epochProof: proveKey(map, key) },
+    header,
+    votes: finalVotes(certificate),
+    epoch: mapGet(map, key)!,
+    epochProof: proveKey(map, key),
     change: changeBetween(cursor.seats(epoch.seats)!, cursor.seats(epoch.next)!),
   };
 }

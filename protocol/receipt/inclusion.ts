@@ -26,7 +26,8 @@ export const pathShape = list(stepShape, pathStepCountMax);
 export function itemPath(items: readonly Uint8Array[], index: number): readonly PathStep[] {
   const steps: PathStep[] = [];
   const proof = inclusionProof(items, index);
-  let [at, last] = [index, items.length - 1];
+  let at = index;
+  let last = items.length - 1;
   for (const hash of proof) {
     // A node without a partner moves up unhashed, so such levels have no sibling.
     while (at === last && at % 2 === 0) [at, last] = [at / 2, last / 2];

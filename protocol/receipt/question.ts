@@ -85,7 +85,8 @@ export function identify(program: Uint8Array): ProgramIdentity {
 
 /** Whether two programs are releases of one example. */
 export function isSameExample(one: Uint8Array, other: Uint8Array): boolean {
-  const [first, second] = [identify(one), identify(other)];
+  const first = identify(one);
+  const second = identify(other);
   return first.bundled !== null && second.bundled !== null && first.name === second.name;
 }
 
@@ -110,7 +111,8 @@ export function compareProgram(
 ): CheckOutcome<Question['program']['comparison']> {
   mark('V83');
   if (sameBytes(program, copy)) return holds('the job ran the program that was given', 'same');
-  const [carried, given] = [sourceOf(program), sourceOf(copy)];
+  const carried = sourceOf(program);
+  const given = sourceOf(copy);
   const [own, other] = [program, copy].map((bytes) =>
     JSON.stringify(ifModule(() => [programManifest(bytes).cut, programForm(bytes)])),
   );
@@ -119,7 +121,8 @@ export function compareProgram(
     const because = `the job ran other bytes than the program that was given, with the same ${what} inside`;
     return untold('AUDIT_OTHER_BUILD', because, 'other-build');
   }
-  const [was, is] = [identify(program).bundled, identify(copy).bundled];
+  const was = identify(program).bundled;
+  const is = identify(copy).bundled;
   const which = was !== null && is !== null ? `: ${was}, not ${is}` : '';
   const because = `the job ran another program than the one that was given${which}`;
   return untold('AUDIT_OTHER_PROGRAM', because, 'other');

@@ -38,7 +38,8 @@ export function signersOf(
   const confirmed = confirmedRenewal(renewed);
   const keysOf = ({ seats }: SeatSet): string[] => seats.map(({ publicKey }) => hex(publicKey));
   const unpinned = sets.slice(Math.min(confirmed?.changes.length ?? 0, sets.length - 1));
-  const [known, last] = [new Set(keysOf(unpinned[0]!)), new Set(keysOf(sets.at(-1)!))];
+  const known = new Set(keysOf(unpinned[0]!));
+  const last = new Set(keysOf(sets.at(-1)!));
   const freeMs = (confirmed?.timeMs ?? genesis.timeMs) + heldEpochCount * epochMs;
   const seats = faultyMax(last.size) + 1;
   return {

@@ -28,12 +28,17 @@ export function finalVotesFault(
   const { epoch, view } = header;
   return checkCertificate(
     {
-      ...{ kind: 'final', epoch, view, block: headerHash(header) },
+      kind: 'final',
+      epoch,
+      view,
+      block: headerHash(header),
       seats: votes.map(({ seat }) => seat),
       signatures: votes.map(({ signature }) => signature),
     },
     {
-      ...{ network: id, epoch, seats: seats.length },
+      network: id,
+      epoch,
+      seats: seats.length,
       verify: (seat, message, signature) =>
         suite.verify(seats[seat]!.publicKey, message, signature),
     },

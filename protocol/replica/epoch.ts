@@ -90,8 +90,12 @@ export function enterEpoch(state: ReplicaState): boolean {
   state.rules = { ...state.rules, ledger, engine, seat: engine.self };
   state.closing = finalCertificate;
   const started = startEngine(engine, {
-    ...{ now, root: state.finalRef, finalCertificate: null },
-    ...{ signed: [], certificates: [], blocks: [] },
+    now,
+    root: state.finalRef,
+    finalCertificate: null,
+    signed: [],
+    certificates: [],
+    blocks: [],
   });
   state.engine = started.state;
   state.begun.push(...started.effects);

@@ -395,7 +395,8 @@ export function* sweepEntries(scope: CollectionScope): RecordWork<boolean> {
   const charter = (yield* view.load()).charter!;
   const { quota } = charter.terms;
   const names = yield* namesAfter(draft, charter.swept, sweptCountMax);
-  const [unwanted, staying]: [HeldEntry[], HeldEntry[]] = [[], []];
+  const unwanted: HeldEntry[] = [];
+  const staying: HeldEntry[] = [];
   const forbidden = new Map<string, EntryRefusal | null>();
   for (const entry of yield* entriesOf(draft, names)) {
     const { author } = entry;

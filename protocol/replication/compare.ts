@@ -80,7 +80,8 @@ export function* comparisonsOf(
 ): RecordWork<PeerMessage[]> {
   const requests: PeerMessage[] = [];
   let regions: PeerMessageOf<'compare'>['regions'][number][] = [];
-  let [salt, room]: [Uint8Array, number] = [new Uint8Array(), 0];
+  let salt: Uint8Array = new Uint8Array();
+  let room: number = 0;
   for (let { prefix, own, surplus } of differing) {
     const expected = Math.max(surplus, sentCountMax / comparedCountMax);
     if (expected > room) {

@@ -104,7 +104,8 @@ export function checkRules(all: readonly NamedRule[], examples: readonly StatedF
   let firings = 0;
   /** A rule that takes nothing hinders no other, so it may as well fire at once. Null beyond a limit. */
   const withFacts = (before: readonly StateFact[], facts: readonly StatedFact[]): string | null => {
-    const [state, queue] = [[...before], [...facts]];
+    const state = [...before];
+    const queue = [...facts];
     for (const [kind, body] of queue) {
       const fact: StateFact = [kind, body];
       if (state.push(fact) > sizeMax) return null;
@@ -155,7 +156,8 @@ function* firingsOf(
   fact?: StateFact,
 ): Generator<[taken: readonly StateFact[], given: readonly StatedFact[]]> {
   for (const rule of all) {
-    const [kinds, count] = [kindsOf(rule), rule.takes.length];
+    const kinds = kindsOf(rule);
+    const count = rule.takes.length;
     if (fact !== undefined && !kinds.includes(fact[0])) continue;
     for (const matched of picks(
       kinds.map((wanted, at) =>

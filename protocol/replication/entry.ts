@@ -63,7 +63,8 @@ export function collectionId(definition: Definition): Digest {
 
 /** JSON text, bytes, or null for a removal. */
 export type EntryValue = string | Uint8Array | null;
-const [textValue, bytesValue] = [text(entryValueBytesMax), bytesUpTo(entryValueBytesMax)];
+const textValue = text(entryValueBytesMax);
+const bytesValue = bytesUpTo(entryValueBytesMax);
 
 export const entryFields = {
   stamp: countShape,
@@ -97,7 +98,8 @@ const nameCodes = new Array<number>(80).fill(0);
 
 /** Built as one flat string, because names are compared and hashed far more often than made. */
 export function entryName(stamp: number, digest: Uint8Array): string {
-  const [high, low] = [Math.floor(stamp / 2 ** 32), stamp >>> 0];
+  const high = Math.floor(stamp / 2 ** 32);
+  const low = stamp >>> 0;
   for (let at = 0; at < 40; at++) {
     const byte = at < 8 ? ((at < 4 ? high : low) >>> (24 - 8 * (at & 3))) & 255 : digest[at - 8]!;
     nameCodes[2 * at] = digitCodes[byte >> 4]!;

@@ -36,7 +36,8 @@ function* stepsOf(from: unknown, to: unknown, path: string): Generator<PatchStep
       if (!Object.hasOwn(from, name)) yield { op: 'add', path: below(name), value };
   } else if (Array.isArray(from) && Array.isArray(to)) {
     // With their common end set aside, one insertion or removal is one step.
-    let [fromEnd, toEnd] = [from.length, to.length];
+    let fromEnd = from.length;
+    let toEnd = to.length;
     while (fromEnd > 0 && toEnd > 0 && isEqual(from[fromEnd - 1], to[toEnd - 1]))
       [fromEnd, toEnd] = [fromEnd - 1, toEnd - 1];
     for (let at = 0; at < Math.min(fromEnd, toEnd); at++)

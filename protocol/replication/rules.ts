@@ -38,7 +38,8 @@ const firingCountMax = 100_000;
 export function rules(byName: Readonly<Record<string, ReactionRule>>): readonly NamedRule[] {
   const set = Symbol();
   return Object.entries(byName).map(([name, rule]) => {
-    const [takes, reads] = [rule?.takes ?? [], rule?.reads ?? []];
+    const takes = rule?.takes ?? [];
+    const reads = rule?.reads ?? [];
     const count = Array.isArray(takes) && Array.isArray(reads) ? takes.length + reads.length : 0;
     if (count < 1 || count > matchedCountMax || typeof rule.gives !== 'function')
       throw new CollectionError(

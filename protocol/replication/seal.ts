@@ -49,7 +49,8 @@ export function openSeal({ author, signature, items }: SealedEntries): OpenedSea
     item instanceof Uint8Array ? item : entryDigest(author, item),
   );
   const digest = sealDigest(author, digests);
-  const [id, by] = [hex(digest), hex(author)];
+  const id = hex(digest);
+  const by = hex(author);
   const entries: HeldEntry[] = [];
   items.forEach((item, at) => {
     if (!(item instanceof Uint8Array))

@@ -57,10 +57,13 @@ export function* runRows(
     timeMs,
     round: round.round,
   });
-  let [at, taken] = [0, 0];
+  let at = 0;
+  let taken = 0;
   while (at < rows.length) {
-    const [lines, called]: [string[], AddressedRow[]] = [[head], []];
-    let [count, length] = [0, 0];
+    const lines: string[] = [head];
+    const called: AddressedRow[] = [];
+    let count = 0;
+    let length = 0;
     const hasRoom = (): boolean => count < callMessageCountMax && length < callLengthMax;
     while (at < rows.length && hasRoom()) {
       const row = rows[at]!;

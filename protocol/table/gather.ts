@@ -119,18 +119,15 @@ function* gatherAll(
     pages = yield* joinPages(joins);
   }
   return {
-    ...{
-      kind: 'done',
-      root: done.length === 0 ? root : yield* writePageList(pages),
-      pages: pages.length,
-    },
-    ...{ rows: sum(pages, ({ rows }) => rows), bytes: sum(pages, ({ bytes }) => bytes) },
-    ...{
-      parts,
-      partBytes,
-      messages: sum(work, ({ count }) => count),
-      ...(yield* mergeRefusals(done)),
-    },
+    kind: 'done',
+    root: done.length === 0 ? root : yield* writePageList(pages),
+    pages: pages.length,
+    rows: sum(pages, ({ rows }) => rows),
+    bytes: sum(pages, ({ bytes }) => bytes),
+    parts,
+    partBytes,
+    messages: sum(work, ({ count }) => count),
+    ...(yield* mergeRefusals(done)),
   };
 }
 
@@ -211,7 +208,8 @@ function* writeParts(
   const costOf = ({ page, count }: PageWork): number => page.bytes + messageCost * count;
   const share = Math.max(Math.floor(sum(work, costOf) / partCountMax) + 1, partCostMin);
   const runs = new Map<number, RoundPart[number][]>();
-  let [before, partBytes] = [0, 0];
+  let before = 0;
+  let partBytes = 0;
   for (const one of work) {
     const entry = { page: one.page, messages: bytesOfLines(one.lines) };
     const run = Math.floor(before / share);

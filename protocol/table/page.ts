@@ -74,7 +74,8 @@ export function* writePageList(pages: readonly TablePage[]): TableWork<Uint8Arra
 /** The lines of each page. */
 export function* readPages(pages: readonly TablePage[]): TableWork<string[][]> {
   const filled = pages.filter(({ rows }) => rows > 0);
-  const [cids, prefixes] = [filled.map(({ cid }) => cid), filled.map(({ prefix }) => prefix)];
+  const cids = filled.map(({ cid }) => cid);
+  const prefixes = filled.map(({ prefix }) => prefix);
   const blobs = yield* blobsOf({
     kind: 'read',
     of: 'page',
@@ -169,7 +170,8 @@ export function planJoins(pages: readonly TablePage[], limits: PageLimits): read
     let top: JoinedPages = { ...page, parts: [page] };
     for (let left = stack.at(-1); left !== undefined; left = stack.at(-1)) {
       const prefix = top.prefix.slice(0, -1);
-      const [rows, bytes] = [left.rows + top.rows, left.bytes + top.bytes];
+      const rows = left.rows + top.rows;
+      const bytes = left.bytes + top.bytes;
       if (left.prefix !== `${prefix}0` || rows > limits.rows || bytes > limits.bytes) break;
       top = { prefix, rows, bytes, parts: [...stack.pop()!.parts, ...top.parts] };
     }

@@ -76,7 +76,8 @@ function* stepAll(cid: Uint8Array, round: RoundInput, limits: PageLimits, tally:
   const pages: (readonly TablePage[])[] = [];
   for (let first = 0; first < part.length; first += groupPageCount)
     pages.push(yield* stepGroup(part.slice(first, first + groupPageCount), round, limits, tally));
-  const [sent, refused] = [bytesOfLines(tally.sent), bytesOfLines(tally.refused)];
+  const sent = bytesOfLines(tally.sent);
+  const refused = bytesOfLines(tally.refused);
   const bytes = sent.length + refused.length;
   checkSize({ ...tally, length: bytes });
   tally.fuel += byteFuel * BigInt(bytes);
@@ -162,7 +163,8 @@ function* addressedRows(
   const inbox = new Map<string, string[]>();
   if (each !== null) for (const line of lines) inbox.set(textAt(line), [`[0,${each}]`]);
   for (const [at, line] of waiting.entries()) {
-    const [key, message] = [textAt(line), `[${line.slice(textEnd(line, 1) + 1)}`];
+    const key = textAt(line);
+    const message = `[${line.slice(textEnd(line, 1) + 1)}`;
     if (inbox.get(key)?.push(message) === undefined) inbox.set(key, [message]);
     if (at % stretchLineCount === stretchLineCount - 1) yield pause;
   }
@@ -185,7 +187,8 @@ function* addressedRows(
 
 /** The first line from a place on whose key is not below a key. */
 function placeOf(lines: readonly string[], key: string, from: number): number {
-  let [low, high] = [from, lines.length];
+  let low = from;
+  let high = lines.length;
   // Where each row has a message, it is the very next.
   for (let middle = low; low < high; middle = (low + high) >> 1)
     if (compareKeys(textAt(lines[middle]!), key) < 0) low = middle + 1;

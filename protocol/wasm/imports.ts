@@ -55,7 +55,8 @@ const always =
 export function firstImport(section: Reader): string | null {
   const count = section.u32();
   if (count === 0) return null;
-  const [module, name] = [section.name(), section.name()];
+  const module = section.name();
+  const name = section.name();
   const kind = importKinds[section.byte()] ?? 'unknown entry';
   // Long enough for the known names; avoids slow matching of long ones.
   const key = `${kind} ${module.slice(0, 64)}.${name.slice(0, 64)}`;

@@ -85,7 +85,8 @@ function rewrite(module: ParsedModule, limits: InstrumentLimits): Uint8Array {
   const { functions, importedFunctions, bodies, types } = module;
   const escaping = module.escaping.slice();
   let grows = false;
-  let [operands, products] = [0, 0];
+  let operands = 0;
+  let products = 0;
   // Each body is walked twice, so that only one is in memory.
   const summaries = bodies.map((_, at) => {
     const walk = walkBody(module, importedFunctions + at, limits);

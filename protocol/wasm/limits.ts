@@ -71,7 +71,8 @@ export const protocolLimits: InstrumentLimits = {
 
 /** Those for rewriter 2. It writes the same bytes for a module that both admit. */
 export const largeLimits: InstrumentLimits = {
-  ...{ ...protocolLimits, ...largeOutlineLimits },
+  ...protocolLimits,
+  ...largeOutlineLimits,
   moduleBytes: largeProgramBytesMax,
   types: largeOutlineLimits.functions,
   localsByConstructs: 10_000_000,

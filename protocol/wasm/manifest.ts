@@ -78,7 +78,8 @@ function decode(bytes: Uint8Array): Manifest | null {
   };
   next();
   next();
-  const [name, version] = [word(), word()];
+  const name = word();
+  const version = word();
   next();
   const kind = cutKinds[next()];
   const cut = next() === 1 && kind === 'fixed' ? { kind, bytes: next() } : { kind };

@@ -196,7 +196,8 @@ function listFloats(): void {
     list('ff>f', 3, [[first + 11, first + 12]], arithmetic);
     list('ff>f', 2, [first + 13]);
   }
-  const [f32, f64] = [{ tolerates: shape.f32 }, { tolerates: shape.f64 }];
+  const f32 = { tolerates: shape.f32 };
+  const f64 = { tolerates: shape.f64 };
   list('f>i', 2, [0xa8, 0xa9, 0xae, 0xaf], f32);
   list('F>i', 2, [0xaa, 0xab, 0xb0, 0xb1], f64);
   list('i>f', 2, [

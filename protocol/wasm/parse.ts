@@ -333,7 +333,9 @@ function readExport(draft: AnatomyDraft, reader: Reader): void {
 function readElements(draft: AnatomyDraft, reader: Reader): void {
   const flags = reader.u32();
   if (flags > 7) reader.malformed(`element segment of kind ${flags}`);
-  const [passive, explicit, expressions] = [flags & 1, flags & 2, flags & 4];
+  const passive = flags & 1;
+  const explicit = flags & 2;
+  const expressions = flags & 4;
   if (passive === 0) {
     if (explicit !== 0) reader.index(draft.tables, 'table');
     else if (draft.tables === 0) reader.malformed('elements without a table');

@@ -140,13 +140,18 @@ export async function rebundle(
       ...more,
       define: { 'process.env.NODE_ENV': '"production"', ...more.define },
     });
-    const [map, code] = [outputFiles.find(({ path }) => path.endsWith('.map')), outputFiles.at(-1)];
+    const map = outputFiles.find(({ path }) => path.endsWith('.map'));
+    const code = outputFiles.at(-1);
     const { sources: files, mappings } = JSON.parse(map!.text) as {
       readonly sources: readonly string[];
       readonly mappings: string;
     };
     return {
-      ...{ folder, start, files, code: code!.text, sourceMap: map!.text },
+      folder,
+      start,
+      files,
+      code: code!.text,
+      sourceMap: map!.text,
       exports: Object.values(metafile.outputs).flatMap((output) => output.exports),
       pieces: piecesOf(mappings, files.map(isOfPackage)),
       hasBareImport: warnings.some(({ id }) => id === 'ignored-bare-import'),
@@ -183,7 +188,8 @@ const digits = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/
 /** The numbers of one segment of a source map: base64, five bits a digit, the sign in the lowest. */
 function segmentNumbers(segment: string): number[] {
   const numbers: number[] = [];
-  let [value, shift] = [0, 0];
+  let value = 0;
+  let shift = 0;
   for (const letter of segment) {
     const digit = digits.indexOf(letter);
     value += (digit & 31) << shift;
@@ -202,7 +208,8 @@ function segmentNumbers(segment: string): number[] {
 function piecesOf(mappings: string, isPackage: readonly boolean[]): number[] {
   const pieces: number[] = [];
   // Lines of a source map count from 0.
-  let [file, line] = [0, 1];
+  let file = 0;
+  let line = 1;
   let told = { row: 0, column: 0, file: -1, line: 0 };
   for (const [row, segments] of mappings.split(';').entries()) {
     let column = 0;

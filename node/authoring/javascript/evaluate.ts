@@ -64,7 +64,8 @@ const intrinsics = [
 ].reduce((flags, _, bit) => flags | (1 << bit), 0);
 
 /** What the engine calls the scripts in its stack traces. */
-const [nowTitle, laterTitle] = ['program.js', 'later.js'];
+const nowTitle = 'program.js';
+const laterTitle = 'later.js';
 
 const prelude = new URL('../../../programs/javascript/prelude.js', import.meta.url);
 

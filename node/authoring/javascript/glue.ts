@@ -3,7 +3,8 @@
 import type { OwnFunction } from '../../linker/link.ts';
 import { stackBytes } from './engine.ts';
 
-const [i32, i64] = [0x7f, 0x7e];
+const i32 = 0x7f;
+const i64 = 0x7e;
 
 /** Addresses of values in the engine's memory. */
 export type GlueAddresses = {
@@ -117,11 +118,14 @@ export function glue(
     ...[...get(value), 0xad, 0x42, 32, 0x86],
     ...[...get(end), ...get(value), ...subtract, 0xad, 0x84],
   ];
-  const [parameters, second] = [0, 2];
+  const parameters = 0;
+  const second = 2;
   const buffer = call('QTS_NewArrayBuffer', constant(context), get(second), get(second + 1));
   const ofTwoTexts = (name: string, values: readonly Code[]): OwnFunction => ({
     name: `anw_${name}`,
-    ...{ parameters: [i32, i32, i32, i32], results: [i64], locals: 2 },
+    parameters: [i32, i32, i32, i32],
+    results: [i64],
+    locals: 2,
     code: [
       ...loadScript(name, 4, 5),
       ...[...callPrelude(name, values, 4), ...orTrap(4, 5), ...returnText(4, 5)],
@@ -129,7 +133,9 @@ export function glue(
   });
   const withSeed = (name: string, values: readonly Code[]): OwnFunction => ({
     name: `anw_${name}`,
-    ...{ parameters: [i32, i32, i32, i32, i32], results: [i64], locals: 2 },
+    parameters: [i32, i32, i32, i32, i32],
+    results: [i64],
+    locals: 2,
     code: [
       ...loadScript(name, 5, 6),
       ...callPrelude(
@@ -147,7 +153,9 @@ export function glue(
   const generating: OwnFunction[] = [
     {
       name: 'anw_count',
-      ...{ parameters: [i32, i32], results: [i64], locals: 2 },
+      parameters: [i32, i32],
+      results: [i64],
+      locals: 2,
       code: [
         ...loadScript('count', 2, 3),
         ...[...callPrelude('count', [textAt(parameters)], 2), ...orTrap(2, 3)],
@@ -158,7 +166,9 @@ export function glue(
     {
       // An item is its own number.
       name: 'anw_item',
-      ...{ parameters: [i32, i32, i64], results: [i64], locals: 2 },
+      parameters: [i32, i32, i64],
+      results: [i64],
+      locals: 2,
       code: [
         ...call('QTS_NewFloat64', constant(context), [...get(2), 0xb9]),
         ...set(3),
@@ -170,7 +180,9 @@ export function glue(
     { name: 'anw_abi_v1', parameters: [], results: [], locals: 0, code: [] },
     {
       name: 'anw_alloc',
-      ...{ parameters: [i32], results: [i32], locals: 1 },
+      parameters: [i32],
+      results: [i32],
+      locals: 1,
       code: [
         // The host's bytes become a text, which ends with a byte of 0.
         ...call('malloc', [...get(0), ...constant(1), ...add]),
@@ -185,7 +197,9 @@ export function glue(
     ...(functions.has('encode') ? encoding() : []),
     {
       name: 'explain_trap',
-      ...{ parameters: [], results: [i64], locals: 2 },
+      parameters: [],
+      results: [i64],
+      locals: 2,
       code: [
         // Calls that were too deep left little of the stack: what is kept free serves here.
         ...call('QTS_RuntimeSetMaxStackSize', constant(runtime), constant(explainStackBytes)),

@@ -34,7 +34,8 @@ export const cLanguage: Compiler = {
     tell?.(`compiled by ${clang}${await versionOf(clang)}, linked by ${linker}`);
     const rest = signal === undefined ? {} : { signal };
     await runTool('clang', clang, [...flags, ...files, '-o', target], {
-      ...{ cwd, env },
+      cwd,
+      env,
       ...rest,
     });
   },

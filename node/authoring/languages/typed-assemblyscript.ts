@@ -123,14 +123,16 @@ function functionsOf({ text, statements }: ParsedFile): string | null {
         (one.flags & CommonFlags.Export!) !== 0 &&
         one.name.text === name,
     )?.signature;
-  const [map, combine] = [signatureOf('map'), signatureOf('combine')];
+  const map = signatureOf('map');
+  const combine = signatureOf('combine');
   if (signatureOf('anw_map') !== undefined || (map ?? combine) === undefined) return null;
   if (map === undefined || combine === undefined) {
     const name = map === undefined ? 'map' : 'combine';
     stderr.write(`the program exports no function ${name}: write "export function ${name}"\n`);
     process.exit(1);
   }
-  const [render, count] = [signatureOf('render'), signatureOf('count')];
+  const render = signatureOf('render');
+  const count = signatureOf('count');
   const value = textOf(map.returnType);
   const item = map.parameters[0] === undefined ? 'string' : textOf(map.parameters[0].type);
   /** The parameters of the job, for a function that takes them. */
@@ -139,7 +141,8 @@ function functionsOf({ text, statements }: ParsedFile): string | null {
       ? ''
       : `anwansi.parameters<${textOf(parameter.type)}>(text, textLength)`;
   const taken = (name: string): string => `anwansi.take<${value}>(${name}, ${name}Length)`;
-  const [mapGiven, renderGiven] = [given(map.parameters[1]), given(render?.parameters[1])];
+  const mapGiven = given(map.parameters[1]);
+  const renderGiven = given(render?.parameters[1]);
   const shown =
     render === undefined
       ? `anwansi.show<${value}>(${taken('a')})`

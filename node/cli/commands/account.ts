@@ -130,8 +130,12 @@ export const accountSend = defineCommand({
       const outcome = await orderActions(client, keys, [transfer], context);
       const { id, height, price } = outcome;
       const document = {
-        ...{ transaction: id, height, from: hex(keys.publicKey), to: hex(to) },
-        ...{ tokens: String(tokens), price: String(price) },
+        transaction: id,
+        height,
+        from: hex(keys.publicKey),
+        to: hex(to),
+        tokens: String(tokens),
+        price: String(price),
       };
       const place = height === null ? '' : ` in block ${height}`;
       const sent = `sent ${tokens} to ${hex(to)}${place}; ${costText(outcome)}`;

@@ -161,7 +161,9 @@ export const collectionProve = defineCommand({
         { program, params: values.params, loss, name: `collection ${values.name}` },
         {
           ...(await accessTo(node, values, isOrdered, context)),
-          ...{ node, signal, executor: await sandboxFor(context) },
+          node,
+          signal,
+          executor: await sandboxFor(context),
           onEvent: (event) => {
             if (event.kind === 'prepared') event.notes.forEach(output.warn);
             if (event.kind === 'submitting') output.note(`job ${shortened(event.job)} is running`);

@@ -143,7 +143,8 @@ const folderSync = defineCommand({
         `${folder} contains the data directory, with its secret keys`,
         'Choose a folder below it, or another --data-dir.',
       );
-    const [hasPeer, isMissing] = [values.peer !== undefined, !existsSync(folder)];
+    const hasPeer = values.peer !== undefined;
+    const isMissing = !existsSync(folder);
     const { collection, isKnown } = await collectionToSync(here, values, context);
     checkHoldsFolder(collection);
     if (hasPeer && values.watch) noteStatus(collection, context);

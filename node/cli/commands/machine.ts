@@ -538,7 +538,8 @@ const fund = defineCommand({
   options: { ...accountOptions, tokens: text('N', 'How many, a whole number.') },
   run: (context, values) =>
     acting(context, values, async ({ account, client, genesis }) => {
-      const [to, tokens] = [await account.locate(values.name), parseTokens(values.tokens)];
+      const to = await account.locate(values.name);
+      const tokens = parseTokens(values.tokens);
       const { address } = await client.machine(to, context);
       await orderActions(
         client,

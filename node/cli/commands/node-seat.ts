@@ -205,7 +205,8 @@ export const nodeOffer = defineCommand({
     ]);
     const keys = await localKeys(values, context);
     return withSeats(values, context, async ({ genesis }) => {
-      const [owner, network] = [await accountKey(named, genesis), networkId(genesis)];
+      const owner = await accountKey(named, genesis);
+      const network = networkId(genesis);
       await writeTarget(out, utf8(formatOffer(offerSeat(keys, owner, network), owner, network)));
       context.output.result(
         { offer: out, key: hex(keys.publicKey), owner: hex(owner), network: hex(network) },

@@ -103,7 +103,11 @@ function showItems({ output, onExit }: Context) {
       state: 'measuring',
       elapsedMs: performance.now() - startedAt,
       items,
-      ...{ lanes: [], subtasks: { done: 0, total: 0 }, bound: null, guess: null, awaited: null },
+      lanes: [],
+      subtasks: { done: 0, total: 0 },
+      bound: null,
+      guess: null,
+      awaited: null,
     });
   const timer = setInterval(show, tickMs).unref();
   const end = (): void => {

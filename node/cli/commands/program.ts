@@ -179,7 +179,9 @@ export const programTest = defineCommand({
     }
     const count = (state: TestedCase['state']): number =>
       told.filter((one) => one.state === state).length;
-    const [passed, failed, unrun] = [count('passed'), count('failed'), count('unrun')];
+    const passed = count('passed');
+    const failed = count('failed');
+    const unrun = count('unrun');
     const rest = unrun === 0 ? '' : `${unrun} could not run on this machine, `;
     const sum = `${passed} passed, ${failed} failed, ${rest}seed ${seed}`;
     const tests = told.map((one) => document(one, kept.get(one) ?? null));

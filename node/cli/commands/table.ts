@@ -138,7 +138,8 @@ const create = defineCommand({
       });
       const view = await tables
         .create(name, {
-          ...{ ...wished, rows },
+          ...wished,
+          rows,
           onProgress: (progress, { done, total }) => {
             isLoading = true;
             if (progress.stage !== 'sending') output.detail(progressText(progress) ?? 'sent');
@@ -221,11 +222,11 @@ const apply = defineCommand({
     if (values.file === undefined && values.each === undefined)
       throw usageError('there is nothing to apply', 'Give a file of messages, or --each JSON.');
     const wished = {
-      ...{ each: parseEach(values.each), isEdit: values.edit, expected: values.expect },
-      ...{
-        rounds: values.rounds,
-        fuel: values.fuel === undefined ? undefined : BigInt(values.fuel),
-      },
+      each: parseEach(values.each),
+      isEdit: values.edit,
+      expected: values.expect,
+      rounds: values.rounds,
+      fuel: values.fuel === undefined ? undefined : BigInt(values.fuel),
       budget: values.budget === undefined ? undefined : parseTokens(values.budget, '--budget'),
     };
     return withTables(context, values, false, async ({ tables, table }) => {
@@ -249,7 +250,8 @@ const apply = defineCommand({
       };
       const applied = await tables
         .apply(table, {
-          ...{ ...wished, tickets },
+          ...wished,
+          tickets,
           messages: source?.messagesIn(
             source.file,
             values.edit ? 'value' : 'message',

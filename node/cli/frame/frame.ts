@@ -339,7 +339,8 @@ function afterParsing(
 
 /** The command in the arguments, as far as it exists, followed by a space: `job list `. */
 function commandWords(words: readonly string[], commander: CommanderCommand): string {
-  let [at, told] = [commander, ''];
+  let at = commander;
+  let told = '';
   for (const word of words) {
     const next = at.commands.find((one) => one.name() === word);
     if (next === undefined && word.startsWith('-')) continue;

@@ -323,7 +323,10 @@ export function measuredDocument({ items, combine, render, unrun }: Measured) {
     failed: items
       .filter((item) => item.class !== null)
       .map(({ index, class: failure, said, place, lines }) => ({
-        ...{ index, class: failure, said, lines: linesDocument(lines) },
+        index,
+        class: failure,
+        said,
+        lines: linesDocument(lines),
         start: place?.start ?? null,
         bytes: place?.bytes ?? null,
       })),

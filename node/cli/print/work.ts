@@ -33,7 +33,8 @@ export async function shownReading<T>(
   const total = isSized ? files.reduce((sum, { bytes }) => sum + bytes!, 0) : null;
   const startedAt = performance.now();
   const progress = output.progress();
-  let [bytes, items] = [0, 0];
+  let bytes = 0;
+  let items = 0;
   const timer = setInterval(() => {
     const elapsedMs = performance.now() - startedAt;
     if (elapsedMs < shortWorkMs || bytes === 0) return;

@@ -41,7 +41,8 @@ export async function accuseSigners(file: string, accuser: Accuser): Promise<voi
   const outcomes = await Promise.allSettled(
     actions.map((action) => orderActions(client, owner, [action], context)),
   );
-  const [convicted, known]: [string[], string[]] = [[], []];
+  const convicted: string[] = [];
+  const known: string[] = [];
   for (const [at, outcome] of outcomes.entries()) {
     if (outcome.status === 'rejected' && !isKnown(outcome.reason)) throw outcome.reason;
     (outcome.status === 'fulfilled' ? convicted : known).push(hex(actions[at]!.second));

@@ -131,7 +131,8 @@ export async function findJob(client: Client, text: string, signal: AbortSignal)
   const isDigits = /^[0-9a-f]{1,64}$/.test(prefix);
   if (isDigits && prefix.length === 64) return prefix;
   if (text === '') throw usageError('missing job id', idHint);
-  const [begun, called] = [new Set<string>(), new Set<string>()];
+  const begun = new Set<string>();
+  const called = new Set<string>();
   for await (const { id, name } of everyJob(client, signal)) {
     if (isDigits && id.startsWith(prefix)) begun.add(id);
     if (name === text) called.add(id);

@@ -73,7 +73,8 @@ export async function runCommandJob(
 function withModuleFirst(values: ExecValues): ExecValues {
   if (values.module.endsWith('.wasm')) return values;
   for (const name of ['input', 'each', 'file', 'env'] as const) {
-    const [last, others] = [values[name].at(-1), values[name].slice(0, -1)];
+    const last = values[name].at(-1);
+    const others = values[name].slice(0, -1);
     if (others.length > 0 && last!.endsWith('.wasm'))
       return { ...values, [name]: others, module: last!, args: [values.module, ...values.args] };
   }

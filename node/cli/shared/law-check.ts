@@ -151,7 +151,8 @@ export type CheckProgress = {
 export function checkProgress(output: Pick<Output, 'progress'>, runs: number): CheckProgress {
   const startedAt = performance.now();
   const shown = output.progress();
-  let [tried, broken] = [0, false];
+  let tried = 0;
+  let broken = false;
   const timer = setInterval(() => {
     const elapsedMs = performance.now() - startedAt;
     if (elapsedMs < quietMs) return;
@@ -160,7 +161,9 @@ export function checkProgress(output: Pick<Output, 'progress'>, runs: number): C
       elapsedMs,
       lanes: [],
       subtasks: { done: tried, total: broken ? 0 : runs, name: 'statements' },
-      ...{ bound: null, guess: null, awaited: null },
+      bound: null,
+      guess: null,
+      awaited: null,
     });
   }, tickMs);
   return {

@@ -51,7 +51,9 @@ export async function remoteConnection(
   const patience = { away: toldAway(client.url, context) };
   const files = folderFiles(scratch);
   const gateway = await remoteGateway(client, {
-    ...{ files, signal, patience },
+    files,
+    signal,
+    patience,
     jobName: values.name,
   });
   const keys = await submitterKeys(gateway.genesis, values.keyFile, context);
@@ -60,8 +62,17 @@ export async function remoteConnection(
   const executor = await createExecutor({ readable: [scratch], children: 1 });
   context.onExit(() => executor.close());
   return {
-    ...{ gateway, executor, scratch, files, keys, trust, suite: nativeSuite },
-    ...{ signal, node: client, url: client.url, executed: null },
+    gateway,
+    executor,
+    scratch,
+    files,
+    keys,
+    trust,
+    suite: nativeSuite,
+    signal,
+    node: client,
+    url: client.url,
+    executed: null,
   };
 }
 

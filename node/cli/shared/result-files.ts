@@ -96,7 +96,9 @@ export async function writeFiles(
   const files = filesFor(out, result);
   const url = of?.url ?? null;
   const source = of && {
-    ...{ job: hex(of.audit.jobId!), receipt: of.audit.receipt!, node: of.node },
+    job: hex(of.audit.jobId!),
+    receipt: of.audit.receipt!,
+    node: of.node,
     patience: { signal, away: toldAway(of.node.url, context) },
   };
   const isHeld = files.every(({ bytes }) => bytes !== null);

@@ -111,8 +111,16 @@ export async function embeddedConnection(
       throw new ClientError({ code: 'JOB_REFUSED', refusal: error.code });
     });
   return {
-    ...{ gateway: { ...gateway, submit }, executor, scratch, files, signal, node, url: null },
-    ...{ keys: nativeKeys(devAccountSeed(0)), trust: devTrust, suite: nativeSuite },
+    gateway: { ...gateway, submit },
+    executor,
+    scratch,
+    files,
+    signal,
+    node,
+    url: null,
+    keys: nativeKeys(devAccountSeed(0)),
+    trust: devTrust,
+    suite: nativeSuite,
     executed: countExecuted(nodes),
   };
 }

@@ -24,7 +24,8 @@ export async function paySensors(
 ): Promise<void> {
   output.note(`A machine is set up to pay ${pay} tokens a sensor and cut. It has three witnesses.`);
   const open = (index: number) => openAccount({ node, keys: devAccount(index), signal });
-  const [owner, witnesses] = [await open(0), await Promise.all([1, 2, 3].map(open))];
+  const owner = await open(0);
+  const witnesses = await Promise.all([1, 2, 3].map(open));
   const program = formatCid(await node.putBlob(await buildExample('sensor-mean'), { signal }));
   await owner.create('sensors', await buildExample('sensors'), { tokens: 100_000n });
   const terms = { program, collection: copies[0]!.id, pay, budget: 10_000, witnesses: 3 };

@@ -63,7 +63,9 @@ export function withTables(
     const needsKey = !isReading || isOwn;
     const trust = 'trust' in values ? await chosenTrust(node, values.trust, context) : undefined;
     const tables = await openTables({
-      ...{ node, signal, patience: { away: toldAway(node.url, context) } },
+      node,
+      signal,
+      patience: { away: toldAway(node.url, context) },
       keys: needsKey ? await keysOf(values, genesis, context) : undefined,
       trust: values.trust === undefined ? undefined : trust,
       executor: async () => (await import('./sandbox.ts')).sandboxFor(context),

@@ -68,7 +68,10 @@ async function* recordsOf(file: InputFile, options: RowFileOptions): AsyncGenera
   let layout: TableLayout | undefined;
   let totals = null as RecordFilter | null;
   let titles: Cells = [];
-  let [index, line, bytes, isShort] = [0, 0, 0, false];
+  let index = 0;
+  let line = 0;
+  let bytes = 0;
+  let isShort = false;
   const take = (records: Uint8Array): DataRecords => {
     const rows: DataRecords['rows'][number][] = [];
     if (records.length === 0) return { titles, rows };
@@ -164,7 +167,8 @@ async function delimitedRows(file: InputFile, options: RowFileOptions) {
   const texts = [key, ...(options.text ?? []).map((name) => placeOf(name, '--text'))];
   const columns = names
     .map((name, at) => ({
-      ...{ name, at },
+      name,
+      at,
       isNumber: !texts.includes(at) && isWhole(file, name, tallies[at]!, options.note),
     }))
     .filter(({ at }) => at !== key);

@@ -27,7 +27,10 @@ export async function orderActions(
   let price = 0n;
   try {
     const outcome = await transact({
-      ...{ node: client, keys, signal, actions },
+      node: client,
+      keys,
+      signal,
+      actions,
       patience: { away: toldAway(client.url, context) },
       sending: (sent) => {
         const raised = price > 0n && sent.price > price;

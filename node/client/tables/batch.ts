@@ -78,14 +78,19 @@ export async function* batchesOf(
   entries: Streamed<TableMessage | TableRow>,
   bytesTarget: number,
 ): AsyncGenerator<TableBatch> {
-  let [chunks, lines, places]: [Uint8Array[], string[], number[]] = [[], [], []];
-  let [bytes, length, count] = [0, 0, 0];
+  let chunks: Uint8Array[] = [];
+  let lines: string[] = [];
+  let places: number[] = [];
+  let bytes = 0;
+  let length = 0;
+  let count = 0;
   const encode = (): void => {
     chunks.push(bytesOfLines(lines));
     [bytes, lines, length] = [bytes + chunks.at(-1)!.length, [], 0];
   };
   const batch = (): TableBatch => {
-    const [all, given] = [joinBytes(chunks), places];
+    const all = joinBytes(chunks);
+    const given = places;
     [chunks, places, bytes] = [[], [], 0];
     return { bytes: all, count: given.length, lineOf: (line) => given[line - 1] ?? line };
   };
@@ -128,7 +133,8 @@ export async function oneBatch(entries: Streamed<TableMessage | TableRow>) {
 
 /** 53 bits, so that a key takes 8 bytes of memory. Equal ones are compared in full afterwards. */
 function fingerprint(key: string): number {
-  let [low, high] = [0x811c9dc5, 0x1b873593];
+  let low = 0x811c9dc5;
+  let high = 0x1b873593;
   for (let at = 0; at < key.length; at++) {
     low = Math.imul(low ^ key.charCodeAt(at), 0x01000193);
     high = Math.imul((high << 13) ^ (high >>> 19) ^ key.charCodeAt(at), 0x5bd1e995);
@@ -143,7 +149,9 @@ function fingerprint(key: string): number {
 export async function checkRows(
   open: () => Streamed<TableRow>,
 ): Promise<{ readonly rows: number; readonly bytes: number }> {
-  let [prints, rows, bytes] = [new Float64Array(1_024), 0, 0];
+  let prints = new Float64Array(1_024);
+  let rows = 0;
+  let bytes = 0;
   for await (const { key, value, line = rows + 1 } of open()) {
     bytes += checkedKey(key, line).length + checkedValue(value, key, line).length + 4;
     if (rows === prints.length) {

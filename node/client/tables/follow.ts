@@ -51,7 +51,10 @@ export async function followBatch(
   const isOwn = (one: { readonly writer: string; readonly tag: string } | null): boolean =>
     one?.writer === writer && one.tag === tag;
   const all = awakeTimer(followMsMax);
-  let [still, height, told, pause] = [awakeTimer(standstillMsMax), 0, '', 0];
+  let still = awakeTimer(standstillMsMax);
+  let height = 0;
+  let told = '';
+  let pause = 0;
   try {
     while (!still.isOver() && !all.isOver()) {
       const view = await patient(() => ask.table(table));

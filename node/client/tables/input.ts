@@ -73,7 +73,8 @@ export function rowsFile(version: InputVersion): InputFile {
 
 function rowObject(line: string): string {
   const end = textEnd(line, 1);
-  const [front, value] = [`{"key":${line.slice(1, end)}`, line.slice(end + 1, -1)];
+  const front = `{"key":${line.slice(1, end)}`;
+  const value = line.slice(end + 1, -1);
   if (value[0] !== '{') return `${front},"value":${value}}`;
   if (value === '{}') return `${front}}`;
   if (!/"key":/i.test(value)) return `${front},${value.slice(1)}`;

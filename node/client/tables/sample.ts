@@ -49,7 +49,8 @@ const spread = (length: number): readonly number[] => {
 
 function sampleOf({ bytes, count }: TableBatch): readonly Sampled[] {
   const places = spread(count);
-  let [line, start] = [0, 0];
+  let line = 0;
+  let start = 0;
   return places.map((place) => {
     for (; line < place; line++) start = bytes.indexOf(0x0a, start) + 1;
     const text = linesOfBytes(bytes.subarray(start, bytes.indexOf(0x0a, start) + 1))[0]!;
@@ -76,7 +77,8 @@ export async function forecastOf(
     sample.push(...places.map((at) => ({ ...one, key: textAt(lines[at]!) })));
   }
   const rounds: TransitionForecast['rounds'][number][] = [];
-  let [fuel, growth] = [0n, 0];
+  let fuel = 0n;
+  let growth = 0;
   const program = await openProgram(session, head.program!);
   try {
     for (let round = 1; round <= roundsMax && sample.length > 0; round++) {

@@ -205,7 +205,10 @@ export async function lawsBefore(
     const files = folderFiles(folder);
     const programPath = await files.write(program.bytes);
     const subject: SandboxedProgram = {
-      ...{ program, programPath, files, executor },
+      program,
+      programPath,
+      files,
+      executor,
       parameters: passed,
       signal: AbortSignal.any([signal, late.signal]),
     };
@@ -214,8 +217,11 @@ export async function lawsBefore(
     const seed = randomBytes(4).toString('hex');
     const settled = { ...subject, parameters: first.parameters };
     const check = await checkLaws(settled, first.items, {
-      ...{ runs: quickRunCount, bounds: quickBounds },
-      ...{ seed, broke, isSmallEnough },
+      runs: quickRunCount,
+      bounds: quickBounds,
+      seed,
+      broke,
+      isSmallEnough,
     });
     signal.throwIfAborted();
     const { report, blob } = check;

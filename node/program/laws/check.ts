@@ -98,14 +98,26 @@ export type CheckOptions = {
 
 /** Limits of a check that an author starts. */
 export const fullBounds: CheckBounds = {
-  ...{ items: 24, made: 96, samples: 96, folds: 64, doubled: 24, shrunk: 1_500 },
-  ...{ callFuel: 2n ** 31n, fuel: 2n ** 42n },
+  items: 24,
+  made: 96,
+  samples: 96,
+  folds: 64,
+  doubled: 24,
+  shrunk: 1_500,
+  callFuel: 2n ** 31n,
+  fuel: 2n ** 42n,
 };
 
 /** Limits of a check before or beside a job. */
 export const quickBounds: CheckBounds = {
-  ...{ items: 3, made: 48, samples: 24, folds: 16, doubled: 4, shrunk: 300 },
-  ...{ callFuel: 2n ** 28n, fuel: 2n ** 33n },
+  items: 3,
+  made: 48,
+  samples: 24,
+  folds: 16,
+  doubled: 4,
+  shrunk: 300,
+  callFuel: 2n ** 28n,
+  fuel: 2n ** 33n,
 };
 export const quickRunCount = 300;
 
@@ -195,9 +207,14 @@ export async function checkLaws(
   const warned = isWanted ? await smallest(work, doubtful, isDoubtful, isSmallEnough) : null;
   const { example: warning = null, values = new Map() } = found ?? warned ?? {};
   return {
-    ...{ report, blob, notTried, values, warning: found === null ? warning : null },
-    ...{ foundLaw: broken?.statement.law ?? null },
-    ...{ failedItems: tally.failedItems, refused: pool.refused },
+    report,
+    blob,
+    notTried,
+    values,
+    warning: found === null ? warning : null,
+    foundLaw: broken?.statement.law ?? null,
+    failedItems: tally.failedItems,
+    refused: pool.refused,
   };
 }
 
@@ -388,7 +405,8 @@ async function smallest(
     },
     { triedCountMax: bounds.shrunk, enough: () => enough() || isSmallEnough() },
   );
-  const [last, kept] = [await calmly(shrunk), seen.get(shrunk)];
+  const last = await calmly(shrunk);
+  const kept = seen.get(shrunk);
   const sides = last.kind === 'unrun' && kept !== undefined ? kept : last;
   return exampleOf(
     work,

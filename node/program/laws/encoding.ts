@@ -36,7 +36,8 @@ export async function tryEncodings(
     origins.length === 0
       ? 0
       : Math.min(Math.max(origins.length, Math.ceil(runs / runsEach)), triedCountMax);
-  let [failed, fuelLeft] = [0, bounds.fuel / 2n];
+  let failed = 0;
+  let fuelLeft = bounds.fuel / 2n;
   tally.tried.encoding = 0;
   for (let run = 0; run < count && fuelLeft > 0n; run++) {
     const origin = origins[run % origins.length]!;

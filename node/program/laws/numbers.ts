@@ -29,7 +29,8 @@ export function numberFault(
   right: Uint8Array,
   operands: readonly Uint8Array[],
 ): 'large' | 'fractions' | 'whole' | null {
-  const [one, other] = [numbered(left), numbered(right)];
+  const one = numbered(left);
+  const other = numbered(right);
   if (one === null || other === null || one.frame !== other.frame) return null;
   const pairs = one.numbers
     .map((number, at) => [number, other.numbers[at]!] as const)

@@ -99,13 +99,15 @@ export function planOf(tree: Tree): number[] {
 /** The tree without one operand, with higher indices decremented; null if nothing is left. */
 function pruned(tree: Tree, place: number): Tree | null {
   if (typeof tree === 'number') return tree === place ? null : tree > place ? tree - 1 : tree;
-  const [left, right] = [pruned(tree[0], place), pruned(tree[1], place)];
+  const left = pruned(tree[0], place);
+  const right = pruned(tree[1], place);
   return left === null ? right : right === null ? left : [left, right];
 }
 
 /** The statement without one operand; null if both sides would be equal. */
 export function withoutOperand(statement: Statement, place: number): Statement | null {
-  const [left, right] = [pruned(statement.left, place), pruned(statement.right, place)];
+  const left = pruned(statement.left, place);
+  const right = pruned(statement.right, place);
   if (left === null || right === null || sameTree(left, right)) return null;
   const operands = statement.operands.filter((_, at) => at !== place);
   return named({ ...statement, operands, left, right });

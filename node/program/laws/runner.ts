@@ -68,7 +68,8 @@ const keptBytesMax = 65_536;
 const failedShare = 256n;
 
 const failed = (failedClass: FailedClass, said?: string): ComputedValue => ({
-  ...{ kind: 'failed', class: failedClass },
+  kind: 'failed',
+  class: failedClass,
   ...(said === undefined ? {} : { said }),
 });
 const unrun = (reason: string): ComputedValue => ({ kind: 'unrun', reason });

@@ -164,8 +164,13 @@ export type CheckWork = {
 export function openWork(subject: SandboxedProgram, items: Items, bounds: CheckBounds): CheckWork {
   const tally: Tally = {
     tried: Object.fromEntries(combineLaws.map((law) => [law, 0])) as Tally['tried'],
-    ...{ failedAlike: 0, oneSided: 0, doubtful: null, dear: 0, failedItems: 0 },
-    ...{ unrun: 0, cut: false },
+    failedAlike: 0,
+    oneSided: 0,
+    doubtful: null,
+    dear: 0,
+    failedItems: 0,
+    unrun: 0,
+    cut: false,
     notTried: untried(subject, items),
   };
   const bench = impatient(openWorkbench(subject, items, bounds.callFuel), tally);

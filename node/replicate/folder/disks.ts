@@ -43,7 +43,8 @@ export async function compareDisks(question: DiskQuestion): Promise<FolderDisks>
   const blocked = new Map<string, string>();
   const replaced: string[] = [];
   for (const mount of new Set([...noted.keys(), ...present.keys()])) {
-    const [was, now] = [noted.get(mount), present.get(mount)];
+    const was = noted.get(mount);
+    const now = present.get(mount);
     if (was === now) continue;
     const below = synced.filter((path) => path.startsWith(mount));
     const count = below.filter((path) => listing.files.has(path)).length;

@@ -70,7 +70,8 @@ export async function listFiles(
   isLeftOut: (path: string) => boolean,
   failed: (path: string, error: unknown) => void,
 ): Promise<FolderListing> {
-  const [files, mounts] = [new Set<string>(), new Set<string>()];
+  const files = new Set<string>();
+  const mounts = new Set<string>();
   const folders: (readonly [path: string, deviceAbove: number | null])[] = [['', null]];
   const mounted = await mountsBelow(root);
   for (const [folder, deviceAbove] of folders)
@@ -185,7 +186,8 @@ export async function replaceFile(
 ): Promise<number> {
   // A rename does not lead from one file system to another.
   const disk = mounts.findLast((mount) => path.startsWith(mount)) ?? '';
-  const [draft, target] = [join(root, disk, ownFolder, `${randomUUID()}.draft`), join(root, path)];
+  const draft = join(root, disk, ownFolder, `${randomUUID()}.draft`);
+  const target = join(root, path);
   const emptyFolders = seen === null ? await emptyFoldersAt(target) : [];
   const file = await open(draft, 'wx', mode ?? (executable ? 0o777 : 0o666));
   try {

@@ -131,8 +131,16 @@ export async function syncFolder(
     saved = state;
   };
   const run: FolderRun = {
-    ...{ collection, root, stateFile, device, synced, signal },
-    ...{ files: new Set(), mounts: [], listed: new Map(), events: [] },
+    collection,
+    root,
+    stateFile,
+    device,
+    synced,
+    signal,
+    files: new Set(),
+    mounts: [],
+    listed: new Map(),
+    events: [],
   };
   try {
     await syncWhole(run, options, save);
@@ -184,7 +192,11 @@ async function syncWhole(
 
   const wereThere = [...places].filter(([path]) => synced.has(path));
   const disks = await compareDisks({
-    ...{ root, stateFile, listing, accept, lastRunMs },
+    root,
+    stateFile,
+    listing,
+    accept,
+    lastRunMs,
     synced: wereThere.map(([, place]) => place),
   });
   for (const [path, place] of wereThere)

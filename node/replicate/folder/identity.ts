@@ -56,7 +56,8 @@ export async function chooseCollection(
   const base = basename(root)
     .slice(0, 64)
     .replace(/[^\p{L}\p{M}\p{N}_.-]+/gu, '-');
-  const [notes, stored] = [await readNotes(root), await here.peer.definitions()];
+  const notes = await readNotes(root);
+  const stored = await here.peer.definitions();
   const storedAs = (name: string): Definition | undefined =>
     stored.find((one) => one.name === name);
   if (given !== undefined) {

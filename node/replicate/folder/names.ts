@@ -33,7 +33,8 @@ export function pairPaths(
   stored: ReadonlySet<string>,
   found: ReadonlySet<string>,
 ): PathPairs {
-  const [placeOf, nameOf] = [folderSpelling(found), folderSpelling(stored)];
+  const placeOf = folderSpelling(found);
+  const nameOf = folderSpelling(stored);
   const places = new Map<string, string>();
   const clashes: string[] = [];
   const all = new Set([...synced, ...stored, ...found]);

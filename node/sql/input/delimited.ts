@@ -8,8 +8,16 @@ import { SqlError } from '../error.ts';
 import { type ColumnTally, fits64Bits, missingWord, type NamedCell } from './columns.ts';
 import type { RowSource, SourceOptions } from './source.ts';
 
-const [tab, lineFeed, blank, minus, point, zero, nine] = [9, 10, 32, 45, 46, 48, 57];
-const [comma, semicolon, backslash] = [44, 59, 92];
+const tab = 9;
+const lineFeed = 10;
+const blank = 32;
+const minus = 45;
+const point = 46;
+const zero = 48;
+const nine = 57;
+const comma = 44;
+const semicolon = 59;
+const backslash = 92;
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 const plainNumber = /^-?\d+(\.\d+)?([eE][+-]?\d{1,3})?$/;
 

@@ -6,8 +6,15 @@ import { itemBytesMax } from '../../../protocol/params.ts';
 import { SqlError } from '../error.ts';
 import { numberCell, type RowSource, type SourceOptions, valueCell } from './source.ts';
 
-const [lineFeed, blank, quote, comma, backslash] = [0x0a, 0x20, 0x22, 0x2c, 0x5c];
-const [openList, closeList, open, close] = [0x5b, 0x5d, 0x7b, 0x7d];
+const lineFeed = 0x0a;
+const blank = 0x20;
+const quote = 0x22;
+const comma = 0x2c;
+const backslash = 0x5c;
+const openList = 0x5b;
+const closeList = 0x5d;
+const open = 0x7b;
+const close = 0x7d;
 const decoder = new TextDecoder();
 
 export async function* jsonRows(
@@ -30,8 +37,12 @@ export async function* jsonObjects(
 ): AsyncGenerator<readonly (readonly [text: string, line: number])[], void, undefined> {
   /** The beginning of an object whose end has not come yet. */
   let held: Uint8Array = new Uint8Array(0);
-  let [line, firstLine, depth] = [1, 1, 0];
-  let [isInList, isInText, isEscaped] = [false, false, false];
+  let line = 1;
+  let firstLine = 1;
+  let depth = 0;
+  let isInList = false;
+  let isInText = false;
+  let isEscaped = false;
   for await (const text of texts) {
     const objects: [string, number][] = [];
     let start = 0;
@@ -86,7 +97,8 @@ function withDigits(text: string): Readonly<Record<string, unknown>> {
 }
 
 function rowWriter({ path, columns }: SourceOptions): (text: string, line: number) => string {
-  let [keys, places]: [readonly string[], readonly number[]] = [[], []];
+  let keys: readonly string[] = [];
+  let places: readonly number[] = [];
   return (text, line) => {
     const place = (): string => `line ${line} of ${path}`;
     let object: Readonly<Record<string, unknown>>;
@@ -101,7 +113,8 @@ function rowWriter({ path, columns }: SourceOptions): (text: string, line: numbe
       [keys, places] = [own, columns.placesOf(own)];
     const row: string[] = [];
     for (const [at, key] of own.entries()) {
-      const [value, tally] = [object[key], columns.all[places[at]!]!];
+      const value = object[key];
+      const tally = columns.all[places[at]!]!;
       row[places[at]!] =
         typeof value === 'string' &&
         value[0] === mark &&

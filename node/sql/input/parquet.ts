@@ -33,12 +33,19 @@ export async function* parquetRows(
   let number = 0;
   const place = (): string => `row ${number} of ${path}`;
   for (const { num_rows: count } of metadata.row_groups) {
-    const [rowStart, rowEnd] = [number, number + Number(count)];
+    const rowStart = number;
+    const rowEnd = number + Number(count);
     const chunks = fields.map(
       (): { readonly from: number; readonly values: ArrayLike<unknown> }[] => [],
     );
     await parquetRead({
-      ...{ file, metadata, compressors, parsers, rowStart, rowEnd, utf8: false },
+      file,
+      metadata,
+      compressors,
+      parsers,
+      rowStart,
+      rowEnd,
+      utf8: false,
       onChunk: ({ columnName, columnData: values, rowStart: from }) =>
         chunks[fields.findIndex(({ name }) => name === columnName)]!.push({ from, values }),
     }).catch(damaged);
@@ -107,7 +114,8 @@ function timeText(ticks: bigint, perSecond: bigint): string | null {
   const part = rest < 0n ? rest + perSecond : rest;
   const seconds = Number((ticks - part) / perSecond);
   const days = Math.floor(seconds / 86_400);
-  const [day, time] = [dayText(days), seconds - days * 86_400];
+  const day = dayText(days);
+  const time = seconds - days * 86_400;
   const fraction = part === 0n ? '' : `.${`${perSecond + part}`.slice(1).replace(/0+$/, '')}`;
   return (
     day && `${day} ${twoDigits(time / 3_600)}:${twoDigits(time / 60)}:${twoDigits(time)}${fraction}`

@@ -108,7 +108,8 @@ async function* rowsOf(
 /** Each item ends with the first row that reaches the target, however the rows arrive. */
 async function* items(rows: RowSource): RowSource {
   let held: Uint8Array[] = [];
-  let [heldBytes, offset] = [0, 0];
+  let heldBytes = 0;
+  let offset = 0;
   for await (let piece of rows) {
     while (heldBytes + piece.length >= itemBytesTarget) {
       const end = piece.indexOf(0x0a, itemBytesTarget - heldBytes - 1) + 1;

@@ -51,7 +51,8 @@ export function admittedKeys(cursor: StateCursor): {
   readonly needed: number;
 } {
   const members = cursor.members();
-  const [owned, keys] = [new Map<Hex, number>(), new Map<Hex, number>()];
+  const owned = new Map<Hex, number>();
+  const keys = new Map<Hex, number>();
   const count = (counts: Map<Hex, number>, key: Uint8Array, more: number): void =>
     void counts.set(hex(key), (counts.get(hex(key)) ?? 0) + more);
   for (const { owner } of members) count(owned, owner, 1);

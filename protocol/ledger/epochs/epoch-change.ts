@@ -58,8 +58,11 @@ function inEpoch(
   const seats = cursor.seats(digest);
   assert(seats !== null, 'the seats of an epoch are in its state');
   return {
-    ...{ ...rules, epoch: number, seats },
-    ...{ seatSet: digest as Digest, leaderSeed: leaderSeed as Digest },
+    ...rules,
+    epoch: number,
+    seats,
+    seatSet: digest as Digest,
+    leaderSeed: leaderSeed as Digest,
   };
 }
 
@@ -118,9 +121,14 @@ export function beginEpoch(cursor: StateCursor, block: BlockContext, rules: Ledg
   cursor.setChanges(left);
   cursor.setSeats(next, seats);
   cursor.setEpoch({
-    ...{ number, height: block.height, view: block.view, closed: null },
-    ...{ endMs: block.timeMs + rules.genesis.epochMs!, leaderSeed: rules.leaderSeed },
-    ...{ seats: rules.seatSet, next },
+    number,
+    height: block.height,
+    view: block.view,
+    closed: null,
+    endMs: block.timeMs + rules.genesis.epochMs!,
+    leaderSeed: rules.leaderSeed,
+    seats: rules.seatSet,
+    next,
   });
   holdBonds(cursor, number, gone, renamed);
   keepSets(cursor, number, next);

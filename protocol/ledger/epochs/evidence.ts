@@ -40,7 +40,8 @@ type ReadEvidence = (
 
 const readers: { readonly [K in Accusation['about']]: ReadEvidence } = {
   votes: (cursor, a, b, { network, suite }) => {
-    const [first, second] = [tryDecode(voteCodec, a), tryDecode(voteCodec, b)];
+    const first = tryDecode(voteCodec, a);
+    const second = tryDecode(voteCodec, b);
     if (first === null || second === null) return null;
     const { epoch, seat } = first;
     const seats = seatsOfEpoch(cursor, epoch);
@@ -52,7 +53,8 @@ const readers: { readonly [K in Accusation['about']]: ReadEvidence } = {
     return checkEquivocation({ first, second }, check) === null ? { key, lastEpoch: epoch } : null;
   },
   proposals: (cursor, a, b, { network, suite }) => {
-    const [first, second] = [tryDecode(sealedHeaderCodec, a), tryDecode(sealedHeaderCodec, b)];
+    const first = tryDecode(sealedHeaderCodec, a);
+    const second = tryDecode(sealedHeaderCodec, b);
     if (first === null || second === null) return null;
     const { epoch, view, proposer } = first.header;
     const key = seatsOfEpoch(cursor, epoch)?.[proposer]?.publicKey;

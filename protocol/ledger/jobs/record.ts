@@ -257,7 +257,15 @@ export function recordedTerms(job: Job, version: number) {
   const items = itemCount(job);
   const { tiers: hasTiers, namedRules } = featuresOf(version);
   return {
-    ...{ submitter, items, subtasks, lossExponent, adversary, slowItemMs, waves, fuelItem, fee },
+    submitter,
+    items,
+    subtasks,
+    lossExponent,
+    adversary,
+    slowItemMs,
+    waves,
+    fuelItem,
+    fee,
     ...(hasTiers ? { tier: job.tier, spare: job.spare } : {}),
     ...(namedRules ? { rules: version, beacon: null, ...paidFuelOf(job) } : {}),
   };

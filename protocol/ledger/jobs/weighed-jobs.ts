@@ -54,7 +54,8 @@ export function drawWeighedJobs(
   block: BlockContext,
   rules: LedgerRules,
 ): void {
-  const [ordered, further] = [cursor.ordered(), cursor.undrawn()];
+  const ordered = cursor.ordered();
+  const further = cursor.undrawn();
   drawHiddenJobs(cursor, block, rules, weighedPace);
   const load = cursor.load!;
   for (const { plan } of ordered.map((id) => cursor.job(id)!))

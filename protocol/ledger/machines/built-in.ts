@@ -124,9 +124,16 @@ const create: BuiltIn = (ledger, call) => {
   const address = hash('machine', ledger.rules.network, call.from, ledger.count('next'));
   const deposit = machineDepositPrices * ledger.price;
   ledger.machine(address).set({
-    ...{ program: cidOf(fields.program, 'program'), ...assuranceOf(fields), deposit },
-    ...{ suspended: false, published: [], createdHeight: ledger.height },
-    ...{ revision: 0, inbox: [], turn: null, lastFailure: null },
+    program: cidOf(fields.program, 'program'),
+    ...assuranceOf(fields),
+    deposit,
+    suspended: false,
+    published: [],
+    createdHeight: ledger.height,
+    revision: 0,
+    inbox: [],
+    turn: null,
+    lastFailure: null,
   });
   ledger.credit(address, call.message.tokens);
   const made = jsonValue(
@@ -257,11 +264,16 @@ const compute: BuiltIn = (ledger, call) => {
   const subtasks = Math.min(items, subtaskCountMax);
   const root = fields.input == null ? null : cidDigest(cidOf(fields.input, 'input'));
   const job = taskJob(ledger, {
-    ...{ program: cidOf(fields.program, 'program'), ...assuranceOf(fields), subtasks },
+    program: cidOf(fields.program, 'program'),
+    ...assuranceOf(fields),
+    subtasks,
     input: root === null ? { kind: 'generated', items } : { kind: 'list', root, items },
     cut: root === null ? 'generated' : 'lines',
     parameters: utf8(asText(fields.parameters ?? '', 'parameters')),
-    ...{ fuelItem: fuel, fuelCombine: fuel, fuelFold: fuel * BigInt(subtasks), fuelRender: fuel },
+    fuelItem: fuel,
+    fuelCombine: fuel,
+    fuelFold: fuel * BigInt(subtasks),
+    fuelRender: fuel,
     slowItemMs: Number((fuel * BigInt(batchMs)) / batchFuelMax) + (root === null ? 1 : batchMs),
     fee: ledger.price,
   });

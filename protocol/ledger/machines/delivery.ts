@@ -109,7 +109,8 @@ function splitBudget(
   // What the ledger sends is a single message, and may have less than its reserve.
   if (messages.length === 1) return [budget];
   const reserves = messages.map((message) => reserveOf([message], price));
-  const [free, count] = [budget - total(reserves), BigInt(messages.length)];
+  const free = budget - total(reserves);
+  const count = BigInt(messages.length);
   credit(payer, free % count);
   return reserves.map((reserve) => reserve + free / count);
 }
@@ -187,7 +188,8 @@ function toPagedInbox(ledger: MachineLedger, address: Uint8Array, batch: Batch):
 function toBuiltIn(ledger: MachineLedger, name: BuiltInName, batch: Batch): void {
   const { messages, ...common } = batch;
   const answers: Batch[] = [];
-  let [at, detail] = [0, ''];
+  let at = 0;
+  let detail = '';
   const code = ledger.cursor.attempt(() => {
     const budgets = splitBudget(ledger, batch);
     try {

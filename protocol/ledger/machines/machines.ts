@@ -180,7 +180,10 @@ export function orderComputation(
   }
   held.set({ ...batch, budget: batch.budget - escrow });
   openJob(ledger.cursor, job, block, block.parent, {
-    ...{ tier: kind === 'finish' ? 'ledger' : 'exact', spare: 0, escrow, submitter: batch.payer },
+    tier: kind === 'finish' ? 'ledger' : 'exact',
+    spare: 0,
+    escrow,
+    submitter: batch.payer,
     lossExponent: computeLossExponent(job, block),
   });
 }

@@ -112,7 +112,8 @@ function applyFinished(ledger: MachineLedger, limit: number, least: number): voi
 }
 
 function applyTask(ledger: MachineLedger, id: Uint8Array, take: (weight: number) => boolean): void {
-  const [task, record] = [ledger.task(id).get()!, ledger.cursor.job(id)!];
+  const task = ledger.task(id).get()!;
+  const record = ledger.cursor.job(id)!;
   const value = record.state === 'settled' ? ledger.result(id).get() : null;
   if (task.kind === 'compute' || task.kind === 'finish') {
     if (take(computationWeight)) endComputation(ledger, task, { id, record }, value);

@@ -123,7 +123,10 @@ export function planTurn(
   return {
     turn: { machine: address, program: upgrade ?? program, batches, tokens: 0n, hints },
     group: isSingle ? null : `${plan.adversarial}/${plan.perLane}`,
-    ...{ terms, rate, weight, perLane: plan.perLane },
+    terms,
+    rate,
+    weight,
+    perLane: plan.perLane,
   };
 }
 
@@ -157,11 +160,9 @@ export function orderLane(
   const turns = lane.map(({ turn }) => ({ ...turn, tokens: cursor.tokens(turn.machine) }));
   const [{ machine, program }, { terms, rate }] = [turns[0]!, lane[0]!];
   const job = taskJob(ledger, {
-    ...{
-      program,
-      adversary: terms.adversary,
-      lossExponent: ledger.machine(machine).get()!.lossExponent,
-    },
+    program,
+    adversary: terms.adversary,
+    lossExponent: ledger.machine(machine).get()!.lossExponent,
     fuelItem: laneFuelUsedMax + 2n * batchFuelMax,
     slowItemMs: batchMs * Math.min(turns.length, Number(laneFuelUsedMax / batchFuelMax)),
   });

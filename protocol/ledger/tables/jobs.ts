@@ -35,7 +35,8 @@ export function orderTableTask(ledger: MachineLedger, block: BlockContext, task:
   mark('Z40');
   const { job, table, kind } = task;
   const store = tableStore(ledger.cursor);
-  const [head, run] = [store.head(table).get()!, runOf(ledger, task)];
+  const head = store.head(table).get()!;
+  const run = runOf(ledger, task);
   const escrow = jobEscrow(job, ledger.rules);
   const failure = run && (obstacle(head, run) ?? (run.budget < escrow ? 'TABLE_BUDGET' : null));
   if (run === null || failure !== null) {
@@ -45,7 +46,10 @@ export function orderTableTask(ledger: MachineLedger, block: BlockContext, task:
   }
   store.run(table).set({ ...run, budget: run.budget - escrow });
   openJob(ledger.cursor, job, block, block.parent, {
-    ...{ tier: kind === 'gather' ? 'ledger' : 'exact', spare: 0, escrow, submitter: run.writer },
+    tier: kind === 'gather' ? 'ledger' : 'exact',
+    spare: 0,
+    escrow,
+    submitter: run.writer,
     lossExponent: turnLossExponent(head, block.height),
   });
 }

@@ -92,7 +92,8 @@ export function noteStored(
 export function endLateStoring(ledger: MachineLedger, block: BlockContext): void {
   const { cursor, timeMs } = ledger;
   const store = tableStore(cursor);
-  const [load, limit] = [cursor.load!, backlogLimit(cursor)];
+  const load = cursor.load!;
+  const limit = backlogLimit(cursor);
   const [since, now] = [block.parent.timeMs, timeMs].map((ms) => Math.floor(ms / 1_000));
   catchUp(behind(cursor, 'tables'), since!, now!, (second) => {
     const due = store.due(second).get() ?? [];

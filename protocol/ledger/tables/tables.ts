@@ -83,9 +83,15 @@ function create(
   if (ledger.cursor.tokens(owner) < due) return code('Z31', 'TRANSACTION_TOKENS');
   ledger.credit(owner, -due);
   head(table).set({
-    ...{ ...asked, owner, ...emptySize, deposit, createdHeight: ledger.height, isDeleted: false },
+    ...asked,
+    owner,
+    ...emptySize,
+    deposit,
+    createdHeight: ledger.height,
+    isDeleted: false,
     // They go on, so that an address and a version never name two states.
-    ...{ version: before?.version ?? 0, transitions: before?.transitions ?? 0 },
+    version: before?.version ?? 0,
+    transitions: before?.transitions ?? 0,
   });
   return null;
 }

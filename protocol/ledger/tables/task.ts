@@ -37,8 +37,12 @@ function tableJob(
     lesser(BigInt(batchMs) + ms / BigInt(own.subtasks), BigInt(slowItemMsMax)),
   );
   return taskJob(ledger, {
-    ...{ ...own, input: { kind: 'generated', items: own.subtasks }, lossExponent, adversary },
-    ...{ slowItemMs, fee: ledger.price },
+    ...own,
+    input: { kind: 'generated', items: own.subtasks },
+    lossExponent,
+    adversary,
+    slowItemMs,
+    fee: ledger.price,
   });
 }
 
