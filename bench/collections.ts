@@ -10,7 +10,7 @@ import { folderStore, openNodePeer, servePeer } from '../node/replicate/node.ts'
 import { installSha256 } from '../protocol/crypto/hash.ts';
 import type { PeerMessage } from '../protocol/replication/message.ts';
 import { react, rules } from '../protocol/replication/rules.ts';
-import { putWish } from '../protocol/replication/verbs.ts';
+import { putDraft } from '../protocol/replication/verbs.ts';
 import { chromiumPath, startChromium } from '../test/fixtures/browser/chromium.ts';
 import { average } from '../test/simulation/peer-laws.ts';
 import { PeerWorld, type SimulatedPeer } from '../test/simulation/peers.ts';
@@ -66,7 +66,7 @@ function differenceRows(): Row[] {
   };
   const write = (from: number, length: number, isHeard: boolean): void => {
     const wishes = Array.from({ length }, (_, at) =>
-      putWish(`${from + at}`, JSON.stringify(recordOf(from + at))),
+      putDraft(`${from + at}`, JSON.stringify(recordOf(from + at))),
     );
     world.nowMs += 1_000;
     world.write(a, wishes);

@@ -76,8 +76,8 @@ function fetchNode(draft, place) {
   const plain = ['--ignore-scripts', '--no-audit', '--prefer-offline', '--loglevel=error'];
   const PATH = [process.env.PATH, dirname(process.execPath)].filter(Boolean).join(delimiter);
   // Ctrl+C ends npm, and the draft is still removed.
-  const outlast = () => {};
-  process.on('SIGINT', outlast);
+  const ignoreInterrupt = () => {};
+  process.on('SIGINT', ignoreInterrupt);
   try {
     const { status, signal, error } = spawnSync('npm', [...words, ...plain], {
       env: { ...process.env, PATH },
@@ -91,7 +91,7 @@ function fetchNode(draft, place) {
     return error.message;
   } finally {
     rmSync(draft, { recursive: true, force: true });
-    process.off('SIGINT', outlast);
+    process.off('SIGINT', ignoreInterrupt);
   }
 }
 

@@ -2,7 +2,7 @@
 import { z } from '@hono/zod-openapi';
 import { hex } from '../../protocol/brand.ts';
 import { adversaryWords } from '../../protocol/job/job.ts';
-import type { TableWish, TransitionRecord } from '../../protocol/ledger/tables/store.ts';
+import type { TransitionRecord, TransitionRequest } from '../../protocol/ledger/tables/store.ts';
 import { type Cid, formatCid } from '../../protocol/merkle/cid.ts';
 import type { TableSize } from '../../protocol/table/round.ts';
 
@@ -121,7 +121,7 @@ export function sizeView({ root, pages, rows, bytes }: TableSize) {
   return { root: cidView(root), pages, rows, bytes };
 }
 
-function batchView(of: Omit<TableWish, 'expected' | 'budget'>) {
+function batchView(of: Omit<TransitionRequest, 'expected' | 'budget'>) {
   return {
     writer: hex(of.writer),
     tag: `${of.tag}`,
@@ -133,7 +133,7 @@ function batchView(of: Omit<TableWish, 'expected' | 'budget'>) {
   };
 }
 
-export function wishView(of: TableWish): TableView['queue'][number] {
+export function requestView(of: TransitionRequest): TableView['queue'][number] {
   return { ...batchView(of), expected: of.expected, budget: `${of.budget}` };
 }
 

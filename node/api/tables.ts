@@ -21,6 +21,7 @@ import { pathOf, rowKeyBytesMax } from '../../protocol/table/row.ts';
 import { bytesType, cborType, pageOf } from '../api-schema/schemas.ts';
 import {
   cidView,
+  requestView,
   sizeView,
   type TablePageView,
   type TableView,
@@ -31,7 +32,6 @@ import {
   tableSchema,
   transitionSchema,
   transitionView,
-  wishView,
 } from '../api-schema/table-views.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
@@ -149,7 +149,7 @@ function tableView({ header, cursor, store, table, head }: ReturnType<typeof tab
     transitions: head.transitions,
     deleted: head.isDeleted,
     run: run && runView(cursor, run),
-    queue: (store.queue(table).get() ?? []).map(wishView),
+    queue: (store.queue(table).get() ?? []).map(requestView),
     height: header.height,
     timeMs: header.timeMs,
   };
@@ -157,7 +157,7 @@ function tableView({ header, cursor, store, table, head }: ReturnType<typeof tab
 
 function runView(cursor: StateCursor, run: TableRun): TableView['run'] {
   const { stage, round, messages, refused } = run;
-  const front = { ...wishView(run), round, messages, refused };
+  const front = { ...requestView(run), round, messages, refused };
   if (stage.kind === 'storing')
     return { ...front, stage: 'storing', job: null, parts: null, stored: stage.stored.length };
   const task = machineStore(cursor).task(stage.job).get();

@@ -17,7 +17,7 @@ export type BuildSettings = Pick<Manifest, 'name' | 'version' | 'cut'> &
 
 /**
  * Compiles a program and appends its manifest. Builds are reproducible with the same tools.
- * @throws KitError PROGRAM_TOOL_MISSING, PROGRAM_BUILD_FAILED; ClientError PROGRAM_REJECTED
+ * @throws AuthoringError PROGRAM_TOOL_MISSING, PROGRAM_BUILD_FAILED; ClientError PROGRAM_REJECTED
  */
 export async function buildProgram(
   recipe: BuildSettings,

@@ -19,7 +19,7 @@ import { isFile, projectAbove, projectFile } from './project-folder.ts';
  * Loads and checks a program.
  * @param program - The name of an example program, a folder with program.json, or a file.
  * @throws ClientError PROGRAM_NOT_FOUND, PROGRAM_AMBIGUOUS, PROGRAM_IS_SOURCE, PROGRAM_REJECTED;
- * KitError for a folder
+ * AuthoringError for a folder
  */
 export async function loadProgram(
   program: string,
@@ -107,7 +107,7 @@ export async function exampleNames(): Promise<string[]> {
 /**
  * The file of a program: that of an example program, of a folder with program.json, or a path. If a
  * name could be an example program or such a folder, it is refused.
- * @throws ClientError PROGRAM_NOT_FOUND, PROGRAM_AMBIGUOUS; KitError if the folder was not built
+ * @throws ClientError PROGRAM_NOT_FOUND, PROGRAM_AMBIGUOUS; AuthoringError if the folder was not built
  */
 export async function programFile(
   program: string,

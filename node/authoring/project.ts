@@ -21,7 +21,7 @@ import { declaredCountMax, type InputForm } from '../../protocol/input/form.ts';
 import { itemBytesMax } from '../../protocol/params.ts';
 import { type CutRule, programNameMax, programVersionMax } from '../../protocol/wasm/manifest.ts';
 import { makeFolder } from '../folders.ts';
-import { KitError } from '../program/error.ts';
+import { AuthoringError } from '../program/error.ts';
 import { nearestWord } from '../text.ts';
 import type { BuildSettings } from './build.ts';
 import { type Language, languageNames, languages } from './languages/languages.ts';
@@ -79,10 +79,10 @@ export type Project = {
   readonly tests: string;
 };
 
-/** Reads a project. @throws KitError PROGRAM_PROJECT */
+/** Reads a project. @throws AuthoringError PROGRAM_PROJECT */
 export async function openProject(folder: string): Promise<Project> {
-  const wrong = (reason: string, cause?: unknown): KitError =>
-    new KitError({ code: 'PROGRAM_PROJECT', folder, reason }, { cause });
+  const wrong = (reason: string, cause?: unknown): AuthoringError =>
+    new AuthoringError({ code: 'PROGRAM_PROJECT', folder, reason }, { cause });
   const file = join(folder, projectFile);
   // Reading a pipe might never end.
   if (!(await isFile(file))) throw wrong(await whyUnread(folder));
@@ -144,7 +144,7 @@ const reads = {
 
 /**
  * Creates a project with a working example program and tests in a new folder.
- * @throws KitError PROGRAM_EXISTS, PROGRAM_NAME; errors of the file system
+ * @throws AuthoringError PROGRAM_EXISTS, PROGRAM_NAME; errors of the file system
  */
 export async function beginProject(
   folder: string,
@@ -153,10 +153,10 @@ export async function beginProject(
 ): Promise<Project> {
   const name = basename(folder);
   if (!namePattern.test(name) || name.length > programNameMax)
-    throw new KitError({ code: 'PROGRAM_NAME', name, like: nameLike(name) });
+    throw new AuthoringError({ code: 'PROGRAM_NAME', name, like: nameLike(name) });
   // A broken link also counts as an existing file.
   if ((await lstat(folder).catch(() => null)) !== null)
-    throw new KitError({ code: 'PROGRAM_EXISTS', folder });
+    throw new AuthoringError({ code: 'PROGRAM_EXISTS', folder });
   const draft = `${folder}.new-${process.pid}`;
   await makeFolder(dirname(folder));
   try {
@@ -210,7 +210,7 @@ export type Cases = { readonly cases: readonly Case[]; readonly strays: readonly
 
 /**
  * The tests of a project by name: NAME.expected, and optionally NAME.input and NAME.json with the
- * parameters. @throws KitError PROGRAM_NO_TESTS
+ * parameters. @throws AuthoringError PROGRAM_NO_TESTS
  */
 export async function readCases({ tests }: Project): Promise<Cases> {
   const files = new Set<string>();
@@ -218,7 +218,7 @@ export async function readCases({ tests }: Project): Promise<Cases> {
     if (!/^\.|~$/.test(file) && (await isFile(join(tests, file)))) files.add(file);
   const named = [...files].flatMap((file) => /^(.+)\.(?:expected|input)$/.exec(file)?.[1] ?? []);
   const names = [...new Set(named)].sort();
-  if (names.length === 0) throw new KitError({ code: 'PROGRAM_NO_TESTS', folder: tests });
+  if (names.length === 0) throw new AuthoringError({ code: 'PROGRAM_NO_TESTS', folder: tests });
   const fileOf = (name: string, kind: string): string | null => {
     const file = `${name}.${kind}`;
     return files.delete(file) ? join(tests, file) : null;

@@ -4,7 +4,7 @@ import { createReadStream } from 'node:fs';
 import { lstat, readdir, readFile, realpath, rename, rm, stat } from 'node:fs/promises';
 import { basename, join, relative } from 'node:path';
 import { z } from 'zod';
-import { KitError } from '../program/error.ts';
+import { AuthoringError } from '../program/error.ts';
 import type { Project } from './project.ts';
 import { projectFile } from './project-folder.ts';
 
@@ -65,13 +65,13 @@ async function staleness(project: Project): Promise<string | null> {
   return null;
 }
 
-/** The module of a project if it exists and is up to date. @throws KitError */
+/** The module of a project if it exists and is up to date. @throws AuthoringError */
 export async function builtModule(project: Project): Promise<string> {
   const { target: file, folder } = project;
   if ((await stat(file).catch(() => null))?.isFile() !== true)
-    throw new KitError({ code: 'PROGRAM_NOT_BUILT', file, folder });
+    throw new AuthoringError({ code: 'PROGRAM_NOT_BUILT', file, folder });
   const reason = await staleness(project);
-  if (reason !== null) throw new KitError({ code: 'PROGRAM_STALE', file, folder, reason });
+  if (reason !== null) throw new AuthoringError({ code: 'PROGRAM_STALE', file, folder, reason });
   return file;
 }
 
@@ -110,7 +110,7 @@ export type SourceFile = {
 /**
  * program.json and the content of source/, sorted, without files of editors and npm. Links are
  * followed, as compilers do, except those that lead back to a parent folder.
- * @throws KitError PROGRAM_PROJECT if there are too many files
+ * @throws AuthoringError PROGRAM_PROJECT if there are too many files
  */
 export async function sourceFiles({ folder, recipe }: Project): Promise<readonly SourceFile[]> {
   const [source] = recipe.sources;
@@ -122,7 +122,7 @@ export async function sourceFiles({ folder, recipe }: Project): Promise<readonly
     found.push({ name: relative(folder, path), path, isFile: status.isFile(), bytes, mtimeMs });
     if (found.length <= fileCountMax) return;
     const reason = `it has more than ${fileCountMax} files`;
-    throw new KitError({ code: 'PROGRAM_PROJECT', folder, reason });
+    throw new AuthoringError({ code: 'PROGRAM_PROJECT', folder, reason });
   };
   const walk = async (inside: string, around: readonly string[]): Promise<void> => {
     const real = await realpath(inside).catch(() => null);

@@ -27,7 +27,7 @@ import {
   valueText,
 } from '../../protocol/table/row.ts';
 import { runTransition } from '../../protocol/table/table.ts';
-import { KitError } from '../program/error.ts';
+import { AuthoringError } from '../program/error.ts';
 import { driveTable, TableBlobs, TableHostError, type TableSandbox } from '../program/table.ts';
 import { savedText } from '../saved-text.ts';
 import type { Case } from './project.ts';
@@ -61,9 +61,9 @@ const expectedLine = z.union([
   z.strictObject({ key: z.string().nullable().default(null), failed: z.string() }),
 ]);
 
-/** Gives each line that is no comment to `take`; an empty one as undefined. @throws KitError PROGRAM_TEST_FILE */
+/** Gives each line that is no comment to `take`; an empty one as undefined. @throws AuthoringError PROGRAM_TEST_FILE */
 function readLines(file: string, bytes: Uint8Array, take: (data: unknown, line: number) => void) {
-  const wrong = (reason: string) => new KitError({ code: 'PROGRAM_TEST_FILE', file, reason });
+  const wrong = (reason: string) => new AuthoringError({ code: 'PROGRAM_TEST_FILE', file, reason });
   const lines = savedText(bytes)?.split('\n');
   if (lines === undefined) throw wrong('it is not UTF-8 or UTF-16: save it as UTF-8');
   for (const [at, text] of lines.map((line) => line.trim()).entries())
@@ -74,7 +74,7 @@ function readLines(file: string, bytes: Uint8Array, take: (data: unknown, line: 
     }
 }
 
-/** The lines are described in programs/template-step/README.md. @throws KitError PROGRAM_TEST_FILE */
+/** The lines are described in programs/template-step/README.md. @throws AuthoringError PROGRAM_TEST_FILE */
 export function readBatches(file: string, bytes: Uint8Array): readonly TestBatch[] {
   const batches: TestBatch[] = [];
   let writer: Uint8Array = new Uint8Array(32);
@@ -250,7 +250,7 @@ export async function testTable(
       differing: { expected: bytesOfLines(wanted), found: bytesOfLines(found) },
     };
   } catch (error) {
-    if (error instanceof KitError) return failed(error.message);
+    if (error instanceof AuthoringError) return failed(error.message);
     if (error instanceof TableHostError) return { ...failed(error.message), state: 'unrun' };
     throw error;
   }

@@ -174,14 +174,14 @@ export type Estimate = {
 type NetworkSize = Pick<DrawPlan, 'seats' | 'lanesMax'>;
 
 /** That of `dev`. */
-const usualSize: NetworkSize = { seats: 7, lanesMax: 2 };
+const defaultNetworkSize: NetworkSize = { seats: 7, lanesMax: 2 };
 
 /** The estimate for a network with these rules, and by default of the size of `dev`. */
 export function underRules(
   estimate: Estimate,
   wished: Partial<FuelLimits>,
   rules: number,
-  size = usualSize,
+  size = defaultNetworkSize,
 ): Estimate {
   if (!featuresOf(rules).paidCombines) return estimate;
   const { items, measured, limits } = estimate;

@@ -13,7 +13,7 @@ import { awayMsMax } from './retry.ts';
 /** Milliseconds between two updates of the elapsed time. */
 const tickMs = 250;
 /** Default for milliseconds between two queries of the network's state. */
-const pulseMsUsual = 2_000;
+const defaultPulseMs = 2_000;
 
 /** The progress of a job, as reported by the node. */
 export type JobProgress = {
@@ -49,7 +49,7 @@ export type JobEnding = {
  * NETWORK_NO_QUORUM, NODE_FAILED, OBJECT_UNAVAILABLE; errors of the gateway; the signal's reason
  */
 export async function followJob(options: FollowOptions): Promise<JobEnding> {
-  const { renewal, pulseMs = pulseMsUsual } = options;
+  const { renewal, pulseMs = defaultPulseMs } = options;
   const startedAt = Date.now();
   for (let { prepared } = options; ; ) {
     let reason: RenewalReason = 'INPUT_UNAVAILABLE';
@@ -65,7 +65,7 @@ export async function followJob(options: FollowOptions): Promise<JobEnding> {
       if (!isLate || renewal === undefined || !(await isOver(prepared, options))) throw error;
     }
     const part = { ...options, ...renewal, pulseMs };
-    await (renewal.calm ?? untilCalm)(part);
+    await (renewal.calm ?? untilCaughtUp)(part);
     prepared = await submitRenewing(await renewed(prepared, part, reason), part);
   }
 }
@@ -128,7 +128,7 @@ async function lastSighting(
  * this time does not count as silence of the network.
  */
 async function watchNetwork(
-  { gateway, prepared, signal, pulseMs = pulseMsUsual }: FollowOptions,
+  { gateway, prepared, signal, pulseMs = defaultPulseMs }: FollowOptions,
   awake: () => number,
   latest: () => JobSnapshot | null,
 ): Promise<never> {
@@ -212,8 +212,8 @@ export type ResubmitOptions = {
   readonly keys: SeatKeys;
   /** Called with the new job just before it is submitted. */
   readonly renewing: (renewal: Renewal) => void;
-  /** Waits until the chain has caught up. Default: {@link untilCalm}. */
-  readonly calm?: typeof untilCalm;
+  /** Waits until the chain has caught up. Default: {@link untilCaughtUp}. */
+  readonly calm?: typeof untilCaughtUp;
 };
 
 type Way = { readonly gateway: Gateway; readonly signal: AbortSignal };
@@ -280,7 +280,7 @@ export async function isOver(
  * deadlines of a new job would pass early. The chain has caught up when its time is close to the
  * local clock, or advances at about the same pace, which also works if one of the clocks is wrong.
  */
-export async function untilCalm({
+export async function untilCaughtUp({
   gateway,
   signal,
   pulseMs,

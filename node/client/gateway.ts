@@ -20,7 +20,7 @@ import { ApiError, ClientError } from '../program/error.ts';
 import { encodePlaces, type StoreCause } from '../stores/places.ts';
 import { plainText } from '../text.ts';
 import type { Client } from './http.ts';
-import { outlast, outlastEach, type Retrier } from './retry.ts';
+import { type Retrier, retryStreamWhileDown, retryWhileDown } from './retry.ts';
 
 /** One lane of a job as a person sees it. */
 export type LaneSnapshot = {
@@ -203,14 +203,17 @@ export async function remoteGateway(
     },
     record: async (job, signal) => {
       const key = stateKeys.job(job);
-      const entry = await outlast(() => client.state(key, { signal }), { ...patience, signal });
+      const entry = await retryWhileDown(() => client.state(key, { signal }), {
+        ...patience,
+        signal,
+      });
       if (!sameBytes(unhex(entry.key) ?? key, key) || entry.value === null) return null;
       const record = tryDecode(recordCodec, unhex(entry.value)!);
       if (record === null) throw malformed(client, 'what it keeps of the job cannot be decoded');
       return record;
     },
     receipt: (job, signal) =>
-      outlast(() => client.receipt(hex(job), { signal }), { ...patience, signal }),
+      retryWhileDown(() => client.receipt(hex(job), { signal }), { ...patience, signal }),
   };
 }
 
@@ -262,7 +265,7 @@ async function* sightings(
   patience: Retrier,
 ): AsyncGenerator<JobSnapshot, void, undefined> {
   const open = () => client.events(job, { signal: patience.signal });
-  for await (const { job: view } of outlastEach(open, patience)) yield seenJob(view);
+  for await (const { job: view } of retryStreamWhileDown(open, patience)) yield seenJob(view);
 }
 
 async function unlessUnknown<T>(answer: Promise<T>): Promise<T | null> {

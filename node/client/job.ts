@@ -75,7 +75,7 @@ export type JobOptions = {
   /** Limits in place of measured ones, as far as they cost nothing. */
   readonly freeFuel?: Partial<FuelLimits>;
   /** Subtasks of a job that names none; more if it pays less then. */
-  readonly usualSubtasks?: number | undefined;
+  readonly defaultSubtasks?: number | undefined;
   /** Submit the job even if the measurement predicts a failure. */
   readonly unchecked?: boolean;
   /** Anwansi made the program's `combine`, and the cut is part of the question: neither is tested. */
@@ -186,7 +186,7 @@ export async function prepareJob(
     tier: wish.tier ?? 'exact',
     lossExponent: wish.lossExponent,
     adversary: wish.adversary,
-    spare: wish.spare ?? usualSpare(wish, gateway),
+    spare: wish.spare ?? defaultSpare(wish, gateway),
     fuelItem: limits.item,
     fuelCombine: limits.combine,
     fuelFold: limits.fold,
@@ -194,7 +194,7 @@ export async function prepareJob(
     ...sharedAmongWorkers({
       isOfDataSet: wish.supplied !== undefined,
       items: items.count,
-      subtasks: wish.subtasks ?? wish.usualSubtasks ?? null,
+      subtasks: wish.subtasks ?? wish.defaultSubtasks ?? null,
       seats: gateway.seats,
       keptSubtasks: keptSubtasks(program.bytes, items, measured),
       slowItemMs: slowItemMs(measured, fetcherCount(gateway)),
@@ -290,7 +290,7 @@ export function underLoad(
  * weakens the bound of the receipt (V81). Version 1 has no spare seats, and needs none; nor do rules
  * whose waves walk one order.
  */
-export function usualSpare(
+export function defaultSpare(
   { tier, lossExponent, adversary }: Pick<JobOptions, 'tier' | 'lossExponent' | 'adversary'>,
   { rules, seats }: Pick<Gateway, 'rules' | 'seats'>,
 ): number {

@@ -23,7 +23,7 @@ import {
 } from '../program/machine.ts';
 import { sentJson } from '../program/machine-json.ts';
 import type { Client, EntryView } from './http.ts';
-import { outlast, type Retrier } from './retry.ts';
+import { type Retrier, retryWhileDown } from './retry.ts';
 
 /** Milliseconds that the node is asked to wait for a message, and between questions if it does not. */
 const waitMs = 5_000;
@@ -50,7 +50,7 @@ export async function nextMessages(
 ): Promise<readonly EntryView[]> {
   const { signal } = patience;
   const ask = () => node.inbox(address, { ...filter, waitMs, signal });
-  const { data } = await outlast(ask, patience);
+  const { data } = await retryWhileDown(ask, patience);
   if (data.length === 0) await wait(pauseMs, signal);
   return data;
 }
@@ -181,7 +181,7 @@ async function take(
     try {
       return await update(taking);
     } catch (error) {
-      if ((await outlast(() => entry(key), patience)) === null) return;
+      if ((await retryWhileDown(() => entry(key), patience)) === null) return;
       if (tries === tryCountMax) throw error;
       await wait(tries * pauseMs, patience.signal);
     }

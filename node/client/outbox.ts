@@ -16,7 +16,7 @@ const joinedBytesMax = ledgerValueBytesMax - 4_096;
 /** More than an update needs around its messages, and around a key that it uses. */
 const partBytesMax = 96;
 /** Milliseconds within which most answers come: then nobody need ask about their transaction. */
-const answerMsUsual = 1_000;
+const defaultAnswerMs = 1_000;
 
 /** Its functions return when the update is final, and reject as those of an account do. */
 export type AccountOutbox = {
@@ -54,7 +54,7 @@ export function openOutbox(
     );
     try {
       const { id, state, reason } = await transactOn(
-        { genesis, status: await status(''), ...(answer && { firstPauseMs: answerMsUsual }) },
+        { genesis, status: await status(''), ...(answer && { firstPauseMs: defaultAnswerMs }) },
         { ...request, actions, signal: AbortSignal.any([signal, answered.signal]) },
       );
       if (state !== 'ordered')

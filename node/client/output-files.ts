@@ -7,7 +7,7 @@ import { digestOf, type FileSink, type OutputFile } from '../outputs/files.ts';
 import { ApiError } from '../program/error.ts';
 import { isWholeValue, keptFiles } from '../program/kept-outputs.ts';
 import type { Client } from './http.ts';
-import { outlast, type Retrier } from './retry.ts';
+import { type Retrier, retryWhileDown } from './retry.ts';
 
 export type OutputSource = {
   readonly job: Hex;
@@ -31,7 +31,7 @@ export type FileDelivery = {
 
 /** Values of 16 MiB at most that are held. */
 const fetchedAtOnce = 3;
-const lagMsUsual = 10_000;
+const defaultLagMs = 10_000;
 const retryMs = 500;
 
 /**
@@ -102,13 +102,13 @@ function subtasksWith(
 }
 
 /** Asks the node for values; null for one that nobody gives. */
-function valueFetcher({ job, node, patience, lagMs = lagMsUsual }: OutputSource) {
+function valueFetcher({ job, node, patience, lagMs = defaultLagMs }: OutputSource) {
   const { signal } = patience;
   let until: number | null = null;
   return async (hash: Hex): Promise<Uint8Array | null> => {
     for (;;) {
       try {
-        const value = await outlast(() => node.output(job, hash, { signal }), patience);
+        const value = await retryWhileDown(() => node.output(job, hash, { signal }), patience);
         if (digestOf(value) === hash) return value;
       } catch (error) {
         if (!(error instanceof ApiError && error.detail.status === 404)) throw error;

@@ -8,7 +8,7 @@
 import { type Adapter, MachineError } from '../program/machine.ts';
 import type { Client } from './http.ts';
 import { type ListenOptions, notYet } from './listen.ts';
-import { outlast } from './retry.ts';
+import { retryWhileDown } from './retry.ts';
 
 /** Milliseconds between two questions to the node, however many messages come. */
 const lookMsMin = 1_000;
@@ -30,7 +30,9 @@ export function peerWatch(node: Pick<Client, 'peers'>): {
       const now = [] as string[];
       let cursor: string | undefined;
       for (let pages = 0; pages < pageCountMax; pages++) {
-        const page = await outlast(() => node.peers({ cursor, limit: 500, signal }), { signal });
+        const page = await retryWhileDown(() => node.peers({ cursor, limit: 500, signal }), {
+          signal,
+        });
         now.push(...page.data.filter((peer) => peer.connected).map(({ id }) => id));
         if (page.next === null) break;
         cursor = page.next;

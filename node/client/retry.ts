@@ -17,7 +17,7 @@ export type Retrier = {
 };
 
 /** Asks until there is an answer or a refusal. @throws the last error; the signal's reason */
-export async function outlast<T>(ask: () => Promise<T>, patience: Retrier): Promise<T> {
+export async function retryWhileDown<T>(ask: () => Promise<T>, patience: Retrier): Promise<T> {
   const { signal, awayMs = awayMsMax, away } = patience;
   let timer: AwakeTimer | undefined;
   try {
@@ -37,7 +37,7 @@ export async function outlast<T>(ask: () => Promise<T>, patience: Retrier): Prom
 }
 
 /** The same for a stream, which is opened again where the node went away. */
-export async function* outlastEach<T>(
+export async function* retryStreamWhileDown<T>(
   open: () => AsyncIterable<T>,
   patience: Retrier,
 ): AsyncGenerator<T, void, undefined> {
@@ -49,7 +49,7 @@ export async function* outlastEach<T>(
     });
   try {
     for (;;) {
-      const { done, value } = await outlast(next, patience);
+      const { done, value } = await retryWhileDown(next, patience);
       if (done === true) return;
       yield value;
     }

@@ -32,7 +32,7 @@ import { type FiledExecutor, threadExecutor } from '../executor/thread.ts';
 import { admittedParts } from '../program/admitted.ts';
 import { ClientError, rejected } from '../program/error.ts';
 import { refuseForeseen, refuseUnkept } from '../program/forecast.ts';
-import { limitsOf, usualFee } from '../program/fuel.ts';
+import { defaultFee, limitsOf } from '../program/fuel.ts';
 import { filesInput, type InputData, memoryFile } from '../program/input.ts';
 import type { Program } from '../program/program.ts';
 import { type SettledReceipt, settleReceipt } from '../program/result.ts';
@@ -292,7 +292,7 @@ async function runToEnd(
     lossExponent,
     tier: isChecked ? 'exact' : 'none',
     adversary: adversaryOf(request.adversary, seats),
-    fee: usualFee,
+    fee: defaultFee,
     feeMax: request.feeMax === undefined ? undefined : BigInt(request.feeMax),
   };
   if (keys === undefined && !isDevGenesis(genesis))

@@ -7,7 +7,7 @@ import { ApiError, ClientError } from '../program/error.ts';
 import { type Bidder, type BidTerms, createBidder, lifeMs } from './bids.ts';
 import type { Client, Status, TransactionView } from './http.ts';
 import { checkActions } from './identifiers.ts';
-import { outlast, type Retrier } from './retry.ts';
+import { type Retrier, retryWhileDown } from './retry.ts';
 import { isOverload } from './transport.ts';
 
 /** Milliseconds between two questions of what became of it: first about a block's, then longer. */
@@ -123,7 +123,7 @@ async function follow(
     let isInDoubt = false;
     for (const other of own.height === null ? bids.others() : []) {
       const ask = () => node.transaction(idOf(other), { signal });
-      const view = await outlast(ask, retrier).catch(nullIfUnknown);
+      const view = await retryWhileDown(ask, retrier).catch(nullIfUnknown);
       if (view !== null && view.height !== null) return endedAs(other, view);
       isInDoubt ||= view === null || view.state === 'pending';
     }
@@ -135,7 +135,7 @@ async function follow(
   try {
     for (;;) {
       try {
-        const view = await outlast(ask, retrier);
+        const view = await retryWhileDown(ask, retrier);
         if (!isKnown && bids.isFirstSubmission())
           isHeldUp = performance.now() - signedAt > lifeMs / 2;
         if (view.state !== 'pending') return await orOtherBid(endedAs(bids.current(), view));
@@ -159,7 +159,7 @@ async function follow(
       await wait(pause, signal);
       pause = Math.min(1.5 * pause, pauseMs.most);
       if (!timer.isOver()) continue;
-      const { final } = await outlast(() => node.status({ signal }), retrier);
+      const { final } = await retryWhileDown(() => node.status({ signal }), retrier);
       const { latestMs } = bidder.first.transaction;
       if (final.height <= seenHeight || final.timeMs > latestMs) return ended('unknown');
       timer = awakeTimer(waitMsMax);

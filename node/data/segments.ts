@@ -2,7 +2,7 @@
 import { segmentCountMax } from '../../protocol/receipt/bundle.ts';
 
 /** Into so many segments the items are cut, so that one change spoils about that share of them. */
-const usualCount = 16;
+const targetSegmentCount = 16;
 /** Fewer items are not worth a job of their own. */
 const segmentItemsMin = 64;
 /** What is left when there are too many, so that the next runs have room again. */
@@ -24,7 +24,7 @@ export function planSegments<Item extends { readonly cid: string; readonly isLas
   items: readonly Item[],
   earlier: readonly (readonly string[])[],
 ): SegmentPlan<Item> {
-  const size = Math.max(segmentItemsMin, Math.ceil(items.length / usualCount));
+  const size = Math.max(segmentItemsMin, Math.ceil(items.length / targetSegmentCount));
   const largestFirst = [...earlier.keys()].sort((a, b) => earlier[b]!.length - earlier[a]!.length);
   const planWith = (keptMax: number): SegmentPlan<Item> => {
     const free = countsOf(items.map(({ cid }) => cid));

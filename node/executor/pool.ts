@@ -82,7 +82,7 @@ const stopped = (reason: string): TaskResult => ({ kind: 'local', class: 'killed
  * A quarter of the memory that this process may use, or 1 GiB if that is more, so that one large
  * task may wait; never more than half.
  */
-export function usualHaltedBytesMax(): number {
+export function defaultHaltedBytesMax(): number {
   // A container has less than its machine. Without a limit the system names none, or a vast one.
   const bytes = Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
   return Math.max(bytes / 4, Math.min(bytes / 2, 1024 ** 3));
@@ -208,7 +208,7 @@ type Waiting = {
 
 function openPool(command: ChildCommand, places: number, options: ExecutorOptions): Pool {
   const { sliceMs = sliceMsDefault, haltedCountMax = haltedCountMaxDefault } = options;
-  const { haltedBytesMax = usualHaltedBytesMax(), graceMs = graceMsDefault } = options;
+  const { haltedBytesMax = defaultHaltedBytesMax(), graceMs = graceMsDefault } = options;
   const { recycleTaskCount = 65_536, recycleBytes = 768 * 1024 * 1024 } = options;
   const watch = options.watch ?? (() => undefined);
   const order = rotation<Waiting>();

@@ -37,7 +37,7 @@ import { type PackedTask, packTask } from './task.ts';
 /** Milliseconds between two looks at the tasks that are under way. */
 const tickMs = 100;
 /** Leases that a seat which runs no subtasks itself waits for a worker. */
-const patienceLeaseCount = 3;
+const timeoutLeaseCount = 3;
 
 export type FleetOptions = {
   readonly login: FleetLogin;
@@ -198,7 +198,7 @@ function openLane(parts: FleetParts, { nameAt, program, windowMs }: LaneFacts): 
         if (isOnSeat) return;
         if (cores() === 0 || !roster.hasBeside(avoid)) {
           if (local) stepIn();
-          else if (nowMs - mannedMs > patienceLeaseCount * leaseMs) end(failure(noWorker));
+          else if (nowMs - mannedMs > timeoutLeaseCount * leaseMs) end(failure(noWorker));
           return;
         }
         mannedMs = nowMs;
@@ -295,7 +295,7 @@ function openLane(parts: FleetParts, { nameAt, program, windowMs }: LaneFacts): 
   };
 }
 
-const noWorker = `no worker has taken tasks for ${patienceLeaseCount} leases`;
+const noWorker = `no worker has taken tasks for ${timeoutLeaseCount} leases`;
 
 function failure(reason: string): Ran {
   return { worker: null, outcomes: [{ kind: 'local', class: 'killed', reason }] };

@@ -31,9 +31,9 @@ import {
   type Attempt,
   type AttemptContext,
   type BlobPeers,
-  crowdOf,
-  hedgeMsUsual,
+  defaultHedgeMs,
   type PeerStatistics,
+  peerSelector,
   standing,
 } from './peer-choice.ts';
 
@@ -142,11 +142,11 @@ function share(fetch: BlobFetch, cid: Cid, arrivals: Arrivals): SharedFetch {
     bytesMax: fetch.bytesMax,
     waiting: 0,
     stop: new AbortController(),
-    crowd: crowdOf(fetch.peers, {
+    crowd: peerSelector(fetch.peers, {
       blob: name,
       blame: fetch.blame ?? (() => undefined),
       standing: arrivals.standing,
-      hedgeMs: hedgeMsUsual,
+      hedgeMs: defaultHedgeMs,
       absent: (ms) => {
         for (const told of absent) told(ms);
       },

@@ -50,7 +50,7 @@ export type CrowdOptions = {
 };
 
 /** Default for the milliseconds after which a second peer is asked for the same block. */
-export const hedgeMsUsual = 400;
+export const defaultHedgeMs = 400;
 /** A peer may take three times its usual latency, but at most so many milliseconds. */
 const hedgeFactor = 3;
 const hedgeMsMax = 2_000;
@@ -81,7 +81,7 @@ type Members = {
 };
 
 /** @param peers - The connected peers, best first. */
-export function crowdOf(peers: () => readonly string[], options: CrowdOptions): BlobPeers {
+export function peerSelector(peers: () => readonly string[], options: CrowdOptions): BlobPeers {
   const members: Members = {
     peers,
     options,

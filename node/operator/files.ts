@@ -173,7 +173,7 @@ export async function operatorPaths(directory: string | null): Promise<OperatorP
     data,
     log: state,
   } = directory === null
-    ? await usualFolders('config', 'data', 'log')
+    ? await defaultFolders('config', 'data', 'log')
     : { config: directory, data: directory, log: directory };
   const keys = join(data, 'keys');
   return {
@@ -194,11 +194,11 @@ export async function operatorPaths(directory: string | null): Promise<OperatorP
 
 /** The user's cache folder. @throws OperatorError `HOME_MISSING` */
 export async function cacheFolder(): Promise<string> {
-  return (await usualFolders('cache')).cache;
+  return (await defaultFolders('cache')).cache;
 }
 
 /** The user's standard folders, by purpose. @throws OperatorError `HOME_MISSING` */
-async function usualFolders<K extends 'config' | 'data' | 'log' | 'cache'>(
+async function defaultFolders<K extends 'config' | 'data' | 'log' | 'cache'>(
   ...names: readonly K[]
 ): Promise<Readonly<Record<K, string>>> {
   // Loaded on demand, because it throws if a user has no home folder, as in containers.

@@ -8,6 +8,7 @@ import { faultyMax } from '../../protocol/consensus/seats.ts';
 import { possessesVrfKey } from '../../protocol/crypto/vrf.ts';
 import {
   type contractNames,
+  defaultParameters,
   devParameters,
   type Genesis,
   genesisCodec,
@@ -16,7 +17,6 @@ import {
   type Seat,
   tokensMax,
   unusualTerms,
-  usualParameters,
 } from '../../protocol/ledger/genesis.ts';
 import {
   protocolVersion,
@@ -29,7 +29,7 @@ import { checkpointOf, formatTrust, type Policy } from '../../protocol/receipt/t
 import { featuresOf, isKnownVersion, rulesVersions } from '../../protocol/versions.ts';
 import { nativeKeys, nativeSuite } from '../crypto.ts';
 import { defaultLoss } from '../defaults.ts';
-import { usualFee } from '../program/fuel.ts';
+import { defaultFee } from '../program/fuel.ts';
 import { savedBytes, savedText } from '../saved-text.ts';
 import { nearestWord } from '../text.ts';
 import { readToml } from './config.ts';
@@ -37,7 +37,7 @@ import { OperatorError } from './error.ts';
 import { type OperatorPaths, readBounded, writeWhole } from './files.ts';
 
 /** The policy of a new trust file: the defaults of `anwansi run`. */
-export const usualPolicy: Policy = { tiers: ['exact'], loss: defaultLoss, adversary: '1/5' };
+export const defaultPolicy: Policy = { tiers: ['exact'], loss: defaultLoss, adversary: '1/5' };
 
 /** A seat, with a name for error messages. */
 export type NamedSeat = { readonly name: string; readonly seat: Seat };
@@ -95,7 +95,7 @@ export function makeGenesis(wish: GenesisOptions): Genesis {
     ...(!featuresOf(version).entryFees
       ? {}
       : {
-          leastFee: wish.leastFee ?? (contracts === 'none' ? 0n : usualFee),
+          leastFee: wish.leastFee ?? (contracts === 'none' ? 0n : defaultFee),
           epochMs,
           leastBond: wish.leastBond ?? (epochMs === 0 ? 0n : safeBond(accounts, seats.length)),
         }),
@@ -114,7 +114,7 @@ export function safeBond(accounts: Genesis['accounts'], seats: number): bigint {
 
 /** The trust file of a network, with its genesis as the checkpoint. */
 export function trustOf(genesis: Genesis): string {
-  return formatTrust(checkpointOf(genesis, usualPolicy));
+  return formatTrust(checkpointOf(genesis, defaultPolicy));
 }
 
 /** A key with two seats could be made to sign twice. */
@@ -160,7 +160,7 @@ export async function readParameters(
   file: string | null,
   version = protocolVersion,
 ): Promise<NetworkParameters> {
-  const usual = usualParameters(version);
+  const usual = defaultParameters(version);
   if (file === null) return usual;
   const names = Object.keys(devParameters) as (keyof NetworkParameters)[];
   const tables = await readToml(file);

@@ -33,7 +33,7 @@ type Hold = { readonly release: () => Promise<void> };
  */
 export type LockMethod = 'name' | 'folder';
 
-export function usualLockWay(): LockMethod {
+export function defaultLockMethod(): LockMethod {
   return ['linux', 'win32'].includes(process.platform) ? 'name' : 'folder';
 }
 
@@ -52,7 +52,7 @@ export function usualLockWay(): LockMethod {
 export async function lockKey(
   seed: Uint8Array,
   directory: string,
-  way: LockMethod = usualLockWay(),
+  way: LockMethod = defaultLockMethod(),
 ): Promise<KeyLock> {
   const name = nativeSha256(concatBytes(utf8('anwansi/key-lock'), seed));
   const first = await (way === 'name' ? lockByName(hex(name), directory) : lockByFolder(name));

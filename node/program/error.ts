@@ -5,7 +5,7 @@ import type { ProgramErrorDetail } from '../../protocol/wasm/error.ts';
 import { awaitedQuorum, shellWord } from '../text.ts';
 import type { PredictedFailure } from './failure.ts';
 
-export type KitErrorDetail = Readonly<
+export type AuthoringErrorDetail = Readonly<
   | { code: 'PROGRAM_TOOL_MISSING'; tool: string; remedy: string }
   | { code: 'PROGRAM_BUILD_FAILED'; compiler: string; said: string }
   | { code: 'PROGRAM_PROJECT'; folder: string; reason: string }
@@ -18,13 +18,13 @@ export type KitErrorDetail = Readonly<
 >;
 
 /** An error in a project, or in the tools of the author's machine. */
-export class KitError extends ProtocolError<KitErrorDetail> {
-  constructor(detail: KitErrorDetail, options?: ErrorOptions) {
+export class AuthoringError extends ProtocolError<AuthoringErrorDetail> {
+  constructor(detail: AuthoringErrorDetail, options?: ErrorOptions) {
     super(detail, describeKit(detail), options);
   }
 }
 
-function describeKit(detail: KitErrorDetail): string {
+function describeKit(detail: AuthoringErrorDetail): string {
   switch (detail.code) {
     case 'PROGRAM_TOOL_MISSING':
       return `${detail.tool} is not installed: ${detail.remedy}`;

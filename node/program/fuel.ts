@@ -20,7 +20,7 @@ export type FuelLimits = {
 };
 
 /** Default fee of a job: tokens for a million units of fuel. */
-export const usualFee = 1n;
+export const defaultFee = 1n;
 
 /** The maximum limits of a job. */
 export const fuelMaxima: FuelLimits = {

@@ -8,7 +8,7 @@ import {
   type NamedEntry,
 } from '../../protocol/replication/entry.ts';
 import { CollectionError } from '../../protocol/replication/error.ts';
-import { keepWish } from '../../protocol/replication/verbs.ts';
+import { keepDraft } from '../../protocol/replication/verbs.ts';
 import type { Collection } from './collection.ts';
 
 /** Whole digests, after one byte for the level. */
@@ -28,19 +28,19 @@ export async function putBlob(
 /** The id that some bytes have as a blob. @param write - Gets the pieces. */
 export async function blobId(
   source: Uint8Array | AsyncIterable<Uint8Array>,
-  write: (wish: ReturnType<typeof keepWish>) => unknown = () => {},
+  write: (wish: ReturnType<typeof keepDraft>) => unknown = () => {},
 ): Promise<string> {
   mark('P16');
   let chunks = source instanceof Uint8Array ? [source] : source;
   for (let level = 0; ; level++) {
     const digests: Uint8Array[] = [];
-    const wishes: ReturnType<typeof keepWish>[] = [];
+    const wishes: ReturnType<typeof keepDraft>[] = [];
     const flush = () => Promise.all(wishes.splice(0).map(write));
     for await (const piece of piecesOf(chunks, level)) {
       if (digests.length * pieceBytes >= collectionBlobBytesMax)
         throw tooLong(collectionBlobBytesMax);
       digests.push(hash('piece', piece));
-      if (wishes.push(keepWish(`$blob/${hex(digests.at(-1)!)}`, piece)) === writtenCountMax)
+      if (wishes.push(keepDraft(`$blob/${hex(digests.at(-1)!)}`, piece)) === writtenCountMax)
         await flush();
     }
     await flush();

@@ -9,7 +9,7 @@ import {
 } from '../../protocol/replication/algebras.ts';
 import { type Definition, grantKey, isPermanent } from '../../protocol/replication/entry.ts';
 import { CollectionError } from '../../protocol/replication/error.ts';
-import { addWish, keepWish, putWish } from '../../protocol/replication/verbs.ts';
+import { addDraft, keepDraft, putDraft } from '../../protocol/replication/verbs.ts';
 import type { ChangeListener, CollectionStatus, Replicator } from './replicator.ts';
 import { refuseVersions } from './versions.ts';
 
@@ -78,9 +78,9 @@ export function collectionOn<I, V>(
     replicator,
     entries,
     put: async (key, written) =>
-      await replicator.write(putWish(ownKey(key), packValue(algebra, algebra.map(written)))),
+      await replicator.write(putDraft(ownKey(key), packValue(algebra, algebra.map(written)))),
     add: async (key, written) => {
-      const draft = addWish(algebra, ownKey(key), written);
+      const draft = addDraft(algebra, ownKey(key), written);
       await replicator.write({
         ...draft,
         value: (held, author) => {
@@ -89,7 +89,7 @@ export function collectionOn<I, V>(
         },
       });
     },
-    remove: async (key) => await replicator.write(putWish(ownKey(key), null)),
+    remove: async (key) => await replicator.write(putDraft(ownKey(key), null)),
     get: async (key) => guessOf(algebra, await replicator.read(ownKey(key))),
     fold: async (prefix) => {
       let all: V | undefined;
@@ -105,7 +105,7 @@ export function collectionOn<I, V>(
           'COLLECTION_NOT_WRITER',
           'a key is revoked for good: grant a new one',
         );
-      await replicator.write(keepWish(grantKey(publicKey), 'true'));
+      await replicator.write(keepDraft(grantKey(publicKey), 'true'));
     },
     watch: (listener) =>
       listen<ChangeListener>(replicator.changeListeners, (added) =>

@@ -2,7 +2,7 @@
 import { guessOf, packValue, unpackValue } from '../../protocol/replication/algebras.ts';
 import { byName, type NamedEntry } from '../../protocol/replication/entry.ts';
 import { applyPatch } from '../../protocol/replication/patch.ts';
-import { putWish } from '../../protocol/replication/verbs.ts';
+import { putDraft } from '../../protocol/replication/verbs.ts';
 import { type Collection, ownKey } from './collection.ts';
 import { readCuts, type Sequencer } from './cuts.ts';
 
@@ -61,7 +61,7 @@ export async function patchValue(
     value: (held, author) => {
       refuseVersions(key, held);
       const patched = applyPatch(guessOf(algebra, held)?.value ?? null, patch);
-      return putWish(key, patched === null ? null : packValue(algebra, patched)).value(
+      return putDraft(key, patched === null ? null : packValue(algebra, patched)).value(
         held,
         author,
       );

@@ -33,7 +33,7 @@ import { CollectionError } from '../../protocol/replication/error.ts';
 import { namesAfter } from '../../protocol/replication/quota.ts';
 import { charterListMax, type RecordWork } from '../../protocol/replication/records.ts';
 import { entriesOf } from '../../protocol/replication/regions.ts';
-import { keepWish } from '../../protocol/replication/verbs.ts';
+import { keepDraft } from '../../protocol/replication/verbs.ts';
 import { type Collection, checkPublicKey } from './collection.ts';
 import { readCuts } from './cuts.ts';
 import {
@@ -203,7 +203,7 @@ async function amend(
     if (view.charter !== null && (view.charter.id !== last || view.charter.swept !== pastNames))
       throw new CollectionError('COLLECTION_BUSY', 'another charter has just been written');
     const write = async (all: readonly (readonly [string, string | Uint8Array])[]) => {
-      const wishes = all.map(([key, value]) => keepWish(key, value));
+      const wishes = all.map(([key, value]) => keepDraft(key, value));
       const { added, refusals } = await perform(records, writeEntries(scope, wishes));
       const refusal = refusals.find((one) => one !== null);
       if (refusal) throw new CollectionError(refusal.code, refusal.reason);

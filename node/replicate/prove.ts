@@ -25,7 +25,7 @@ import {
 } from '../../protocol/replication/cut.ts';
 import type { NamedEntry } from '../../protocol/replication/entry.ts';
 import { CollectionError } from '../../protocol/replication/error.ts';
-import { keepWish } from '../../protocol/replication/verbs.ts';
+import { keepDraft } from '../../protocol/replication/verbs.ts';
 import { type JobRequest, type RunEvent, type RunOptions, runJob } from '../client/run.ts';
 import type { CallResult } from '../executor/instance.ts';
 import { combine, mapItem, openProgram, render } from '../executor/program.ts';
@@ -131,7 +131,7 @@ export async function prove(
   const proved = await audited(collection, cuts, { params, receipt }, reader);
   if (proved === null) throw notProved('the receipt does not meet the policy of the trust file');
   const value = JSON.stringify({ params, receipt: await putBlob(collection, receipt) });
-  await collection.replicator.write(keepWish(resultKey(cuts.length), value));
+  await collection.replicator.write(keepDraft(resultKey(cuts.length), value));
   return proved;
 }
 

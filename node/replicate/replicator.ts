@@ -62,7 +62,7 @@ export type CollectionStatus = {
 export type ChangeListener = (added: readonly HeldEntry[] | null) => void;
 
 type Neighbour = { status: NeighbourStatus; readonly pull: PullQueue; hasReplied: boolean };
-type QueuedWish = {
+type QueuedWrite = {
   readonly wish: EntryDraft;
   readonly resolve: () => void;
   readonly reject: (error: unknown) => void;
@@ -78,7 +78,7 @@ export class Replicator {
   readonly #host: ReplicatorHost;
   readonly #neighbours = new Map<PeerLink, Neighbour>();
   /** The writes whose transaction is the last in line, and has not begun. */
-  #batch: QueuedWish[] | null = null;
+  #batch: QueuedWrite[] | null = null;
   #held = { root: '', entries: 0, bytes: 0 };
   /** As of the last hello. A peer with the same author shares the store, and is no copy. */
   #author = '';
@@ -128,7 +128,7 @@ export class Replicator {
     });
   }
 
-  async #writeAll(batch: readonly QueuedWish[]): Promise<void> {
+  async #writeAll(batch: readonly QueuedWrite[]): Promise<void> {
     const begin = (): void => {
       if (this.#batch === batch) this.#batch = null;
     };
@@ -290,7 +290,7 @@ export class Replicator {
 }
 
 /** A wish that throws fails alone. */
-function guarded({ wish: { key, verb, value }, reject }: QueuedWish): EntryDraft {
+function guarded({ wish: { key, verb, value }, reject }: QueuedWrite): EntryDraft {
   return {
     key,
     verb,

@@ -28,8 +28,8 @@ import { pages } from '../storage/records.ts';
 import type { FinalStretch } from './duty-history.ts';
 
 /** Counts of each kind. Beyond them, the one that has not changed for longest is forgotten. */
-const usualLimits = { all: 1, seat: 2 * seatCountMax, program: 1_024 };
-type CountKind = keyof typeof usualLimits;
+const defaultLimits = { all: 1, seat: 2 * seatCountMax, program: 1_024 };
+type CountKind = keyof typeof defaultLimits;
 const listedProgramsMax = 20;
 /** The rows lie in the bucket `meta`, behind those of the machine index. */
 const front = Uint8Array.of(3);
@@ -72,7 +72,7 @@ function answersOf({ id, record, lanes, hidden }: EndedJob, parameters: NetworkP
   ].filter(({ verdict }) => !['silent', 'abstaining', 'unopened'].includes(verdict));
 }
 
-export function createDissentCounter(rules: LedgerRules, limits = usualLimits): DissentCounter {
+export function createDissentCounter(rules: LedgerRules, limits = defaultLimits): DissentCounter {
   /** In the order of their last change. */
   const counts: Record<CountKind, Map<string, DissentCount>> = {
     all: new Map(),

@@ -59,7 +59,7 @@ export type Embedded = {
 };
 
 /** Bytes of a node's blobs; where items are shared, this share of the free disk if that is more. */
-const usualQuotaBytes = 4 * 1024 * 1024 * 1024;
+const defaultQuotaBytes = 4 * 1024 * 1024 * 1024;
 const diskShare = 0.9;
 /** Maximum wait for the nodes to connect to each other, in ms. */
 const meshMsMax = 20_000;
@@ -97,7 +97,7 @@ export async function startEmbedded(options: EmbeddedOptions): Promise<Embedded>
     const { sharesItems = false, faulty, fault } = options;
     const isTemporary = options.kept === undefined;
     const roomBytes = sharesItems ? Math.floor(diskShare * (await freeBytes(root))) : 0;
-    const blobQuotaBytes = Math.max(usualQuotaBytes, roomBytes);
+    const blobQuotaBytes = Math.max(defaultQuotaBytes, roomBytes);
     const faultOf = (seat: number) => (seat >= genesis.seats.length - faulty ? fault : null);
     const starts = directories.map((directory, seat) => {
       const neighbours = () =>

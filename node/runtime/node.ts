@@ -64,7 +64,7 @@ import { type GossipInputs, judgeByChain } from './gossip-admission.ts';
 import { installHashes } from './hashes.ts';
 import type { AnwansiNode } from './node-interface.ts';
 import { servedBlobs } from './outputs.ts';
-import { faceOf } from './queries.ts';
+import { nodeApi } from './queries.ts';
 import {
   laneParts,
   type NodeOptions,
@@ -240,7 +240,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
     await duties.stop();
     throw error;
   }
-  return faceOf(parts, driver, async () => {
+  return nodeApi(parts, driver, async () => {
     await driver.stop();
     await duties.stop();
     await fleet?.stop();

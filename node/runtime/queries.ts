@@ -46,7 +46,7 @@ const receiptMsMax = 60_000;
 const storeMsMax = 5_000;
 
 /** The face of a node whose parts run. */
-export function faceOf(parts: Parts, driver: Driver, stop: () => Promise<void>): AnwansiNode {
+export function nodeApi(parts: Parts, driver: Driver, stop: () => Promise<void>): AnwansiNode {
   const { blobs, store, listeners, options } = parts;
   const { genesis } = options;
   const seatNow = (): number | null => driver.state().rules.seat;

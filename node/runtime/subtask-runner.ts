@@ -14,7 +14,7 @@ export const outcomeBytesMax = 256 * 1024 * 1024;
 /** Milliseconds of work above which a group does not grow: the way to a sandbox no longer counts. */
 const groupMsMax = 50;
 /** Milliseconds for which a lane keeps to one core: a further sandbox takes as long to start. */
-const aloneMsUsual = 100;
+const defaultAloneMs = 100;
 
 export type LaneSubtasks = {
   /** Places from `first` on, and below `count`, are run. */
@@ -44,7 +44,7 @@ type PreparedSubtask = { readonly at: number; readonly run: SubtaskRun };
  */
 export async function* runSubtasks(
   executor: Executor,
-  { first, count, prepare, aloneMs = aloneMsUsual }: LaneSubtasks,
+  { first, count, prepare, aloneMs = defaultAloneMs }: LaneSubtasks,
   signal: AbortSignal,
 ): AsyncGenerator<RanSubtask, void, undefined> {
   /** In the order of their places. */

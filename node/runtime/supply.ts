@@ -244,7 +244,7 @@ export function supplyItems(
     executor:
       places === undefined
         ? executor
-        : persevering(executor, { places, used, gatherAnew, patienceMs: duty.patienceMs }),
+        : withStoreRetry(executor, { places, used, gatherAnew, patienceMs: duty.patienceMs }),
   };
 }
 
@@ -312,7 +312,7 @@ type Perseverance = {
 };
 
 /** Runs a subtask again whose stored items were unavailable: with other places, or with files. */
-function persevering(
+function withStoreRetry(
   executor: Executor,
   { places, used, gatherAnew, patienceMs }: Perseverance,
 ): Executor {

@@ -30,7 +30,7 @@ const spellMs = 8;
 /** Writes of one lane that are under way while it goes on. */
 const writeCountMax = 8;
 /** Milliseconds for which all peers may lack a blob. The queue of a table waits as long as its job does. */
-const patienceMsMax = 5_000;
+const timeoutMsMax = 5_000;
 
 /** What the lanes of tables need of their node, beside what all lanes need. */
 export type TableLaneParts = {
@@ -156,7 +156,7 @@ function seatHost(duty: Duty, task: TableTask, parts: SeatHostParts, signal: Abo
   const runMs = tableStore(new StateCursor(duty.task!.map)).run(table).get()?.timeMs ?? 0;
   const limits = {
     signal,
-    patienceMs: Math.min(duty.patienceMs, patienceMsMax),
+    patienceMs: Math.min(duty.patienceMs, timeoutMsMax),
     waitsForPeers: true,
   };
   const writes = boundedWork(writeCountMax, signal);

@@ -23,13 +23,13 @@ export type TableSupplyParts = {
   readonly shelf: TableShelf;
   readonly blobs: Blobs;
   readonly fetchPages: PageFetcher;
-  readonly fetchBlob: (cid: Uint8Array, bytesMax: number, limits: FetchPatience) => Promise<void>;
+  readonly fetchBlob: (cid: Uint8Array, bytesMax: number, limits: FetchTimeouts) => Promise<void>;
   /** Those of the final state. */
   readonly rules: () => LedgerRules;
 };
 
 /** For how long peers may say that they lack something. */
-export type FetchPatience = Pick<PageFetch, 'signal' | 'patienceMs' | 'waitsForPeers'>;
+export type FetchTimeouts = Pick<PageFetch, 'signal' | 'patienceMs' | 'waitsForPeers'>;
 
 /** Without a prefix it is a short blob of a round, which has no holders. */
 export type WantedPage = { readonly cid: Uint8Array; readonly prefix: string | null };
@@ -41,23 +41,23 @@ export type TableSupply = {
   readonly fetch: (
     of: HeldTable,
     wanted: readonly WantedPage[],
-    limits: FetchPatience,
+    limits: FetchTimeouts,
     take: (pages: readonly NamedPage[]) => Promise<void> | void,
   ) => Promise<void>;
   /** Null for a page that nobody gives. What is fetched is not stored. */
   readonly pages: (
     of: HeldTable,
     wanted: readonly WantedPage[],
-    limits: FetchPatience,
+    limits: FetchTimeouts,
   ) => Promise<readonly (Uint8Array | null)[]>;
   /** A list or another blob; null if nobody gives it, or if it is longer. */
   readonly blob: (
     cid: Uint8Array,
     bytesMax: number,
-    limits: FetchPatience,
+    limits: FetchTimeouts,
   ) => Promise<Uint8Array | null>;
   /** The pages of a version that have rows, and the bytes of its list. */
-  readonly list: (root: Uint8Array, limits: FetchPatience) => Promise<PageListing | null>;
+  readonly list: (root: Uint8Array, limits: FetchTimeouts) => Promise<PageListing | null>;
 };
 
 export type ListedPage = TablePage & { readonly name: Hex };

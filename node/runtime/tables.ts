@@ -36,7 +36,7 @@ import type { TableLaneParts } from './table-lane.ts';
 import { type TableSupplyParts, tableSupply } from './table-supply.ts';
 
 /** Milliseconds for which peers may lack what a reader wants, and for a seat to say what it has. */
-const readPatienceMs = 1_000;
+const readTimeoutMs = 1_000;
 const holdingMsMax = 5_000;
 /** Pages that a seat must send of those which it says it has. */
 const sampleCount = 4;
@@ -152,7 +152,7 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
   const read: NodeTables['read'] = async (table, { cid, prefix, bytesMax }, signal) => {
     if (!isCid(cid)) return null;
     if (sameBytes(cid, emptyPageCid)) return new Uint8Array(0);
-    const limits = { signal, patienceMs: readPatienceMs };
+    const limits = { signal, patienceMs: readTimeoutMs };
     const head = index.store().head(table).get();
     if (head !== null && cidCodec(cid) === rawCodec && /^[01]*$/.test(prefix ?? '')) {
       // Short refusals are kept like pages, a batch never is.
@@ -169,7 +169,7 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
   const holdings: NodeTables['holdings'] = async (table, signal) => {
     const { rules } = final;
     const head = index.store().head(table).get();
-    const listing = head && (await supply.list(head.root, { signal, patienceMs: readPatienceMs }));
+    const listing = head && (await supply.list(head.root, { signal, patienceMs: readTimeoutMs }));
     if (head === null || listing === null) return null;
     const peers = new Map([...(await keysOf(holdingMsMax))].map(([peer, key]) => [key, peer]));
     const holders = tableHolders(head, rules);

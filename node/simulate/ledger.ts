@@ -36,7 +36,7 @@ import { type BlockState, formatSnapshot, parseSnapshot } from './snapshot.ts';
 
 /** Tokens of each account; of a new machine and of a budget, as the client gives them. */
 const accountTokens = 10n ** 15n;
-const usualTokens = 10_000n;
+const defaultTokens = 10_000n;
 /** A turn is ordered, drawn and published in three blocks. */
 const turnMs = 2 * tickMs;
 /** Blocks for all that follows from one message of the set-up. */
@@ -132,7 +132,7 @@ export class SimulatedLedger {
       this.#programs.set(program.id, program);
       const names = [name, `${name}.admin`];
       if (entry(addressOf(maker), name).get() === null) {
-        const call = { from: maker, to: 'create', method: 'create', tokens: usualTokens };
+        const call = { from: maker, to: 'create', method: 'create', tokens: defaultTokens };
         await this.#send({ ...call, value: { program: program.id }, answered: () => {} });
         this.#account(maker).take(counts().next - 1, (at) => names[at]!);
         made.add(name);
@@ -260,7 +260,7 @@ export class SimulatedLedger {
     // A serial of the ledger, so that no reply within a snapshot has this context.
     const context = `call ${this.#ledger.count('next')}`;
     if (answered) this.#unanswered.set(context, answered);
-    const { tokens = 0n, budget = usualTokens } = paid;
+    const { tokens = 0n, budget = defaultTokens } = paid;
     const reply = answered ? replyTo(addressOf(from), context) : null;
     const sending = this.#account(from).send(to, method, value, { tokens, budget, reply });
     return sending.catch((error: unknown) => {

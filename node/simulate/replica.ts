@@ -14,7 +14,7 @@ import { CollectionError } from '../../protocol/replication/error.ts';
 import { type PeerMessage, peerFrameCodec } from '../../protocol/replication/message.ts';
 import { answerPeer, helloOf, newsOf, PullQueue } from '../../protocol/replication/reconcile.ts';
 import { RecordDraft, type RecordWork } from '../../protocol/replication/records.ts';
-import { addWish, putWish } from '../../protocol/replication/verbs.ts';
+import { addDraft, putDraft } from '../../protocol/replication/verbs.ts';
 import { nativeKeys, nativeSuite, rememberingSuite } from '../crypto.ts';
 import { demand } from './error.ts';
 
@@ -84,9 +84,9 @@ export class SimulatedReplica {
 
   collection<I, V>(algebra: Algebra<I, V>): SimulatedCollection<I, V> {
     return {
-      put: (key, written) => this.#write(putWish(key, packValue(algebra, algebra.map(written)))),
-      add: (key, written) => this.#write(addWish(algebra, key, written)),
-      remove: (key) => this.#write(putWish(key, null)),
+      put: (key, written) => this.#write(putDraft(key, packValue(algebra, algebra.map(written)))),
+      add: (key, written) => this.#write(addDraft(algebra, key, written)),
+      remove: (key) => this.#write(putDraft(key, null)),
       get: (key) =>
         guessOf(algebra, this.#transact(({ draft }) => draft.get('place', key)) ?? [])?.value,
       root: () => hex(this.#transact(headOf).root.digest),

@@ -3,9 +3,9 @@ import { chance } from './chance.ts';
 import { demand } from './error.ts';
 
 /** Probabilities: of each message, of each host in each second, and of each lane of turns. */
-export type FaultRates = Readonly<Record<keyof typeof usualFaults, number>>;
+export type FaultRates = Readonly<Record<keyof typeof defaultFaults, number>>;
 
-const usualFaults = {
+const defaultFaults = {
   loss: 0.1,
   duplicates: 0.1,
   delays: 0.2,
@@ -67,11 +67,11 @@ export class Schedule {
 
   constructor(seed: number, rates: Partial<FaultRates> = {}, trace?: GivenTrace) {
     for (const [name, rate] of Object.entries(rates)) {
-      demand(name in usualFaults, `no fault ${name}: expected ${Object.keys(usualFaults)}`);
+      demand(name in defaultFaults, `no fault ${name}: expected ${Object.keys(defaultFaults)}`);
       demand(typeof rate === 'number' && rate >= 0 && rate <= 1, `${name} is from 0 to 1`);
     }
     this.#seed = seed;
-    this.#rates = { ...usualFaults, ...rates };
+    this.#rates = { ...defaultFaults, ...rates };
     if (trace === undefined) return;
     const given = new Map(trace.steps.map((step) => [keyOf(step, trace.by), step]));
     this.#given = (choice) => given.get(keyOf(choice, trace.by));

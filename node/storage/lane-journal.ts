@@ -16,7 +16,7 @@ import { makeFolder } from '../folders.ts';
 import type { SubtaskOutcome } from '../ports.ts';
 
 /** Bytes of all journals of a node. Lanes go on beyond it, and keep no more. */
-const journalBytesUsual = 512 * 1024 * 1024;
+const defaultJournalBytes = 512 * 1024 * 1024;
 /** Milliseconds of work that a restart may lose. Shorter lanes write nothing. */
 export const journalPauseMs = 2_000;
 /** Bytes of outcomes that are written without that pause. */
@@ -55,7 +55,7 @@ export function outcomeBytes({ value, hashes, folds }: DoneOutcome): number {
 
 /** @see spec/protocol/storage.md B20 */
 export async function openJournals(options: JournalOptions): Promise<LaneJournals> {
-  const { directory, bytesMax = journalBytesUsual, now = () => performance.now() } = options;
+  const { directory, bytesMax = defaultJournalBytes, now = () => performance.now() } = options;
   /** Bytes of each file, by name. */
   const sizes = new Map<string, number>();
   for (const name of await readdir(directory).catch(() => []))

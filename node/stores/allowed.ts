@@ -7,14 +7,14 @@ import { StoreError } from './error.ts';
 import {
   below,
   bucketAddress,
+  defaultRegion,
   escaped,
   isEndpoint,
   isRegion,
   type ObjectName,
   placeableName,
-  usualRegion,
 } from './names.ts';
-import { type StorePatience, type StoreTarget, usualPatience } from './requests.ts';
+import { defaultRetryPolicy, type StoreRetryPolicy, type StoreTarget } from './requests.ts';
 
 /** A store that seats may read. */
 export type StoreAccess = {
@@ -26,7 +26,7 @@ export type StoreAccess = {
   /** Accounts whose jobs may use it, in hexadecimal digits; null for all. */
   readonly submitters: readonly string[] | null;
   readonly bytesPerJob: number;
-  readonly patience: StorePatience;
+  readonly patience: StoreRetryPolicy;
 };
 
 /** A prefix is whole segments: `s3://lake/logs` does not allow `s3://lake/logs-secret`. */
@@ -95,7 +95,7 @@ export async function allowedStores(
 ): Promise<readonly StoreAccess[]> {
   const stores = settings.map((one): StoreAccess => {
     const prefix = parsePrefix(one.prefix)!;
-    const { region = usualRegion, credentials_file: file } = one;
+    const { region = defaultRegion, credentials_file: file } = one;
     return {
       prefix,
       region,
@@ -103,7 +103,7 @@ export async function allowedStores(
       keys: file === undefined ? async () => null : fileKeys(resolve(folder, file)),
       submitters: one.submitters ?? null,
       bytesPerJob: one.bytes_per_job ?? Number.POSITIVE_INFINITY,
-      patience: usualPatience,
+      patience: defaultRetryPolicy,
     };
   });
   for (const { keys } of stores) await keys();

@@ -5,14 +5,14 @@ import { z } from 'zod';
 import { prefixAddress, type StoreAccess } from './allowed.ts';
 import { type StoreEnvironment, userSettings } from './credentials.ts';
 import { StoreError } from './error.ts';
-import { escaped, isEndpoint, isRegion, nameOf, usualRegion } from './names.ts';
+import { defaultRegion, escaped, isEndpoint, isRegion, nameOf } from './names.ts';
 import {
   answerText,
+  defaultRetryPolicy,
   exchange,
   readRange,
-  type StorePatience,
+  type StoreRetryPolicy,
   type StoreTarget,
-  usualPatience,
 } from './requests.ts';
 
 export type { StoreAccess } from './allowed.ts';
@@ -46,7 +46,7 @@ export type OpenStoreOptions = {
   readonly endpoint?: string | undefined;
   readonly credentialsFile?: string | undefined;
   readonly environment: StoreEnvironment;
-  readonly patience?: StorePatience;
+  readonly patience?: StoreRetryPolicy;
 };
 
 /** Objects of a listing, which is held in memory, and bytes of one of its pages. */
@@ -114,7 +114,7 @@ async function userAccess(url: string, options: OpenStoreOptions): Promise<Store
       ? null
       : await userSettings(options.environment, options.credentialsFile);
   const endpoint = user && (options.endpoint ?? user.endpoint ?? null);
-  const region = user?.region ?? usualRegion;
+  const region = user?.region ?? defaultRegion;
   if (endpoint !== null && !isEndpoint(endpoint))
     throw new StoreError('OBJECT_NAME', endpoint, 'expected an endpoint such as https://HOST');
   if (!isRegion(region))
@@ -126,7 +126,7 @@ async function userAccess(url: string, options: OpenStoreOptions): Promise<Store
     keys: user?.keys ?? (async () => null),
     submitters: null,
     bytesPerJob: Number.POSITIVE_INFINITY,
-    patience: options.patience ?? usualPatience,
+    patience: options.patience ?? defaultRetryPolicy,
   };
 }
 

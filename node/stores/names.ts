@@ -77,7 +77,7 @@ export function escaped(text: string): string {
   );
 }
 
-export const usualRegion = 'us-east-1';
+export const defaultRegion = 'us-east-1';
 
 /**
  * The address of a bucket, with a slash at its end.

@@ -8,7 +8,7 @@ import { spanText } from '../text.ts';
 import type { KeySource } from './credentials.ts';
 import { StoreError, shownUrl } from './error.ts';
 
-export type StorePatience = {
+export type StoreRetryPolicy = {
   /** Milliseconds for which a connection may be silent. */
   readonly idleMs: number;
   /** Attempts in a row that bring nothing, and the pause after the first; it doubles. */
@@ -17,7 +17,7 @@ export type StorePatience = {
 };
 
 /** Rides out about 10 s of refusals, or a minute of silence. */
-export const usualPatience: StorePatience = { idleMs: 15_000, attempts: 7, pauseMs: 200 };
+export const defaultRetryPolicy: StoreRetryPolicy = { idleMs: 15_000, attempts: 7, pauseMs: 200 };
 /** Silent attempts in a row: each takes long. */
 const silenceCountMax = 4;
 
@@ -29,7 +29,7 @@ export type StoreTarget = {
   readonly address: string;
   readonly region: string;
   readonly keys: KeySource;
-  readonly patience: StorePatience;
+  readonly patience: StoreRetryPolicy;
 };
 
 export type StoreRequest = {
@@ -189,7 +189,7 @@ export async function exchange<T>(
     }
 }
 
-export type RangeWish = {
+export type RangeRequest = {
   readonly start: number;
   /** Exclusive. */
   readonly end: number;
@@ -202,7 +202,7 @@ export type RangeWish = {
 /** Exactly the bytes of a range; goes on where a connection broke. @throws StoreError */
 export async function* readRange(
   target: StoreTarget,
-  { start, end, skippedMax, check }: RangeWish,
+  { start, end, skippedMax, check }: RangeRequest,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const { url } = target;

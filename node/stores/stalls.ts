@@ -2,7 +2,7 @@
 import { spanText } from '../text.ts';
 import type { SelectedStore, StoreAccess } from './allowed.ts';
 import { StoreError } from './error.ts';
-import { type RangeWish, readRange } from './requests.ts';
+import { type RangeRequest, readRange } from './requests.ts';
 
 /**
  * For how long a store had sent nothing when a request was cancelled, and when that was. The waves of
@@ -13,7 +13,7 @@ const stalls = new WeakMap<StoreAccess, { readonly ms: number; readonly atMs: nu
 /** A range as a whole. @throws StoreError; the signal's reason */
 export async function readWatched(
   { store, target }: SelectedStore,
-  wish: RangeWish,
+  wish: RangeRequest,
   signal: AbortSignal,
 ): Promise<Buffer> {
   const { idleMs } = store.patience;

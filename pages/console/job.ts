@@ -2,7 +2,7 @@
 
 import { isEnd } from '../../node/client/gateway.ts';
 import type { JobView } from '../../node/client/http.ts';
-import { outlast, outlastEach } from '../../node/client/retry.ts';
+import { retryStreamWhileDown, retryWhileDown } from '../../node/client/retry.ts';
 import { byId, count, element, visible } from '../elements.ts';
 import { chosenJob } from './jobs.ts';
 import { laneList } from './lanes.ts';
@@ -112,8 +112,9 @@ async function follow(
   signal: AbortSignal,
   show: (job: JobView) => void,
 ): Promise<void> {
-  show(await outlast(() => node.job(id, { signal }), { signal }));
-  for await (const { job } of outlastEach(() => node.events(id, { signal }), { signal })) show(job);
+  show(await retryWhileDown(() => node.job(id, { signal }), { signal }));
+  for await (const { job } of retryStreamWhileDown(() => node.events(id, { signal }), { signal }))
+    show(job);
 }
 
 /** The step that a job is in; past the last one when it has ended. */

@@ -77,7 +77,7 @@ export const quickParameters: NetworkParameters = {
 };
 
 /** Parameters for new networks of a version, if nobody chooses others. */
-export function usualParameters(version: number): NetworkParameters {
+export function defaultParameters(version: number): NetworkParameters {
   return featuresOf(version).shortWindows ? quickParameters : devParameters;
 }
 
@@ -105,17 +105,17 @@ const accountsShape: Shape<Accounts> = {
   read: (wire, at) => affordable(accountListShape.read(wire, at), at),
 };
 
-export const tableBytesUsual = 64 * 2 ** 30;
+export const defaultTableBytes = 64 * 2 ** 30;
 
 /** The fields that a genesis has from version 4 on. A network has one genesis, so usual ones are left out. */
 export function unusualTerms({
   admits = false,
-  tableBytes = tableBytesUsual,
+  tableBytes = defaultTableBytes,
 }: {
   readonly admits?: boolean | undefined;
   readonly tableBytes?: number | undefined;
 }): Pick<Genesis, 'admits' | 'tableBytes'> {
-  return admits || tableBytes !== tableBytesUsual ? { admits, tableBytes } : {};
+  return admits || tableBytes !== defaultTableBytes ? { admits, tableBytes } : {};
 }
 
 const genesisFields = extendedTwice(
@@ -158,7 +158,7 @@ function ofItsVersion(genesis: GenesisFields, at: string): GenesisFields {
   if (epochMs > 0 && epochMs < epochMsMin) refuse(`an epoch of ${epochMsMin} ms at least`);
   if (admits && !(epochMs > 0 && featuresOf(version).guardedSeats))
     refuse('that newcomers are admitted only from version 4 on, and only where seats change');
-  if (admits === false && !(featuresOf(version).tables && genesis.tableBytes !== tableBytesUsual))
+  if (admits === false && !(featuresOf(version).tables && genesis.tableBytes !== defaultTableBytes))
     refuse('a limit for tables only from version 4 on, and only if it is not the usual one');
   return genesis;
 }

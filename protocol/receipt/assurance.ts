@@ -159,7 +159,7 @@ function acceptedBound(lane: Pick<AuditedLane, 'waves'>, rules: LaneRules, bad: 
   return acceptedRisk({ ...rules, skippedViews: drawnViews(lane, rules) }, bad);
 }
 
-function patienceText({ patientBlocks: blocks }: Assurance): string {
+function waitingAttackText({ patientBlocks: blocks }: Assurance): string {
   return blocks === null ? '' : `an author among them who may wait needs about ${blocks} blocks; `;
 }
 
@@ -204,7 +204,7 @@ export function assuranceSentence(assurance: Assurance): string {
         : `; with at most ${formatRatio(boundAtFaulty)} if ${assurance.faulty} collude`;
   return (
     `${worth}; n ${seats}, K ${adversarial}, l ${perLane}, s ${skippedViews}${atFaulty}; ` +
-    `loss ${formatRatio(assurance.loss)} was signed; ${patienceText(assurance)}` +
+    `loss ${formatRatio(assurance.loss)} was signed; ${waitingAttackText(assurance)}` +
     `seats a lane: ${assurance.validators.join(' ')}`
   );
 }

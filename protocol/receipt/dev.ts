@@ -5,7 +5,7 @@ import { type Digest, hash } from '../crypto/hash.ts';
 import { portableKeys } from '../crypto/signature.ts';
 import type { SeatKeys } from '../crypto/suite.ts';
 import { vrfPossession } from '../crypto/vrf.ts';
-import { type Genesis, type Seat, usualParameters } from '../ledger/genesis.ts';
+import { defaultParameters, type Genesis, type Seat } from '../ledger/genesis.ts';
 import { protocolVersion, seatCountMin } from '../params.ts';
 import { featuresOf } from '../versions.ts';
 
@@ -89,7 +89,7 @@ export function devGenesis({
     version,
     nonce,
     timeMs,
-    parameters: usualParameters(version),
+    parameters: defaultParameters(version),
     seats: devSeats(count),
     accounts,
     contracts: 'fees',

@@ -22,7 +22,7 @@ import type { DutyState, ReplicaState } from './state.ts';
 /** Minimum and maximum time to look for one blob, in milliseconds. */
 const patienceMs = { min: 1_000, max: 120_000 };
 /** Late results count in networks of version 2, so that a seat looks longer there. */
-const hiddenPatienceMs = 10_000;
+const hiddenTimeoutMs = 10_000;
 
 /** Names a duty: two draws of one lane have two names, also on two forks. */
 export function dutyKey(drawId: Uint8Array, job: Uint8Array, lane: number): string {
@@ -75,7 +75,7 @@ function* openDraws(chain: ChainState, refs: Iterable<LaneRef>): Generator<OpenD
     }
     const lane = cursor.hidden(ref.job, ref.lane)!;
     if (lane.outcome !== 'open') continue;
-    const patienceUntilMs = Math.max(lastWave(lane).dueMs, timeMs + hiddenPatienceMs);
+    const patienceUntilMs = Math.max(lastWave(lane).dueMs, timeMs + hiddenTimeoutMs);
     for (const [wave, { base, drawId, commitClose }] of lane.waves.entries()) {
       const slots = lane.slots.filter(
         (slot) => slot.wave === wave && (slot.commit !== null || commitClose === null),

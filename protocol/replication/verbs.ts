@@ -10,7 +10,7 @@ function sameValue(a: EntryValue, b: EntryValue): boolean {
 }
 
 /** Null removes. What is there already is not written again, so a view can write back what it shows. */
-export function putWish(key: string, value: EntryValue): EntryDraft {
+export function putDraft(key: string, value: EntryValue): EntryDraft {
   return {
     key,
     verb: 'put',
@@ -22,7 +22,7 @@ export function putWish(key: string, value: EntryValue): EntryDraft {
   };
 }
 
-export function addWish<I, V>(algebra: Algebra<I, V>, key: string, written: I): EntryDraft {
+export function addDraft<I, V>(algebra: Algebra<I, V>, key: string, written: I): EntryDraft {
   const packed = packValue(algebra, algebra.map(written));
   return {
     key,
@@ -45,7 +45,7 @@ export function addWish<I, V>(algebra: Algebra<I, V>, key: string, written: I): 
 }
 
 /** For a permanent key: writes a value unless it is there. */
-export function keepWish(key: string, value: EntryValue): EntryDraft {
+export function keepDraft(key: string, value: EntryValue): EntryDraft {
   return {
     key,
     verb: 'add',

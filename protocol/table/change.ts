@@ -59,7 +59,7 @@ export const tableBatchFields = {
   rounds: uint(roundCountMax, 1),
 };
 
-export const tableWishFields = {
+export const transitionRequestFields = {
   ...tableBatchFields,
   /** The one that its writer means, which must be the table's when it begins; null for an edit. */
   program: tableSettingFields.program,
@@ -71,7 +71,7 @@ export const tableWishFields = {
 
 export const tableChangeShape = union({
   create: struct({ name: tableNameShape, ...tableSettingFields, ...tableTermFields }),
-  apply: struct({ table: addressShape, ...tableWishFields }),
+  apply: struct({ table: addressShape, ...transitionRequestFields }),
   configure: struct({ table: addressShape, ...tableSettingFields }),
   cancel: struct({ table: addressShape, writer: addressShape, tag: tableBatchFields.tag }),
   delete: struct({ table: addressShape }),

@@ -19,7 +19,7 @@ import {
 } from '../../node/replicate/prove.ts';
 import { makeCut, readCuts } from '../../node/replicate/react.ts';
 import { checkpointOf, devPolicy, devTrust as trust } from '../../protocol/receipt/trust.ts';
-import { keepWish } from '../../protocol/replication/verbs.ts';
+import { keepDraft } from '../../protocol/replication/verbs.ts';
 import { anwansi, newPlace, packageRoot } from '../support/anwansi-process.ts';
 import { runWords } from '../support/command-line.ts';
 import { type Fleet, startFleet } from '../support/fleet.ts';
@@ -83,7 +83,7 @@ test(
     const id = await putBlob(a!, receipt);
     const damaged = await putBlob(a!, receipt.with(300, receipt[300]! ^ 1));
     const claim = (number: number, value: unknown) =>
-      a!.replicator.write(keepWish(`$result/${number}`, JSON.stringify(value)));
+      a!.replicator.write(keepDraft(`$result/${number}`, JSON.stringify(value)));
     await claim(cut + 1, { params, receipt: id });
     await claim(cut, { params: '{"column":"u"}', receipt: id });
     for (const other of [damaged, 'x', 7]) await claim(cut + 1, { params, receipt: other });
@@ -125,7 +125,7 @@ test(
     await meet(peers, a!, b!);
     await makeCut(b!, sequencer);
     // The proof of cut 1 proves no third one.
-    await b!.replicator.write(keepWish('$cut/3', (await b!.replicator.read('$cut/1'))[0]!.value));
+    await b!.replicator.write(keepDraft('$cut/3', (await b!.replicator.read('$cut/1'))[0]!.value));
     await meet(peers, a!, b!);
     const cuts = await readCuts(a!, machineOrder(trust));
     expect(cuts.map(({ entries }) => entries.map(({ key }) => key))).toEqual([['a'], ['b']]);

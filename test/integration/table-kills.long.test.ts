@@ -13,7 +13,9 @@ const delaysMs = [100, 400, 700, 1_000, 1_400];
 let fleet: Fleet;
 afterAll(() => fleet?.remove());
 
-test('transitions outlast kill -9, and so do their pages', { timeout: 600_000 }, async () => {
+test('transitions outlast kill -9, and so do their pages', {
+  timeout: 600_000,
+}, async () => {
   fleet = await startFleet(4, { rules: 4 });
   const tables = await openTables({ node: fleet.client(0) });
   const program = (await loadProgram('bank', () => '/nowhere')).bytes;

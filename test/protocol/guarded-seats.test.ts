@@ -20,7 +20,7 @@ import {
 } from '../../protocol/job/statement.ts';
 import { admittedCountMax, admittedKeys } from '../../protocol/ledger/epochs/admission.ts';
 import { isClosed } from '../../protocol/ledger/epochs/epoch-change.ts';
-import { type Genesis, genesisCodec, tableBytesUsual } from '../../protocol/ledger/genesis.ts';
+import { defaultTableBytes, type Genesis, genesisCodec } from '../../protocol/ledger/genesis.ts';
 import { hiddenRules } from '../../protocol/ledger/jobs/record.ts';
 import { StateCursor, stateKeys } from '../../protocol/ledger/state.ts';
 import { earlyVotes } from '../../protocol/receipt/early-votes.ts';
@@ -87,7 +87,7 @@ describe('an owner of more than f seats who lets the views of others lapse', () 
   test('still takes them one by one, unless newcomers must be admitted', () => {
     expect(othersLeft(worldOf(4, 7, { epochMs }), 1)).toBeLessThan(3);
     expect(
-      othersLeft(worldOf(4, 7, { epochMs, admits: true, tableBytes: tableBytesUsual }), 1),
+      othersLeft(worldOf(4, 7, { epochMs, admits: true, tableBytes: defaultTableBytes }), 1),
     ).toBe(4);
   });
 });
@@ -101,7 +101,7 @@ describe('where newcomers must be admitted', () => {
     admittedKeys(stateOf(world)).keys.get(hex(keyOf(world, who))) ?? 0;
 
   test('a quorum lets one key join, once', () => {
-    const world = worldOf(4, 4, { admits: true, tableBytes: tableBytesUsual });
+    const world = worldOf(4, 4, { admits: true, tableBytes: defaultTableBytes });
     expect(joins(world, 10)).toEqual(['SEAT_NOT_ADMITTED']);
     expect(order(world, admit(world, 9, 10))).toEqual(['SEAT_UNKNOWN']);
     expect(order(world, ...[0, 1, 1, 1].map((owner) => admit(world, owner, 10)))).toEqual([]);
@@ -116,7 +116,7 @@ describe('where newcomers must be admitted', () => {
   });
 
   test('an owner counts for the seats that he has now, and for his last eight keys', () => {
-    const world = worldOf(4, 4, { admits: true, tableBytes: tableBytesUsual });
+    const world = worldOf(4, 4, { admits: true, tableBytes: defaultTableBytes });
     const entrust = (seat: number, to: number) =>
       acts(world, seat, { kind: 'entrust', key: keyOf(world, seat), to: keyOf(world, to) });
     order(world, admit(world, 0, 10), admit(world, 3, 10), entrust(1, 0), entrust(2, 0));
@@ -139,7 +139,7 @@ describe('where newcomers must be admitted', () => {
         genesisCodec.encode({
           ...open.genesis,
           admits: true,
-          tableBytes: tableBytesUsual,
+          tableBytes: defaultTableBytes,
           ...changes,
         }),
       );

@@ -2,7 +2,7 @@
 // Method: lanes of 64 seats of which some of the first draw are silent. The expected figure is the
 // hypergeometric tail, computed here by binomials.
 import { expect, test } from 'vitest';
-import { usualSpare } from '../../node/client/job.ts';
+import { defaultSpare } from '../../node/client/job.ts';
 import { compare, formatRatio, ratio } from '../../protocol/ratio.ts';
 import { assuranceSentence, plainAssurance } from '../../protocol/receipt/assurance.ts';
 import { concludeAudit } from '../../protocol/receipt/audit.ts';
@@ -66,7 +66,7 @@ test('votes of later draws alone prove nothing, unless they are more than K', ()
 
 test('the spare seat that clients draw in large networks rides out a silent one', () => {
   const spareOf = (seats: number, version: number): number =>
-    usualSpare({ lossExponent: 9, adversary: '1/5' }, { seats, rules: version });
+    defaultSpare({ lossExponent: 9, adversary: '1/5' }, { seats, rules: version });
   expect([spareOf(7, 2), spareOf(41, 2), spareOf(64, 1), spareOf(64, 4)]).toEqual([0, 0, 0, 0]);
   const spared = redrawnScene({ silent: 1, spare: spareOf(64, 2) });
   expect(spared.audit('1e-9').assurance!.waves).toEqual([1]);

@@ -5,7 +5,7 @@ import { nativeSha256 } from '../../node/crypto.ts';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
 import { type PeerMessage, peerFrameCodec } from '../../protocol/replication/message.ts';
 import { openSeal } from '../../protocol/replication/seal.ts';
-import { putWish } from '../../protocol/replication/verbs.ts';
+import { putDraft } from '../../protocol/replication/verbs.ts';
 import { type ExchangeCost, PeerWorld, realCore, type SimulatedPeer } from '../simulation/peers.ts';
 
 installSha256(nativeSha256);
@@ -22,7 +22,7 @@ function apart(seed = 0) {
     isHeard = (_at: number) => true,
     value = '1',
   ) => {
-    const wishes = Array.from({ length }, () => putWish(`${serial++}`, value));
+    const wishes = Array.from({ length }, () => putDraft(`${serial++}`, value));
     const heard = world.write(by, wishes).added.filter((_, at) => isHeard(at));
     const sealed = by.transact(({ draft }) => realCore.sealedOf(draft, heard));
     (by === a ? b : a).transact((scope) => realCore.takeEntries(scope, sealed));
@@ -59,7 +59,7 @@ test('a small collection exchanges vectors and then only what is newer; a large 
   const { world, a, b, write } = apart();
   write(a, 100);
   write(b, 100);
-  world.write(a, [putWish('7', '2')]);
+  world.write(a, [putDraft('7', '2')]);
   write(a, 1, never);
   const { messages } = world.exchange(a, b);
   expect(messages.find(({ kind }) => kind === 'vector')).toMatchObject({ latest: { length: 2 } });
@@ -82,7 +82,9 @@ test('what equal vectors hide still arrives: a lost entry, and both sides of a f
     [b, 'right'],
   ] as const) {
     forker.records = new Map(start);
-    const { added } = forker.transact((scope) => realCore.writeEntries(scope, [putWish(key, '1')]));
+    const { added } = forker.transact((scope) =>
+      realCore.writeEntries(scope, [putDraft(key, '1')]),
+    );
     const sealed = forker.transact(({ draft }) => realCore.sealedOf(draft, added));
     world.hear(to, forker, { kind: 'news', sealed });
   }

@@ -32,7 +32,7 @@ import { type PeerMessage, peerFrameCodec } from '../../protocol/replication/mes
 import { codecOfRecord } from '../../protocol/replication/records.ts';
 import { react, rules, type StatedFact } from '../../protocol/replication/rules.ts';
 import { sealDigest } from '../../protocol/replication/seal.ts';
-import { addWish, putWish } from '../../protocol/replication/verbs.ts';
+import { addDraft, putDraft } from '../../protocol/replication/verbs.ts';
 import { average, ship } from '../simulation/peer-laws.ts';
 import { PeerWorld, realCore } from '../simulation/peers.ts';
 import { chance } from '../simulation/random.ts';
@@ -67,7 +67,7 @@ test('the root depends on the held names alone, and another peer comes to it', (
       for (const [at, keys] of all.entries()) {
         world.write(
           a!,
-          keys.map((key) => putWish(`${key}`, `${at}`)),
+          keys.map((key) => putDraft(`${key}`, `${at}`)),
         );
         world.nowMs += 7 ** at;
         expect(a!.root).toBe(hex(rootOf(a!.entries.map(({ name }) => name))));
@@ -88,7 +88,7 @@ test('one entry among 4,000 is found in a few messages', () => {
     world.groups = part === 1 ? [] : [[0, 1]];
     world.write(
       a!,
-      Array.from({ length }, (_, at) => putWish(`${part}/${at}`, '1')),
+      Array.from({ length }, (_, at) => putDraft(`${part}/${at}`, '1')),
     );
     world.run(5_000);
   }
@@ -102,13 +102,13 @@ test('one entry among 4,000 is found in a few messages', () => {
 test('a copy in the same place becomes a new author when it hears its own later entry', () => {
   const world = new PeerWorld(2);
   const [a, b] = world.peers;
-  world.write(a!, [addWish(algebras.sum, 'n', 1)]);
+  world.write(a!, [addDraft(algebras.sum, 'n', 1)]);
   const snapshot = new Map(a!.records);
-  world.write(a!, [addWish(algebras.sum, 'n', 2)]);
+  world.write(a!, [addDraft(algebras.sum, 'n', 2)]);
   world.run(5_000);
   a!.records = snapshot;
   world.converge();
-  world.write(a!, [addWish(algebras.sum, 'n', 4)]);
+  world.write(a!, [addDraft(algebras.sum, 'n', 4)]);
   world.converge();
   expect(algebras.guessOf(algebras.sum, b!.at('n'))).toEqual({
     value: 7,
@@ -121,9 +121,9 @@ test('a stamp from the far future stops no writer, and spreads to no other key',
   const world = new PeerWorld(2);
   const [a, b] = world.peers;
   a!.skewMs = 3_000_000_000_000;
-  world.write(a!, [putWish('k', '1')]);
+  world.write(a!, [putDraft('k', '1')]);
   world.converge();
-  const { added } = world.write(b!, [putWish('k', '2'), putWish('l', '3')]);
+  const { added } = world.write(b!, [putDraft('k', '2'), putDraft('l', '3')]);
   world.converge();
   expect(a!.at('k')).toMatchObject([{ value: '2' }]);
   expect(added[1]!.stamp).toBeLessThan((world.nowMs + 1) * 1_024);
@@ -133,16 +133,16 @@ test('a peer takes nothing from a key that may not write, and nothing beyond its
   const open = new PeerWorld(2);
   const world = new PeerWorld(2, 0, realCore, { writers: [hex(open.peers[0]!.key)] });
   const [a, b] = world.peers;
-  expect(world.write(b!, [putWish('k', '1')]).refusals).toMatchObject([
+  expect(world.write(b!, [putDraft('k', '1')]).refusals).toMatchObject([
     { code: 'COLLECTION_NOT_WRITER' },
   ]);
   const { added } = b!.transact((scope) =>
-    realCore.writeEntries({ ...scope, definition: open.definition }, [putWish('k', '1')]),
+    realCore.writeEntries({ ...scope, definition: open.definition }, [putDraft('k', '1')]),
   );
   const sealed = b!.transact(({ draft }) => realCore.sealedOf(draft, added));
   const taken = () => a!.transact((scope) => realCore.takeEntries(scope, sealed)).refusal?.code;
   expect(taken()).toBe('COLLECTION_NOT_WRITER');
-  world.write(a!, [putWish(`$grant/${hex(b!.key)}`, 'true')]);
+  world.write(a!, [putDraft(`$grant/${hex(b!.key)}`, 'true')]);
   a!.bytesMax = 300;
   expect(taken()).toBe('COLLECTION_FULL');
   a!.bytesMax = 600;
@@ -155,12 +155,12 @@ test('removals pass the quota, but long ones cannot multiply it', () => {
   const keys = Array.from({ length: 16 }, (_, at) => `${at}`);
   const { added } = world.write(
     a!,
-    keys.map((key) => putWish(key, '1')),
+    keys.map((key) => putDraft(key, '1')),
   );
   world.run(5_000);
   const bytes = () => b!.transact(realCore.headOf).bytes;
   b!.bytesMax = bytes();
-  expect(world.write(b!, [putWish('0', null)]).refusals).toEqual([null]);
+  expect(world.write(b!, [putDraft('0', null)]).refusals).toEqual([null]);
   const author = unhex(added[0]!.author)!;
   const seen = Array(1_024).fill({ author: '00'.repeat(40), stamp: 0 });
   const items = keys.map((key) => ({ stamp: world.nowMs * 1_024, key, seen, value: null }));
@@ -285,7 +285,7 @@ test('records are stored as they were', () => {
   for (const peer of world.peers) {
     world.write(
       peer,
-      Array.from({ length: 40 }, (_, at) => putWish(`${at}`, at % 3 ? '1' : null)),
+      Array.from({ length: 40 }, (_, at) => putDraft(`${at}`, at % 3 ? '1' : null)),
     );
     world.run(5_000);
   }

@@ -6,7 +6,7 @@ import { signedMessage } from '../../protocol/crypto/signature.ts';
 import { vrfPossession } from '../../protocol/crypto/vrf.ts';
 import { type Job, jobCodec, type SignedJob } from '../../protocol/job/job.ts';
 import { type ChainState, type LedgerRules, ledgerRules } from '../../protocol/ledger/chain.ts';
-import { type Genesis, type Seat, usualParameters } from '../../protocol/ledger/genesis.ts';
+import { defaultParameters, type Genesis, type Seat } from '../../protocol/ledger/genesis.ts';
 import type { Header } from '../../protocol/ledger/header.ts';
 import { headerHash } from '../../protocol/ledger/header.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
@@ -59,7 +59,7 @@ export function simulatedNetwork(
     version,
     nonce: hash('dev', 'nonce', seed),
     timeMs: startMs,
-    parameters: usualParameters(version),
+    parameters: defaultParameters(version),
     seats: Array.from({ length: seats }, (_, index) => {
       const { publicKey, vrfPublicKey } = keys(index);
       return { publicKey, vrfPublicKey, possession: vrfPossession(keys(index)) };

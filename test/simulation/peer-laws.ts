@@ -7,7 +7,7 @@ import type { CollectionCut } from '../../protocol/replication/cut.ts';
 import { stampsPerMs } from '../../protocol/replication/entry.ts';
 import type { ReactionRule } from '../../protocol/replication/rules.ts';
 import { type HeldEntry, openSeal } from '../../protocol/replication/seal.ts';
-import { addWish, putWish } from '../../protocol/replication/verbs.ts';
+import { addDraft, putDraft } from '../../protocol/replication/verbs.ts';
 import { type PeerCore, PeerWorld, realCore, type SimulatedPeer } from './peers.ts';
 
 export const average: ReactionRule = {
@@ -42,24 +42,24 @@ export function violationsOf(seed: number, core: PeerCore = realCore): string[] 
   const act = (peer: SimulatedPeer): void => {
     const id = ++serial;
     const fact = (kind: string, body: unknown): EntryDraft =>
-      putWish(`fact${id}`, JSON.stringify([kind, body]));
+      putDraft(`fact${id}`, JSON.stringify([kind, body]));
     const amount = 1 + below(100);
     const kind = below(10);
     if (kind < 2) {
       totals.counter += amount;
-      world.write(peer, [addWish(sum, 'counter', amount)]);
+      world.write(peer, [addDraft(sum, 'counter', amount)]);
     } else if (kind < 6) {
       const key = `item${below(3)}`;
       const before = peer.at(key);
-      const { added } = world.write(peer, [putWish(key, percent(35) ? null : `${id}`)]);
+      const { added } = world.write(peer, [putDraft(key, percent(35) ? null : `${id}`)]);
       for (const { name } of added) items.add(name);
       if (added.length > 0) for (const { name } of before) replaced.add(name);
     } else if (kind < 8) world.write(peer, [fact(percent(50) ? 'order' : 'stock', { by: id, id })]);
-    else if (kind === 8) world.write(peer, [putWish('disputed', `${id}`)]);
+    else if (kind === 8) world.write(peer, [putDraft('disputed', `${id}`)]);
     else {
       const readings = Array.from({ length: 1 + below(12) }, (_, at) => {
         [totals.S, totals.N] = [totals.S + amount, totals.N + 1];
-        return putWish(`fact${id}.${at}`, JSON.stringify(['reading', { S: amount, N: 1, T: 0 }]));
+        return putDraft(`fact${id}.${at}`, JSON.stringify(['reading', { S: amount, N: 1, T: 0 }]));
       });
       world.write(peer, readings);
     }

@@ -5,7 +5,7 @@
 import { expect, test } from 'vitest';
 import { nativeSha256 } from '../../node/crypto.ts';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
-import { putWish } from '../../protocol/replication/verbs.ts';
+import { putDraft } from '../../protocol/replication/verbs.ts';
 import { violationsOf } from './peer-laws.ts';
 import { coreWithout, type PeerCore, PeerWorld, realCore } from './peers.ts';
 
@@ -90,7 +90,7 @@ test('entries that came by reconciliation are told on', async () => {
     const world = new PeerWorld(3, 0, core);
     const [a, b, c] = world.peers;
     world.groups = [];
-    world.write(a!, [putWish('k', '1')]);
+    world.write(a!, [putDraft('k', '1')]);
     world.groups = [
       [0, 1],
       [1, 2],
@@ -112,7 +112,7 @@ test('a full peer refuses in words, with its limit, and still takes a removal', 
     const world = new PeerWorld(2, 0, core);
     const [a, b] = world.peers;
     b!.bytesMax = 300;
-    for (const wish of [putWish('k', '1'), putWish('l', '2'), putWish('k', null)]) {
+    for (const wish of [putDraft('k', '1'), putDraft('l', '2'), putDraft('k', null)]) {
       world.write(a!, [wish]);
       world.run(5_000);
     }
@@ -131,7 +131,7 @@ test.each([
 ])('twelve peers in a %s converge although 3 of 10 messages are lost', (_, groups) => {
   const world = new PeerWorld(12);
   [world.groups, world.weather] = [groups(12), { loss: 30, doubles: 0 }];
-  for (const [at, peer] of world.peers.entries()) world.write(peer, [putWish(`${at}`, '1')]);
+  for (const [at, peer] of world.peers.entries()) world.write(peer, [putDraft(`${at}`, '1')]);
   expect(world.converge()).not.toBeNull();
   expect(world.peers[5]!.entries).toHaveLength(12);
 });
@@ -140,7 +140,7 @@ test('a rumour that each tells one random other a round reaches all in logarithm
   for (const count of [8, 64]) {
     const world = new PeerWorld(count);
     world.neighbours = () => [];
-    world.write(world.peers[0]!, [putWish('rumour', '1')]);
+    world.write(world.peers[0]!, [putDraft('rumour', '1')]);
     let rounds = 0;
     for (; rounds < 99 && world.peers.some((peer) => peer.entries.length === 0); rounds++)
       for (const peer of world.peers.filter(({ entries }) => entries.length > 0)) {

@@ -25,7 +25,7 @@ export type Bundle = {
   readonly start: BundleStart;
 };
 
-/** @throws KitError PROGRAM_BUILD_FAILED with places in the author's files, PROGRAM_PROJECT */
+/** @throws AuthoringError PROGRAM_BUILD_FAILED with places in the author's files, PROGRAM_PROJECT */
 export async function bundle(source: string, entry: string, isTable = false): Promise<Bundle> {
   if (!existsSync(join(source, entry))) throw sourceless(source, entry);
   const folder = resolve(source);
@@ -102,7 +102,7 @@ function ownFiles(ofPackages?: { readonly sideEffects: boolean }): Plugin {
   };
 }
 
-/** Bundles the same files with further options. @throws KitError PROGRAM_BUILD_FAILED */
+/** Bundles the same files with further options. @throws AuthoringError PROGRAM_BUILD_FAILED */
 export async function rebundle(
   { folder, start }: Pick<Bundle, 'folder' | 'start'>,
   more: Pick<

@@ -71,7 +71,7 @@ const prelude = new URL('../../../programs/javascript/prelude.js', import.meta.u
 
 type EngineFunction = (...values: number[]) => number;
 
-/** @throws KitError PROGRAM_BUILD_FAILED with what the author's code threw */
+/** @throws AuthoringError PROGRAM_BUILD_FAILED with what the author's code threw */
 export async function evaluate(
   { linkable, functions, heapAt }: OpenedEngine,
   { now, later }: Scripts,

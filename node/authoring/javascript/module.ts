@@ -15,7 +15,7 @@ const moduleBytesMax = programBytesMax - 1_024;
 /**
  * A script with large tables, such as the vocabulary of a tokenizer, takes ten times its size once it
  * is evaluated. If that exceeds the size of a program, the module keeps the text, and calls evaluate it.
- * @throws KitError PROGRAM_BUILD_FAILED
+ * @throws AuthoringError PROGRAM_BUILD_FAILED
  */
 export async function scriptModule(
   bundled: Bundle,
@@ -65,7 +65,7 @@ export async function scriptModule(
   return deferred;
 }
 
-/** @throws KitError PROGRAM_BUILD_FAILED */
+/** @throws AuthoringError PROGRAM_BUILD_FAILED */
 function encodes({ exports }: Bundle, entry: string, takesFiles: boolean): boolean {
   if (!exports.includes('encodeItem') || !exports.includes('decodeValue')) return false;
   if (takesFiles)

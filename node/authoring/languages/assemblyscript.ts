@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, extname, isAbsolute, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { KitError } from '../../program/error.ts';
+import { AuthoringError } from '../../program/error.ts';
 import { type Compiler, runTool, sourceless } from './compiler.ts';
 
 /**
@@ -42,7 +42,7 @@ export const assemblyScript: Compiler = {
 
 /**
  * Finds the AssemblyScript compiler: in node_modules of the project or above it, or else our own.
- * @throws KitError PROGRAM_TOOL_MISSING
+ * @throws AuthoringError PROGRAM_TOOL_MISSING
  */
 export function findAssemblyScript(source: string): {
   readonly compiler: string;
@@ -58,7 +58,7 @@ export function findAssemblyScript(source: string): {
     } catch {
       // Try the next place.
     }
-  throw new KitError({
+  throw new AuthoringError({
     code: 'PROGRAM_TOOL_MISSING',
     tool: 'the AssemblyScript compiler',
     remedy: 'run npm install assemblyscript in the folder of the program or above it',

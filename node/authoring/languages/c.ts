@@ -2,7 +2,7 @@
 import { realpathSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { basename, delimiter, dirname, isAbsolute, join } from 'node:path';
-import { KitError } from '../../program/error.ts';
+import { AuthoringError } from '../../program/error.ts';
 import { type Compiler, isExecutable, runTool, sourceless, versionOf } from './compiler.ts';
 
 // Only system directories: clang runs any `wasm-opt` that it finds, which changes the output.
@@ -61,7 +61,7 @@ function firstProgram(paths: readonly string[]): string | null {
  * Finds clang and its linker. clang: from `CC` if that names a clang (a path or a name), from
  * `PATH`, or from the folder. Linker: next to clang, from `PATH`, or from the folder.
  * @param environment - Empty to search only in the folder.
- * @throws KitError PROGRAM_TOOL_MISSING
+ * @throws AuthoringError PROGRAM_TOOL_MISSING
  */
 export function findToolsOfC(
   environment: Readonly<Record<string, string | undefined>>,
@@ -86,7 +86,7 @@ export function findToolsOfC(
     missing.push({ ...needs.clang, path: isNamed ? `CC=${CC}` : join(folder, needs.clang.tool) });
   if (linker === null) missing.push({ ...needs.linker, path: join(folder, needs.linker.tool) });
   const packages = missing.map(({ from }) => from);
-  throw new KitError({
+  throw new AuthoringError({
     code: 'PROGRAM_TOOL_MISSING',
     tool: missing.map(({ path, is }) => `${path} (${is})`).join(' and '),
     remedy:

@@ -4,7 +4,7 @@ import { accessSync, constants, statSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { promisify } from 'node:util';
 import type { InputForm } from '../../../protocol/input/form.ts';
-import { KitError } from '../../program/error.ts';
+import { AuthoringError } from '../../program/error.ts';
 
 const run = promisify(execFile);
 
@@ -40,7 +40,7 @@ export type BuildOptions = {
 
 /**
  * Compiles sources to a module without imports that exports the functions of the ABI.
- * @throws KitError PROGRAM_TOOL_MISSING, PROGRAM_BUILD_FAILED, PROGRAM_PROJECT
+ * @throws AuthoringError PROGRAM_TOOL_MISSING, PROGRAM_BUILD_FAILED, PROGRAM_PROJECT
  */
 export type Compiler = {
   readonly compile: (
@@ -56,7 +56,7 @@ export type Compiler = {
 /** Timeout for a tool, in milliseconds. */
 const toolMsMax = 120_000;
 
-/** Runs a tool on this machine. @throws KitError PROGRAM_BUILD_FAILED with what it printed */
+/** Runs a tool on this machine. @throws AuthoringError PROGRAM_BUILD_FAILED with what it printed */
 export async function runTool(
   compiler: string,
   command: string,
@@ -97,11 +97,15 @@ export function isExecutable(path: string): boolean {
 /** Maximum length of what a failed compiler printed. */
 const saidMax = 8_192;
 
-export function buildFailed(compiler: string, said: string): KitError {
-  return new KitError({ code: 'PROGRAM_BUILD_FAILED', compiler, said: said.slice(0, saidMax) });
+export function buildFailed(compiler: string, said: string): AuthoringError {
+  return new AuthoringError({
+    code: 'PROGRAM_BUILD_FAILED',
+    compiler,
+    said: said.slice(0, saidMax),
+  });
 }
 
-export function sourceless(source: string, what: string): KitError {
+export function sourceless(source: string, what: string): AuthoringError {
   const reason = `${basename(source)}/ does not contain ${what}`;
-  return new KitError({ code: 'PROGRAM_PROJECT', folder: dirname(source), reason });
+  return new AuthoringError({ code: 'PROGRAM_PROJECT', folder: dirname(source), reason });
 }

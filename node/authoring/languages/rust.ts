@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { basename, delimiter, dirname, isAbsolute, join } from 'node:path';
 import { promisify } from 'node:util';
-import { KitError } from '../../program/error.ts';
+import { AuthoringError } from '../../program/error.ts';
 import { type Compiler, isExecutable, runTool, sourceless, versionOf } from './compiler.ts';
 
 const run = promisify(execFile);
@@ -35,7 +35,7 @@ export const rust: Compiler = {
     try {
       await runTool('rustc', rustc, [...options, entry, '-o', file], { cwd, env, ...rest });
     } catch (error) {
-      if (error instanceof KitError && /linker `\S+` not found/.test(error.message))
+      if (error instanceof AuthoringError && /linker `\S+` not found/.test(error.message))
         throw missing(`the linker for ${rustc}`, 'lld');
       throw error;
     }
@@ -61,7 +61,7 @@ type RustTools = { readonly rustc: string; readonly root: string };
  * Finds the first rustc that has the target: the one that `RUSTC` names (a path or a name), or any
  * in `PATH` or the folder.
  * @param cwd - Where it will run: rustup chooses a toolchain by that.
- * @throws KitError PROGRAM_TOOL_MISSING
+ * @throws AuthoringError PROGRAM_TOOL_MISSING
  */
 export async function findRust(
   environment: Environment,
@@ -85,11 +85,11 @@ export async function findRust(
   throw missing(`${path} (the Rust compiler)`, 'rustc libstd-rust-dev-wasm32 lld');
 }
 
-function missing(tool: string, packages: string): KitError {
+function missing(tool: string, packages: string): AuthoringError {
   const remedy =
     `install ${packages.replaceAll(' ', ', ').replace(/, (?=\S+$)/, ' and ')} ` +
     `(Debian, Ubuntu: apt install ${packages}; with rustup: rustup target add ${target})`;
-  return new KitError({ code: 'PROGRAM_TOOL_MISSING', tool, remedy });
+  return new AuthoringError({ code: 'PROGRAM_TOOL_MISSING', tool, remedy });
 }
 
 /** The toolchain of a rustc; null if it has no library for the target. */

@@ -8,7 +8,7 @@ import { bundledProgram, loadProgram } from '../../authoring/load-program.ts';
 import type { JobOptions } from '../../client/job.ts';
 import { defaultLossExponent } from '../../defaults.ts';
 import { findFiles } from '../../program/find-files.ts';
-import { usualFee } from '../../program/fuel.ts';
+import { defaultFee } from '../../program/fuel.ts';
 import { filesInput } from '../../program/input.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
@@ -44,7 +44,7 @@ export const demo = defineCommand({
       subtasks: null,
       lossExponent: defaultLossExponent,
       adversary: '1/5',
-      fee: usualFee,
+      fee: defaultFee,
     } as const;
     output.note(`\n${rainQuery}`);
     const job = { ...common, ...(await rainJob()), isLawful: true };

@@ -1,7 +1,7 @@
 /** The command `exec`: runs an unchanged WASI command on each item of an input. */
 import { type Command, defineCommand } from '../frame/command.ts';
 import { execOptions } from '../shared/exec-options.ts';
-import { type JobNetworks, usualNetworks } from '../shared/job-command.ts';
+import { defaultNetworks, type JobNetworks } from '../shared/job-command.ts';
 
 export function execOn(networks: JobNetworks): Command {
   return defineCommand({
@@ -36,4 +36,4 @@ export function execOn(networks: JobNetworks): Command {
   });
 }
 
-export const exec = execOn(usualNetworks);
+export const exec = execOn(defaultNetworks);

@@ -6,13 +6,13 @@ import { hex } from '../../../protocol/brand.ts';
 import { quorum } from '../../../protocol/consensus/seats.ts';
 import {
   contractNames,
+  defaultTableBytes,
   type Genesis,
   genesisCodec,
   networkId,
-  tableBytesUsual,
 } from '../../../protocol/ledger/genesis.ts';
 import { featuresOf, latestRules, usualRules } from '../../../protocol/versions.ts';
-import { usualFee } from '../../program/fuel.ts';
+import { defaultFee } from '../../program/fuel.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { checkAbsent, checkTarget, parseEpoch, writeNew, writeTarget } from '../frame/options.ts';
@@ -68,7 +68,7 @@ export const genesisNew = defineCommand({
     leastFee: {
       kind: 'text',
       placeholder: 'TOKENS',
-      describe: `Minimum price of a million units of fuel, which rises with the load (default: ${usualFee}; free with --contracts none).`,
+      describe: `Minimum price of a million units of fuel, which rises with the load (default: ${defaultFee}; free with --contracts none).`,
     },
     epoch: {
       kind: 'text',
@@ -88,7 +88,7 @@ export const genesisNew = defineCommand({
     tableBytes: {
       kind: 'integer',
       placeholder: 'BYTES',
-      describe: `Most bytes of all tables together; 0 allows no rows (rules 4; default: ${tableBytesUsual / 2 ** 30} GiB).`,
+      describe: `Most bytes of all tables together; 0 allows no rows (rules 4; default: ${defaultTableBytes / 2 ** 30} GiB).`,
       min: 0,
       max: 2 ** 50,
     },
@@ -117,7 +117,7 @@ export const genesisNew = defineCommand({
   run: async ({ output, resolvePath }, values) => {
     if (values.validator.length === 0)
       throw usageError('no validator', 'Name their files: --validator a.json b.json c.json d.json');
-    const { makeGenesis, readParameters, readValidator, safeBond, trustOf, usualPolicy } =
+    const { makeGenesis, readParameters, readValidator, safeBond, trustOf, defaultPolicy } =
       await import('../../operator/genesis.ts');
     const isFree = values.contracts === 'none' && values.account.every((one) => /=0+$/.test(one));
     const rules = values.rules ?? (isFree ? freeRules : usualRules);
@@ -171,7 +171,7 @@ export const genesisNew = defineCommand({
     await write(trust, new TextEncoder().encode(trustOf(genesis)));
     const network = hex(networkId(genesis));
     output.note(`made ${out}`);
-    output.note(`made ${trust}: ${policyText(usualPolicy)}`);
+    output.note(`made ${trust}: ${policyText(defaultPolicy)}`);
     if (values.contracts === 'fees' && !isFunded)
       output.note('no account has tokens to pay for jobs: name one with --account KEY=TOKENS');
     if (isFree) output.note('anybody may submit jobs for nothing, by rules of version 1');

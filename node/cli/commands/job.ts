@@ -152,7 +152,7 @@ async function* sightings(
   first: JobView,
   context: Context,
 ): AsyncGenerator<JobEvent, void, undefined> {
-  const [{ isEnd }, { outlastEach }] = await Promise.all([
+  const [{ isEnd }, { retryStreamWhileDown }] = await Promise.all([
     import('../../client/gateway.ts'),
     import('../../client/retry.ts'),
   ]);
@@ -166,7 +166,7 @@ async function* sightings(
     return client.events(first.id, { signal });
   };
   const patience = { signal, away: toldAway(client.url, context) };
-  for await (const event of outlastEach(open, patience)) {
+  for await (const event of retryStreamWhileDown(open, patience)) {
     const again = isFirst && event.kind === 'seen' && saysTheSame(event.job, last);
     isFirst = false;
     last = event.job;

@@ -7,7 +7,7 @@ import { itemText, linesText } from '../../program/forecast.ts';
 import { formatFuel } from '../../program/fuel.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
-import { fuelOptions, fuelWish, programArgument } from '../frame/options.ts';
+import { fuelLimitsOf, fuelOptions, programArgument } from '../frame/options.ts';
 import { table } from '../frame/output.ts';
 import { foreseenDocument, linesDocument } from '../print/forecast.ts';
 import {
@@ -72,7 +72,7 @@ export const programBench = defineCommand({
     // Loaded on demand, so that help is fast.
     const { sandboxProgram } = await import('../../authoring/workspace.ts');
     const { benchProgram } = await import('../../authoring/bench.ts');
-    const wished = fuelWish(values);
+    const wished = fuelLimitsOf(values);
     const sandboxed = await sandboxProgram(context, program, params ?? '');
     const itemCount = items ?? defaultItemCount;
     const options = { inputPath: input, itemCount, only: item ?? null, wished };

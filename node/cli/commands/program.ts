@@ -98,7 +98,7 @@ export const programBuild = defineCommand({
   arguments: { folder: { kind: 'path', describe: 'A folder created by `program new`.' } },
   run: async ({ environment, output, signal }, { folder }) => {
     const { buildProgram } = await import('../../authoring/build.ts');
-    const { KitError } = await import('../../program/error.ts');
+    const { AuthoringError } = await import('../../program/error.ts');
     const { openProject } = await import('../../authoring/project.ts');
     const { asidePath, setAside, sourcesHash, stampPath, stampText } = await import(
       '../../authoring/stamp.ts'
@@ -112,7 +112,7 @@ export const programBuild = defineCommand({
     const sources = await sourcesHash(project);
     const options = { environment, signal, tell: output.detail, warn: output.warn };
     const bytes = await buildProgram(recipe, options).catch(async (error: unknown) => {
-      const isToolless = error instanceof KitError && error.code === 'PROGRAM_TOOL_MISSING';
+      const isToolless = error instanceof AuthoringError && error.code === 'PROGRAM_TOOL_MISSING';
       const aside = signal.aborted || isToolless ? null : await setAside(project).catch(() => '');
       if (aside === '') output.warn(`${target} is from an earlier build and cannot be renamed`);
       else if (aside !== null)

@@ -14,14 +14,14 @@ import {
 import { isKnownVersion, rulesVersions, usualRules } from '../../../protocol/versions.ts';
 import type { Estimate } from '../../authoring/workspace.ts';
 import { defaultLoss } from '../../defaults.ts';
-import { formatFuel, usualFee } from '../../program/fuel.ts';
+import { defaultFee, formatFuel } from '../../program/fuel.ts';
 import { type Context, defineCommand, flagOf } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import {
   type FuelValues,
   formatAdversary,
+  fuelLimitsOf,
   fuelOptions,
-  fuelWish,
   parseAdversary,
   parseLoss,
   programArgument,
@@ -146,7 +146,7 @@ async function estimateOf(
   const { program, input, params, rules = usualRules } = values;
   if (!isKnownVersion(rules))
     throw usageError(`there are no rules ${rules}`, `Expected ${rulesVersions.join(', ')}.`);
-  const wished = fuelWish(values);
+  const wished = fuelLimitsOf(values);
   if (program === undefined) {
     const given = jobOnly.filter((name) => [values[name] ?? []].flat().length > 0);
     if (given.length === 0) return null;
@@ -235,8 +235,8 @@ function faulty({ seats }: DrawPlan): number {
 
 function legend(asked: string, estimate: Estimate | null): readonly string[] {
   const prices = [
-    `price      what the seats are paid together, about: ${usualFee} token for ${formatFuel(fuelUnit)} units of fuel of each execution`,
-    `entry      besides, a job pays an entry fee: ${entryFeeOf(estimate?.items.count ?? 0, usualFee, usualFee)} at that price, none under rules 1`,
+    `price      what the seats are paid together, about: ${defaultFee} token for ${formatFuel(fuelUnit)} units of fuel of each execution`,
+    `entry      besides, a job pays an entry fee: ${entryFeeOf(estimate?.items.count ?? 0, defaultFee, defaultFee)} at that price, none under rules 1`,
     'held       what the account has to cover until the job has ended; what is not paid comes back',
   ];
   return [

@@ -8,10 +8,10 @@ import { usageError } from '../frame/error.ts';
 import { programArgument } from '../frame/options.ts';
 
 import {
+  defaultNetworks,
   type JobNetworks,
   jobOptions,
   runJobCommand,
-  usualNetworks,
 } from '../shared/job-command.ts';
 
 /** The command, on a network from `start` or through a node from `find`. */
@@ -139,4 +139,4 @@ export function runOn(
   });
 }
 
-export const run = runOn(usualNetworks.start, usualNetworks.find);
+export const run = runOn(defaultNetworks.start, defaultNetworks.find);

@@ -1,6 +1,6 @@
 /** The command `sql`: runs a query over files as a job, and keeps its receipt. */
 import { defineCommand } from '../frame/command.ts';
-import { type JobNetworks, jobOptions, usualNetworks } from '../shared/job-command.ts';
+import { defaultNetworks, type JobNetworks, jobOptions } from '../shared/job-command.ts';
 
 // The engine is Anwansi's own: there are no laws to check.
 const { unchecked, ...options } = jobOptions;
@@ -81,4 +81,4 @@ export function sqlOn(networks: JobNetworks) {
   });
 }
 
-export const sql = sqlOn(usualNetworks);
+export const sql = sqlOn(defaultNetworks);

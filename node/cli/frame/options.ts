@@ -176,7 +176,7 @@ export const fuelOptions = {
 export type FuelValues = { readonly [K in keyof typeof fuelOptions]: string | undefined };
 
 /** The given limits. @throws USAGE, ClientError FUEL_OUT_OF_RANGE */
-export function fuelWish(values: FuelValues): Partial<FuelLimits> {
+export function fuelLimitsOf(values: FuelValues): Partial<FuelLimits> {
   const texts = {
     item: values.fuel,
     combine: values.fuelCombine,

@@ -24,6 +24,7 @@ import type { Estimate } from '../../authoring/workspace.ts';
 import type { PredictedFailure } from '../../program/failure.ts';
 import { foreseenFailures, foreseenSentence, openEnds } from '../../program/forecast.ts';
 import {
+  defaultFee,
   type FuelLimits,
   formatFuel,
   fuelFlags,
@@ -31,7 +32,6 @@ import {
   leastCallFuel,
   limitsOf,
   priceOf,
-  usualFee,
 } from '../../program/fuel.ts';
 import type { Measured } from '../../program/measure.ts';
 import { type PaidTerms, paidFields } from '../../program/paid-combines.ts';
@@ -352,12 +352,12 @@ export function jobPrice(estimate: Estimate, plan: DrawPlan): JobPrice {
   const { seats, perLane } = plan;
   const paid = estimate.paidOn?.(plan);
   const fuelItem = paid ? escrowFuel(paidFields(paid, items.count), seats) : limits.item;
-  const terms = { items: items.count, fuelItem, fee: usualFee, seats };
+  const terms = { items: items.count, fuelItem, fee: defaultFee, seats };
   return {
     price:
       fuel === null || foreseenOf(estimate).length > 0
         ? null
-        : BigInt(perLane) * priceOf(fuel + (paid?.combineFuel ?? 0n), usualFee),
+        : BigInt(perLane) * priceOf(fuel + (paid?.combineFuel ?? 0n), defaultFee),
     escrow: fees.escrow(terms),
   };
 }

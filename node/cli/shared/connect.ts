@@ -10,7 +10,7 @@ import type { Context } from '../frame/command.ts';
 import { CliError, type ExitCode, exitCodes, usageError } from '../frame/error.ts';
 
 /** The default address of a node on this machine. */
-export const usualApi = `http://${defaultHost}:${defaultPorts.api}`;
+export const defaultApi = `http://${defaultHost}:${defaultPorts.api}`;
 /** Number of retries after a broken connection, for queries and for uploads. */
 export const retriesOf = { question: 1, upload: 6 } as const;
 
@@ -19,7 +19,7 @@ export const nodeOptions = {
   api: {
     kind: 'text',
     placeholder: 'URL',
-    describe: `URL of the node (default: ${usualApi}).`,
+    describe: `URL of the node (default: ${defaultApi}).`,
   },
   tokenFile: {
     kind: 'source',
@@ -46,7 +46,7 @@ export async function openClient(
     import('../../crypto.ts'),
   ]);
   installSha256(nativeSha256);
-  const { api = usualApi } = values;
+  const { api = defaultApi } = values;
   const token = await tokenFor(api, values, context);
   const client = createClient({ url: api, token, retries });
   const { protocol, hostname } = new URL(client.url);
@@ -216,7 +216,7 @@ export type NodeSearch = {
   readonly patientMs: number;
 };
 
-const usualLookout: NodeSearch = { url: usualApi, probeMs: 300, patientMs: 10_000 };
+const defaultNodeSearch: NodeSearch = { url: defaultApi, probeMs: 300, patientMs: 10_000 };
 /** Milliseconds between two requests after a broken connection. */
 const pauseMs = 200;
 /** Milliseconds within which a local connection is accepted, even on a busy machine. */
@@ -233,7 +233,7 @@ export async function findNode(
   values: NodeValues,
   context: Context,
   patient = false,
-  { url, probeMs, patientMs }: NodeSearch = usualLookout,
+  { url, probeMs, patientMs }: NodeSearch = defaultNodeSearch,
 ): Promise<Client | null> {
   const { output, signal } = context;
   const token = await tokenFor(url, values, context);

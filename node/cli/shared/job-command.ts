@@ -20,7 +20,7 @@ import {
 } from '../../defaults.ts';
 import { jobNameMax } from '../../ports.ts';
 import { ClientError } from '../../program/error.ts';
-import { usualFee } from '../../program/fuel.ts';
+import { defaultFee } from '../../program/fuel.ts';
 import type { Embedded } from '../../runtime/embedded.ts';
 import { type FaultName, faultNames } from '../../runtime/faults.ts';
 import { isMissing } from '../../system-error.ts';
@@ -31,8 +31,8 @@ import {
   checkReceiptFolder,
   checkTarget,
   type FuelValues,
+  fuelLimitsOf,
   fuelOptions,
-  fuelWish,
   parseAdversary,
   parseTier,
   unwritable,
@@ -44,6 +44,7 @@ import { attachLine, leaving } from '../print/job.ts';
 import type { Present } from '../print/run.ts';
 import { failureOf, tellRun } from '../print/run.ts';
 import {
+  defaultApi,
   findNode,
   type NodeValues,
   nodeOptions,
@@ -51,7 +52,6 @@ import {
   retriesOf,
   shortened,
   toldError,
-  usualApi,
 } from './connect.ts';
 import type { JobData } from './data-job.ts';
 import type { RemoteValues } from './remote-job.ts';
@@ -152,7 +152,7 @@ export const jobOptions = {
   api: {
     kind: 'text',
     placeholder: 'URL',
-    describe: `URL of a node, or \`embedded\`. Default: ${usualApi} if a node answers there.`,
+    describe: `URL of a node, or \`embedded\`. Default: ${defaultApi} if a node answers there.`,
   },
   tokenFile: nodeOptions.tokenFile,
   keyFile: {
@@ -194,7 +194,7 @@ type Find = (values: NodeValues, context: Context, patient: boolean) => Promise<
 /** What a command has computed, and how its result is shown. */
 export type JobWork = Pick<
   JobOptions,
-  'program' | 'parameters' | 'input' | 'isLawful' | 'freeFuel' | 'usualSubtasks'
+  'program' | 'parameters' | 'input' | 'isLawful' | 'freeFuel' | 'defaultSubtasks'
 > & {
   /** The job as `program check` and `program bench` would be given it, for hints. */
   readonly named: NamedJob;
@@ -209,7 +209,7 @@ export type JobWork = Pick<
 /** Where jobs run. Tests have their own. */
 export type JobNetworks = { readonly start: Start; readonly find: Find };
 
-export const usualNetworks: JobNetworks = {
+export const defaultNetworks: JobNetworks = {
   start: async (options, context) => (await import('./run-job.ts')).startNetwork(options, context),
   find: findNode,
 };
@@ -219,7 +219,7 @@ export async function runJobCommand(
   context: Context,
   values: Values<object, typeof jobOptions>,
   work: () => Promise<JobWork>,
-  { start, find }: JobNetworks = usualNetworks,
+  { start, find }: JobNetworks = defaultNetworks,
 ): Promise<number> {
   const faults = checkFaults(values);
   checkName(values.name);
@@ -333,7 +333,7 @@ async function chosenNode(
   if (patient)
     throw usageError(
       `${needless.join(', ')}: not possible with an embedded network, which ends with this command`,
-      `Give a node with --api URL; none was found at ${usualApi}, or an embedded network was chosen.`,
+      `Give a node with --api URL; none was found at ${defaultApi}, or an embedded network was chosen.`,
     );
   return null;
 }
@@ -355,9 +355,9 @@ async function requestOf(
     adversary: adversaryWord(values.adversary, seats, context),
     spare: values.spare,
     expectWorkers: values.expectWorkers,
-    fee: usualFee,
+    fee: defaultFee,
     feeMax: values.feeMax === undefined ? undefined : BigInt(values.feeMax),
-    fuel: fuelWish(values),
+    fuel: fuelLimitsOf(values),
     unchecked: values.unchecked,
   };
   checkParameters(request.parameters);

@@ -8,7 +8,7 @@ import { loadProgram } from '../../authoring/load-program.ts';
 import { openProject } from '../../authoring/project.ts';
 import { isFile, projectFile } from '../../authoring/project-folder.ts';
 import type { FileContent } from '../../client/verify/request.ts';
-import { KitError } from '../../program/error.ts';
+import { AuthoringError } from '../../program/error.ts';
 import { readCommand } from '../../wasi/command.ts';
 import { programOrigin } from '../../wasi/origin.ts';
 import type { Context } from '../frame/command.ts';
@@ -46,7 +46,7 @@ export async function programCopy(
       return unconfirmed(`this version builds other bytes from the source in ${name}`);
     return { name: `a new build of ${name}`, bytes };
   } catch (error) {
-    if (!(isKept && error instanceof KitError && error.code === 'PROGRAM_TOOL_MISSING'))
+    if (!(isKept && error instanceof AuthoringError && error.code === 'PROGRAM_TOOL_MISSING'))
       throw error;
     return unconfirmed(`the source in ${name} cannot be built here`);
   }

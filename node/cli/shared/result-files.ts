@@ -24,7 +24,7 @@ type OutValues = { readonly out: string | undefined };
 type PreparedOutputs = {
   readonly values: OutValues;
   readonly program: Program;
-  readonly usualSubtasks: number | undefined;
+  readonly defaultSubtasks: number | undefined;
   readonly present?: Present;
 };
 
@@ -49,7 +49,7 @@ export async function outputOptions(
   const program = isKept ? await keeping(given) : given;
   const kind = programOutput(program.bytes);
   const isGrowing = kind === 'joined' || kind === 'files';
-  const made = { program, usualSubtasks: isGrowing ? growingSubtasks : undefined };
+  const made = { program, defaultSubtasks: isGrowing ? growingSubtasks : undefined };
   if (!hasFiles(program.bytes)) refusePrefix(out);
   if (!hasFiles(program.bytes) || out === undefined) return { values: { out }, ...made };
   if (isPrefix(out)) await sinkOf(out, context);

@@ -18,7 +18,7 @@ import { mayWrite } from '../../../protocol/ledger/tables/run.ts';
 import {
   queuedCountMax,
   type TableHead,
-  type TableWish,
+  type TransitionRequest,
 } from '../../../protocol/ledger/tables/store.ts';
 import { queueFee } from '../../../protocol/ledger/tables/tables.ts';
 import { lesser } from '../../../protocol/machine/value.ts';
@@ -96,7 +96,7 @@ export async function applyBatch(
 ): Promise<AppliedBatch> {
   const { isEdit = false, tickets, onProgress } = options;
   const each = options.each === undefined ? null : checkedValue(options.each, null, null);
-  checkWish(batch, each, options);
+  checkRequest(batch, each, options);
   const named = batch && { cid: blobCid(batch.bytes), bytes: batch.bytes.length };
   const what = [hex(table), hex(session.account), named && hex(named.cid), each, isEdit];
   const name = cidView(blobCid(bytesOfLines([JSON.stringify(what)])));
@@ -147,7 +147,7 @@ export async function outcomeOf(session: TableSession, ticket: BatchTicket) {
   return proved && resultOf(session, unhex(ticket.table)!, proved, null);
 }
 
-function checkWish(batch: TableBatch | null, each: string | null, options: TransitionOptions) {
+function checkRequest(batch: TableBatch | null, each: string | null, options: TransitionOptions) {
   const { fuel = 1n, rounds = 1, budget = 0n, expected = 0 } = options;
   const flaw = [
     batch === null && each === null && 'there is no message',
@@ -175,11 +175,11 @@ async function termsOf(
   session: TableSession,
   work: Work,
   options: TransitionOptions,
-): Promise<Pick<TableWish, 'fuel' | 'budget' | 'rounds' | 'expected'>> {
+): Promise<Pick<TransitionRequest, 'fuel' | 'budget' | 'rounds' | 'expected'>> {
   const { node, signal, genesis, account } = session;
   const { table, head } = work;
   const { isEdit = false, expected = null, rounds = isEdit ? 1 : roundCountMax } = options;
-  if (!mayWrite(head, { writer: account, isEdit } as TableWish))
+  if (!mayWrite(head, { writer: account, isEdit } as TransitionRequest))
     throw new TableError(
       'TABLE_NOT_WRITER',
       `${hex(account)} may not ${isEdit ? 'edit' : 'write to'} the table ${head.name}`,

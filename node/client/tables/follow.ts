@@ -2,7 +2,7 @@
 import { hex, sameBytes, unhex } from '../../../protocol/brand.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import {
-  type TableWish,
+  type TransitionRequest,
   tableKeys,
   tableStore,
   transitionCountMax,
@@ -11,7 +11,7 @@ import { emptyMap, mapUpdate } from '../../../protocol/merkle/map.ts';
 import { auditStateProof, type ProvedEntry } from '../../../protocol/receipt/state-audit.ts';
 import type { TableView } from '../../api-schema/table-views.ts';
 import { awakeTimer, wait } from '../../async.ts';
-import { outlast } from '../retry.ts';
+import { retryWhileDown } from '../retry.ts';
 import { TableError } from './error.ts';
 import { type ProvedRecord, provedRecord, wrongAnswer } from './read.ts';
 import type { TableSession } from './session.ts';
@@ -47,7 +47,7 @@ export async function followBatch(
   const { ask, signal } = session;
   const [table, writer, { tag, since }] = [unhex(ticket.table)!, hex(session.account), ticket];
   const patient = <T>(question: () => Promise<T>) =>
-    outlast(question, { ...session.patience, signal });
+    retryWhileDown(question, { ...session.patience, signal });
   const isOwn = (one: { readonly writer: string; readonly tag: string } | null): boolean =>
     one?.writer === writer && one.tag === tag;
   const all = awakeTimer(followMsMax);
@@ -113,7 +113,7 @@ async function provedFate(
     entries.push(proved);
   }
   const store = tableStore(new StateCursor(mapUpdate(emptyMap, entries)));
-  const isOwn = (one: Pick<TableWish, 'writer' | 'tag'> | null): boolean =>
+  const isOwn = (one: Pick<TransitionRequest, 'writer' | 'tag'> | null): boolean =>
     one !== null && `${one.tag}` === tag && sameBytes(one.writer, account);
   if ([...(store.queue(table).get() ?? []), store.run(table).get()].some(isOwn)) return 'open';
   const end = store.head(table).get()?.transitions ?? 0;

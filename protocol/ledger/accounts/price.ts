@@ -16,10 +16,10 @@ import { transactionsWeightMax, transactionWeight } from '../weight.ts';
 const plainFactor = 16n;
 
 /** The weight of transactions that leaves their price as it is: in a block, or in so much time. */
-const usualWeight = transactionsWeightMax / 2;
+const targetWeight = transactionsWeightMax / 2;
 const usualMs = 200;
 /** The price doubles with each eighth of this, which are 16 full blocks. */
-export const excessMax = 8 * 16 * usualWeight;
+export const excessMax = 8 * 16 * targetWeight;
 const excessCodec = codec('excess', 8, uint(excessMax - 1, 1));
 
 export function excessOf(cursor: StateCursor) {
@@ -29,7 +29,7 @@ export function excessOf(cursor: StateCursor) {
 /** Notes by how much recent transactions were heavier than usual. No price would deter free ones. */
 export function followLoad(cursor: StateCursor, { timeMs, parent }: BlockContext): void {
   const before = excessOf(cursor).get() ?? 0;
-  const usual = usualWeight * Math.max(1, Math.floor((timeMs - parent.timeMs) / usualMs));
+  const usual = targetWeight * Math.max(1, Math.floor((timeMs - parent.timeMs) / usualMs));
   const after = Math.min(Math.max(before + cursor.load!.priced - usual, 0), excessMax - 1);
   if (after !== before) excessOf(cursor).set(after === 0 ? null : after);
 }

@@ -11,7 +11,7 @@ import type { JobRecord } from '../jobs/record.ts';
 import type { MachineLedger, TableTask } from '../machines/store.ts';
 import { turnLossExponent } from '../machines/task.ts';
 import { dropTask } from './places.ts';
-import { endRun, failRun, goOn, wishFault } from './run.ts';
+import { endRun, failRun, goOn, requestFault } from './run.ts';
 import { type TableHead, type TableRun, tableStore } from './store.ts';
 import { beginStoring } from './storing.ts';
 import { gatherTask, stepTask } from './task.ts';
@@ -27,7 +27,7 @@ function obstacle(head: TableHead, run: TableRun): string | null {
   if (head.isDeleted) return 'TABLE_DELETED';
   if (run.round > 0) return null;
   const isExpected = run.expected === null || run.expected === head.version;
-  return wishFault(head, run) ?? (isExpected ? null : 'TABLE_VERSION');
+  return requestFault(head, run) ?? (isExpected ? null : 'TABLE_VERSION');
 }
 
 /** @see spec/protocol/table.md Z40 */
@@ -75,13 +75,13 @@ export function endTableTask(
       ledger,
       run,
       run.stage,
-      gatherTask(ledger, table, head, input, usualLineBytes * run.messages),
+      gatherTask(ledger, table, head, input, typicalLineBytes * run.messages),
     );
   } else afterGather(ledger, table, head, run, value && tryDecode(gatheredCodec, value));
 }
 
 /** For deadlines only: of what a message sends. */
-const usualLineBytes = 32;
+const typicalLineBytes = 32;
 
 function afterGather(
   ledger: MachineLedger,

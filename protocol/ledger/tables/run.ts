@@ -5,14 +5,14 @@ import { jobId } from '../../job/job.ts';
 import { tableFailure } from '../../table/failure.ts';
 import { emptyTableList } from '../../table/page.ts';
 import { listEntryCost, type TableSize } from '../../table/round.ts';
-import { tableBytesUsual } from '../genesis.ts';
+import { defaultTableBytes } from '../genesis.ts';
 import type { MachineLedger, TableTask } from '../machines/store.ts';
 import { askForPlace } from './places.ts';
 import {
   type TableHead,
   type TableRun,
-  type TableWish,
   type TransitionRecord,
+  type TransitionRequest,
   tableStore,
 } from './store.ts';
 import { gatherTask } from './task.ts';
@@ -51,11 +51,14 @@ export function lackOfRoom(
 ): string | null {
   const growth = storedBytes(size) - storedBytes(head);
   const all = (tableStore(cursor).bytes().get() ?? 0) + growth;
-  if (growth > 0 && all > (rules.genesis.tableBytes ?? tableBytesUsual)) return 'TABLES_FULL';
+  if (growth > 0 && all > (rules.genesis.tableBytes ?? defaultTableBytes)) return 'TABLES_FULL';
   return tableDepositOf(size, price) - head.deposit > budget ? 'TABLE_BUDGET' : null;
 }
 
-export function mayWrite({ owner, writers }: TableHead, { writer, isEdit }: TableWish): boolean {
+export function mayWrite(
+  { owner, writers }: TableHead,
+  { writer, isEdit }: TransitionRequest,
+): boolean {
   return (
     sameBytes(writer, owner) ||
     (!isEdit && (writers?.some((one) => sameBytes(one, writer)) ?? true))
@@ -63,7 +66,7 @@ export function mayWrite({ owner, writers }: TableHead, { writer, isEdit }: Tabl
 }
 
 /** Why a table does not take a batch, or null. Under another program an owner could spend the writer's budget. */
-export function wishFault(head: TableHead, wish: TableWish): string | null {
+export function requestFault(head: TableHead, wish: TransitionRequest): string | null {
   if (!mayWrite(head, wish)) return 'TABLE_NOT_WRITER';
   if (wish.isEdit) return null;
   if (head.program === null) return 'TABLE_NO_PROGRAM';
@@ -72,7 +75,7 @@ export function wishFault(head: TableHead, wish: TableWish): string | null {
 
 type UnstagedRun = Omit<TableRun, 'stage'>;
 
-export function unbegun({ timeMs }: MachineLedger, wish: TableWish): UnstagedRun {
+export function unbegun({ timeMs }: MachineLedger, wish: TransitionRequest): UnstagedRun {
   return { ...wish, timeMs, round: 0, messages: 0, refusals: null, refused: 0 };
 }
 

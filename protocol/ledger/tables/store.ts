@@ -10,7 +10,7 @@ import {
   tableNameShape,
   tableSettingFields,
   tableTermFields,
-  tableWishFields,
+  transitionRequestFields,
 } from '../../table/change.ts';
 import { tableFailureShape } from '../../table/failure.ts';
 import { cidShape, countShape, roundCountMax, tableSizeFields } from '../../table/round.ts';
@@ -41,9 +41,9 @@ const headShape = struct({
 export type TableHead = ShapeOf<typeof headShape>;
 export const tableHeadCodec: Codec<TableHead> = codec('table', 4_096, headShape);
 
-const wishFields = { writer: addressShape, ...tableWishFields };
-const wishShape = struct(wishFields);
-export type TableWish = ShapeOf<typeof wishShape>;
+const requestFields = { writer: addressShape, ...transitionRequestFields };
+const requestShape = struct(requestFields);
+export type TransitionRequest = ShapeOf<typeof requestShape>;
 
 const tallyFields = {
   /** The rounds that were begun, and their messages. */
@@ -55,7 +55,7 @@ const tallyFields = {
 };
 
 const runShape = struct({
-  ...wishFields,
+  ...requestFields,
   /** At which it began. */
   timeMs: uint(timeMsMax),
   ...tallyFields,
@@ -96,7 +96,7 @@ export const transitionCodec: Codec<TransitionRecord> = codec('transition', 8_19
 /** Jobs of tables at once. With turns and computations they stay below what raises the fee of jobs. */
 export const placeCountMax = 128;
 
-const queueCodec = codec('table queue', 131_072, list(wishShape, queuedCountMax + 1, 1));
+const queueCodec = codec('table queue', 131_072, list(requestShape, queuedCountMax + 1, 1));
 const runCodec = codec('table run', 8_192 + 40 * seatCountMax, runShape);
 const dueCodec = codec('tables due', 16_384, list(addressShape, dueCountMax, 1));
 const placesCodec = codec(

@@ -25,13 +25,13 @@ import {
   beginNext,
   emptySize,
   endRun,
+  requestFault,
   resize,
   tableDepositOf,
   unbegun,
-  wishFault,
   writeRecord,
 } from './run.ts';
-import { queuedCountMax, type TableHead, type TableWish, tableStore } from './store.ts';
+import { queuedCountMax, type TableHead, type TransitionRequest, tableStore } from './store.ts';
 import { noteStored } from './storing.ts';
 
 /** In prices: what stays locked for the head of a deleted table, and what a place in an empty queue costs. */
@@ -111,11 +111,11 @@ function queueBatch(
   head: TableHead,
   { kind: _, table, ...asked }: TableChangeOf<'apply'>,
 ): string | null {
-  const wish: TableWish = { writer, ...asked };
+  const wish: TransitionRequest = { writer, ...asked };
   if (wish.each === null ? wish.batch === null : !isCanonical(wish.each))
     return code('Z33', 'TABLE_MALFORMED');
   if (wish.isEdit !== (wish.program === null)) return code('Z33', 'TABLE_MALFORMED');
-  const fault = wishFault(head, wish);
+  const fault = requestFault(head, wish);
   if (fault !== null) return code('Z33', fault);
   const place = tableStore(ledger.cursor).queue(table);
   const queue = place.get() ?? [];
@@ -142,7 +142,7 @@ function cancel(
 ): string | null {
   mark('Z35');
   const store = tableStore(ledger.cursor);
-  const isMeant = (wish: TableWish | null): boolean =>
+  const isMeant = (wish: TransitionRequest | null): boolean =>
     wish?.tag === tag && sameBytes(wish.writer, writer);
   const outcome = { kind: 'failed', failure: tableFailure('TABLE_CANCELLED') } as const;
   if (isMeant(store.run(table).get())) {

@@ -11,7 +11,7 @@ import {
   type Renewal,
   renewalCountMax,
   submitRenewing,
-  untilCalm,
+  untilCaughtUp,
 } from '../../../node/client/follow.ts';
 import type { Gateway, JobSnapshot } from '../../../node/client/gateway.ts';
 import { type PreparedJob, renewJob } from '../../../node/client/job.ts';
@@ -411,7 +411,7 @@ describe('a chain that catches up', () => {
       };
       const signal = new AbortController().signal;
       let over = false;
-      const waiting = untilCalm({ gateway: { pulse } as never, signal, pulseMs: 100 });
+      const waiting = untilCaughtUp({ gateway: { pulse } as never, signal, pulseMs: 100 });
       void waiting.then(() => (over = true));
       while (!over) await vi.advanceTimersByTimeAsync(100);
       return (Date.now() - begun) / 1_000;

@@ -2,7 +2,7 @@
 // Method: scripted answers in virtual time.
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { ApiError, ClientError } from '../../../node/client/http.ts';
-import { awayMsMax, outlast, outlastEach } from '../../../node/client/retry.ts';
+import { awayMsMax, retryStreamWhileDown, retryWhileDown } from '../../../node/client/retry.ts';
 import { problem } from '../../support/client-answers.ts';
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] }));
@@ -19,7 +19,7 @@ test('a node that is away is asked until it is back, and its absence is told onc
     if (performance.now() < backAt) throw away();
     return 'here';
   };
-  const answer = outlast(ask, { signal, away: told });
+  const answer = retryWhileDown(ask, { signal, away: told });
   await vi.advanceTimersByTimeAsync(awayMsMax / 2 + 2_000);
   expect(await answer).toBe('here');
   expect(told).toHaveBeenCalledTimes(1);
@@ -29,20 +29,20 @@ test('one that stays away, refuses, or is not to be waited for ends the question
   const ask = vi.fn(async () => {
     throw away();
   });
-  const failing = expect(outlast(ask, { signal })).rejects.toThrow('refused');
+  const failing = expect(retryWhileDown(ask, { signal })).rejects.toThrow('refused');
   await vi.advanceTimersByTimeAsync(awayMsMax + 2_000);
   await failing;
   ask.mockClear();
-  await expect(outlast(ask, { signal, awayMs: 0 })).rejects.toThrow('refused');
+  await expect(retryWhileDown(ask, { signal, awayMs: 0 })).rejects.toThrow('refused');
   const { type: _, ...detail } = problem;
   const refusal = new ApiError(detail, 'it refuses');
   const refuse = vi.fn(async () => {
     throw refusal;
   });
-  await expect(outlast(refuse, { signal })).rejects.toBe(refusal);
+  await expect(retryWhileDown(refuse, { signal })).rejects.toBe(refusal);
   expect([ask, refuse].map((one) => one.mock.calls.length)).toEqual([1, 1]);
   const stop = new AbortController();
-  const asking = outlast(ask, { signal: stop.signal });
+  const asking = retryWhileDown(ask, { signal: stop.signal });
   stop.abort(new Error('enough'));
   await expect(asking).rejects.toThrow('enough');
 });
@@ -62,7 +62,7 @@ test('a stream is opened again where the node went away, and closed when nobody 
   };
   const seen: unknown[] = [];
   const reading = (async () => {
-    for await (const one of outlastEach(open, { signal })) {
+    for await (const one of retryStreamWhileDown(open, { signal })) {
       seen.push(one);
       if (one === 3) break;
     }

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test, vi } from 'vitest';
 import { wait } from '../../../node/async.ts';
-import { createExecutor, usualHaltedBytesMax } from '../../../node/executor/pool.ts';
+import { createExecutor, defaultHaltedBytesMax } from '../../../node/executor/pool.ts';
 import {
   childCommand,
   childFolders,
@@ -285,7 +285,7 @@ describe('the pool', () => {
     const limited = vi.spyOn(process, 'constrainedMemory');
     const bound = (bytes: number): number => {
       limited.mockReturnValue(bytes);
-      return usualHaltedBytesMax() / 1024 ** 2;
+      return defaultHaltedBytesMax() / 1024 ** 2;
     };
     expect([2 ** 29, 2 ** 30].map(bound)).toEqual([256, 512]);
     // No limit, as different systems say it.

@@ -8,8 +8,8 @@ import { answerBlob, fetchBlob } from '../../../node/network/blob-fetch.ts';
 import { NetworkError } from '../../../node/network/error.ts';
 import {
   type BlobPeers,
-  crowdOf,
   type PeerStatistics,
+  peerSelector,
   standing,
 } from '../../../node/network/peer-choice.ts';
 import type { NetworkHandlers } from '../../../node/ports.ts';
@@ -133,7 +133,7 @@ describe('a crowd with and without memory', () => {
     const { taker, givers, peers } = await crowd(silent, async (body) => body);
     const body = utf8('?');
     for (let i = 0; i < 6; i++) {
-      const one: BlobPeers = crowdOf(peers, {
+      const one: BlobPeers = peerSelector(peers, {
         blob: `${i}`,
         blame: () => undefined,
         standing: known,
@@ -158,7 +158,7 @@ describe('a crowd with and without memory', () => {
   test('a hedge ends the request that it overtook, and counts against nobody who answered', async () => {
     const known = standing();
     const ended: string[] = [];
-    const one = crowdOf(() => ['slow', 'quick'], {
+    const one = peerSelector(() => ['slow', 'quick'], {
       blob: 'x',
       blame: () => undefined,
       standing: known,
@@ -179,7 +179,7 @@ describe('a crowd with and without memory', () => {
 
   test('who is heard of is not hedged, however long its answer is', async () => {
     const asked: string[] = [];
-    const one = crowdOf(() => ['long', 'other'], {
+    const one = peerSelector(() => ['long', 'other'], {
       blob: 'x',
       blame: () => undefined,
       standing: standing(),
@@ -214,7 +214,7 @@ describe('what nobody has', () => {
     performance.now = () => now() + skippedMs;
     let longestMs = 0;
     for (const each of seconds) {
-      const one = crowdOf(() => [...manners.keys()].map(String), {
+      const one = peerSelector(() => [...manners.keys()].map(String), {
         ...{ blob: 'x', blame: () => undefined, standing: known, hedgeMs: 400 },
         absent: (ms) => {
           longestMs = Math.max(longestMs, ms);

@@ -17,7 +17,7 @@ import { sha256, uint64 } from '../../../protocol/crypto/hash.ts';
 import { sealedOf, takeEntries } from '../../../protocol/replication/collection.ts';
 import { valuesAfter } from '../../../protocol/replication/cut.ts';
 import { grantKey } from '../../../protocol/replication/entry.ts';
-import { keepWish } from '../../../protocol/replication/verbs.ts';
+import { keepDraft } from '../../../protocol/replication/verbs.ts';
 import { chance } from '../../simulation/random.ts';
 import { hand, heldBy, testPeer, valuesIn } from '../../support/peers.ts';
 
@@ -135,7 +135,7 @@ test("a blob does not go because a writer calls it a cut or a receipt; the write
   const [owner, writer] = (await stores([0, 1])).all;
   const ids = [await putBlob(owner, Uint8Array.of(1)), await putBlob(writer, Uint8Array.of(2))];
   for (const key of ['$cut/1', '$result/0'])
-    await writer.replicator.write(keepWish(key, JSON.stringify(ids)));
+    await writer.replicator.write(keepDraft(key, JSON.stringify(ids)));
   await hand(writer, owner);
   await forget(owner);
   expect(await Promise.all(ids.map((id) => getBlob(owner, id)))).toEqual([Uint8Array.of(1), null]);
@@ -314,7 +314,7 @@ test('only the owner says anything, and only what makes sense', async () => {
   for (const one of [other, ownerless])
     for (const call of [() => forget(one), () => revoke(one, keys[1]!), () => setQuota(one, 9_999)])
       await expect(call()).rejects.toMatchObject(code('NOT_OWNER'));
-  const forged = other.replicator.write(keepWish('$owner/head', `"${'f'.repeat(32)}"`));
+  const forged = other.replicator.write(keepDraft('$owner/head', `"${'f'.repeat(32)}"`));
   await expect(forged).rejects.toMatchObject(code('NOT_WRITER'));
   for (const call of [
     () => revoke(owner, keys[0]!),

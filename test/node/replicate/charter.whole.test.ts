@@ -23,7 +23,7 @@ import { randomBytes } from '../../../node/replicate/store.ts';
 import { swept } from '../../../node/replicate/sweep.ts';
 import { grantKey } from '../../../protocol/replication/entry.ts';
 import { charterListMax } from '../../../protocol/replication/records.ts';
-import { keepWish } from '../../../protocol/replication/verbs.ts';
+import { keepDraft } from '../../../protocol/replication/verbs.ts';
 import { chromiumPath, startChromium } from '../../fixtures/browser/chromium.ts';
 import { packageRoot } from '../../support/anwansi-process.ts';
 import {
@@ -290,7 +290,9 @@ test('a writer who has granted more keys than a charter lists is revoked', patie
     if (to === puppet) await makeCut(owner);
   }
   const madeUp = range(charterListMax).map((n) => n.toString(16).padStart(64, '0'));
-  await Promise.all(madeUp.map((key) => flooder.replicator.write(keepWish(grantKey(key), 'true'))));
+  await Promise.all(
+    madeUp.map((key) => flooder.replicator.write(keepDraft(grantKey(key), 'true'))),
+  );
   await meet([peers[0]!, peers[2]!], owner, flooder);
 
   await revoke(owner, keys[2]!);

@@ -32,7 +32,7 @@ import { cutCodec } from '../../../protocol/replication/cut.ts';
 import { collectionId } from '../../../protocol/replication/entry.ts';
 import { recordKey } from '../../../protocol/replication/records.ts';
 import { emptyRegion, partOf } from '../../../protocol/replication/regions.ts';
-import { keepWish } from '../../../protocol/replication/verbs.ts';
+import { keepDraft } from '../../../protocol/replication/verbs.ts';
 import { ship } from '../../simulation/peer-laws.ts';
 import { packageRoot } from '../../support/anwansi-process.ts';
 import { converged, link, meet, testFolder, testPeer } from '../../support/peers.ts';
@@ -368,7 +368,7 @@ test('a cut of a stranger is passed over; a forged entry in one, or two for a nu
   const sealed = [{ author: new Uint8Array(40).fill(1), signature: new Uint8Array(64), items }];
   for (const one of [stranger!, forged]) {
     const id = await putBlob(one, cutCodec.encode({ previous: null, sealed }));
-    await one.replicator.write(keepWish('$cut/1', JSON.stringify(id)));
+    await one.replicator.write(keepDraft('$cut/1', JSON.stringify(id)));
   }
   expect(await readCuts(stranger!)).toEqual([]);
   await expect(readCuts(forged)).rejects.toThrow(/did not sign/);

@@ -5,7 +5,7 @@ import { collectionCommands } from '../../../node/cli/commands/collection.ts';
 import { freePort } from '../../../node/operator/dev.ts';
 import { latest } from '../../../node/replicate/index.ts';
 import { servePeer } from '../../../node/replicate/node.ts';
-import { putWish } from '../../../protocol/replication/verbs.ts';
+import { putDraft } from '../../../protocol/replication/verbs.ts';
 import { PeerWorld } from '../../simulation/peers.ts';
 import { runWords } from '../../support/command-line.ts';
 import { converged, testFolder, testPeer } from '../../support/peers.ts';
@@ -16,7 +16,7 @@ function simulatedRounds(count: number, seed: number, isRandom = true): number {
   const { peers } = world;
   const { below, percent } = world.chance;
   world.neighbours = () => [];
-  for (const at of [0, 1, 2, 3]) world.write(peers[at]!, [putWish(`${at}`, '1')]);
+  for (const at of [0, 1, 2, 3]) world.write(peers[at]!, [putDraft(`${at}`, '1')]);
   let rounds = 0;
   for (; rounds < 200 && peers.some(({ entries }) => entries.length < 4); rounds++) {
     const pairs = peers.map((_, at) => [at, (at + 1 + (isRandom ? below(count - 1) : 0)) % count]);

@@ -19,7 +19,7 @@ import { makeCut } from '../../../node/replicate/react.ts';
 import { suppliedAlgebras } from '../../../protocol/replication/algebras.ts';
 import type { NamedEntry } from '../../../protocol/replication/entry.ts';
 import { openSeal } from '../../../protocol/replication/seal.ts';
-import { putWish } from '../../../protocol/replication/verbs.ts';
+import { putDraft } from '../../../protocol/replication/verbs.ts';
 import { loadTwin } from '../../simulation/mutant.ts';
 import { PeerWorld, realCore } from '../../simulation/peers.ts';
 import { type Chance, chance } from '../../simulation/random.ts';
@@ -39,7 +39,7 @@ function trace(seed: number): { entry: NamedEntry; clock: number[] }[] {
       continue;
     }
     const peer = peers[at]!;
-    const wish = putWish('k', random.percent(20) ? null : `${step}`);
+    const wish = putDraft('k', random.percent(20) ? null : `${step}`);
     const [entry] = peer.transact((scope) => realCore.writeEntries(scope, [wish])).added;
     if (entry === undefined) continue;
     clocks[at]![at]!++;
