@@ -61,15 +61,19 @@ export async function compareQuery(
     if (table === undefined) return { files: filesNamed(name, given), label: null };
     return { files: [rowsFile(table)], label: table.label };
   });
-  const claimed = new Set(named.flatMap(({ files }) => files));
-  let rest = given.filter((file) => !claimed.has(file));
+  const claimed = new Set(
+    named.flatMap(({ files, label }) => (label === null ? files : [])).map(({ path }) => path),
+  );
+  let rest = given.filter(({ path }) => !claimed.has(path));
   const linked: CopyComparison[] = [];
+  const notes: string[] = [];
   for (const [at, table] of question.linked.entries()) {
     const own = named[at + 1]!;
     const isShared = named.some((other) => other !== own && other.files.includes(own.files[0]!));
     const found = await compareLinked(table, { ...own, isShared, rest }, options, work.signal);
     rest = rest.filter((file) => !found.files.includes(file));
     linked.push(found.comparison);
+    notes.push(`the table ${table.name} is ${pathsOf(found.files)}`);
   }
 
   const main = named[0]!;
@@ -101,12 +105,11 @@ export async function compareQuery(
       files = main.files;
     }
   }
-  return conclusion(
-    input,
-    linked,
-    rest.filter((file) => !files.includes(file)),
-    work,
-  );
+  const unused = rest.filter((file) => !files.includes(file));
+  const { copy, ...tables } = conclusion(input, linked, unused, work);
+  if (copy === undefined || 'refusal' in copy) return { ...tables, copy };
+  const matches = notes.filter((_, at) => linked[at]!.status === 'same');
+  return { ...tables, copy: { ...copy, notes: [...matches, ...(copy.notes ?? [])] } };
 }
 
 function needed(table: string): CopyComparison {
