@@ -27,6 +27,8 @@ export type RecordRule = {
   /** The columns that the program reads as numbers, and that have their plain form. */
   readonly plain: readonly number[] | 'all';
   readonly keepsTotals: boolean;
+  /** What the notes say gets the records; by default `program`. */
+  readonly receiver?: string;
 };
 
 type RecordKind =
@@ -200,7 +202,7 @@ export class RecordFilter {
 /** The rest of a sentence about some lines; null if they need none. */
 function findingText(finding: RecordKind, rule: RecordRule, isOne: boolean): string | null {
   const [is, it, s] = isOne ? ['is', 'it', 's'] : ['are', 'them', ''];
-  const counted = `the program gets ${it} as data: delete ${it} from the file if that is wrong`;
+  const counted = `the ${rule.receiver ?? 'program'} gets ${it} as data: delete ${it} from the file if that is wrong`;
   const fate = rule.action === 'report' ? `, but ${counted}` : `, and ${is} left out`;
   const total = isOne ? 'a total' : 'totals';
   switch (finding) {

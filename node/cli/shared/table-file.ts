@@ -77,7 +77,12 @@ async function* recordsOf(file: InputFile, options: RowFileOptions): AsyncGenera
     if (records.length === 0) return { titles, rows };
     if (layout === undefined) {
       layout = tableLayout(reader.head()!, { headerLine, names: [key], needsTitles: true });
-      totals = new RecordFilter(layout, { action: 'report', plain: [], keepsTotals: false });
+      totals = new RecordFilter(layout, {
+        action: 'report',
+        plain: [],
+        keepsTotals: false,
+        receiver: 'table',
+      });
       const header = layout.header === null ? [] : layout.rows[layout.header]!;
       titles = Array.from({ length: titleCount(layout) }, (_, at) => header[at] ?? '');
       line = layout.lines[0]!;
@@ -115,7 +120,7 @@ async function* recordsOf(file: InputFile, options: RowFileOptions): AsyncGenera
   for await (const text of textOf(file, options)) yield take(reader.push(text));
   yield take(reader.finish());
   totals?.finish();
-  for (const said of totals?.notes() ?? []) note(said.replace('program', 'table'));
+  for (const said of totals?.notes() ?? []) note(said);
 }
 
 /** Files that were joined have a byte-order mark before each line of titles. */

@@ -82,7 +82,12 @@ class RowScanner {
     this.#hasCommaCells = reader.separator() === comma;
     const numbers = data.flatMap((row) => row.filter((_, at) => this.#isNumeric[at]));
     this.#sign = decimal ?? numbers.map(clearSign).find((sign) => sign !== null) ?? null;
-    this.#totals = new RecordFilter(layout, { action: 'report', plain: [], keepsTotals: false });
+    this.#totals = new RecordFilter(layout, {
+      action: 'report',
+      plain: [],
+      keepsTotals: false,
+      receiver: 'query',
+    });
     const line = layout.lines[layout.header ?? 0]!;
     if (layout.doubtful !== null)
       options.note(
@@ -124,8 +129,7 @@ class RowScanner {
     if (doubtful !== null && this.#hasSemicolons)
       note(`${doubtful.text} is read with three decimals; if it has none, add --decimal comma`);
     this.#totals?.finish();
-    for (const note of this.#totals?.notes() ?? [])
-      this.#options.note(note.replace('program', 'query'));
+    for (const note of this.#totals?.notes() ?? []) this.#options.note(note);
     for (const [what, { line, count }] of this.#odd)
       this.#options.note(`line ${line}${count > 1 ? ` (and ${count - 1} more)` : ''} ${what}`);
   }

@@ -115,3 +115,8 @@ test('batches of any size have every row once, in order', async () => {
     expect(batches.every((one) => one.bytes.length < bytes + 16)).toBe(true);
   }
 });
+
+test('a warning quotes a row exactly as the file has it', async () => {
+  const { notes } = await load('id,cost\na,10\nb,20\nc,5\nTotal program,35\n');
+  expect(notes).toEqual([expect.stringMatching(/Total program.*the table gets it as data/)]);
+});

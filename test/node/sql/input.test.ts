@@ -305,3 +305,8 @@ test('items are whole rows, and the same however the file arrives', async () => 
   const other = (await read(text, {}, 70_001)).items;
   expect(other.map((item, at) => Buffer.compare(item, items[at]!))).toEqual([0, 0, 0]);
 });
+
+test('a warning quotes a row exactly as the file has it', async () => {
+  const { notes } = await read('k,x\na,1\nb,2\nc,4\nTotal program,7\n');
+  expect(notes).toEqual([expect.stringMatching(/Total program.*the query gets it as data/)]);
+});
