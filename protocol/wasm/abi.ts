@@ -7,9 +7,9 @@ export type FunctionType = string;
 
 export const memoryExport = 'memory';
 export const abiMarker = 'anw_abi_v1';
-/** Exports whose names start like this belong to the ABI, known or not. */
+/** Export names with this prefix belong to the ABI, whether or not it defines them. */
 export const abiPrefix = 'anw_';
-/** Exports whose names start like this belong to the node. */
+/** Export names with this prefix are reserved for the node. */
 export const reservedPrefix = '__anw_';
 
 /** Required exports of a program. */
@@ -29,7 +29,7 @@ export const optionalExports: ReadonlyMap<string, FunctionType> = new Map([
   ['anw_sample', 'i>I'],
 ]);
 
-/** Optional exports from rewriter 2 on: noise on the input. */
+/** Optional exports since rewriter 2, which add noise to the input. */
 export const noiseExports: ReadonlyMap<string, FunctionType> = new Map([
   ['anw_encode', 'iiiii>I'],
   ['anw_decode', 'iiiii>I'],
@@ -46,7 +46,9 @@ export type ProgramExports = {
   readonly encodes?: true;
 };
 
-/** Exports that the rewriter adds: i64 fuel left, i32 depth left, the former start function. */
+/**
+ * Exports that the rewriter adds: remaining fuel (i64), remaining depth (i32), and the start function.
+ */
 export const fuelExport = '__anw_fuel';
 export const depthExport = '__anw_depth';
 export const startExport = '__anw_start';

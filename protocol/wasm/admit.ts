@@ -19,7 +19,7 @@ import { limitsOfRewriter, memoryPagesMax } from './limits.ts';
 import { type Manifest, manifestOf } from './manifest.ts';
 import { type ModuleExport, type ModuleOutline, moduleMagic, readModule } from './outline.ts';
 
-/** A function of the host that admission needs: the engine's validation of a module. */
+/** The host function that admission needs: the engine's module validation. */
 export type ProgramValidation = { readonly validate: (bytes: Uint8Array) => boolean };
 
 export type Admission =
@@ -27,9 +27,9 @@ export type Admission =
       readonly kind: 'ok';
       readonly exports: ProgramExports;
       readonly manifest: Manifest;
-      /** Pages of 64 KiB that the program's memory may grow to. */
+      /** Maximum size of the program's memory, in pages of 64 KiB. */
       readonly memoryPagesMax: number;
-      /** Fuel for initializing an instance, which every call is charged with. */
+      /** Fuel for initializing an instance. It is charged on every call. */
       readonly setupFuel: number;
     }
   | {

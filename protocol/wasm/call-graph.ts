@@ -1,4 +1,4 @@
-/** Call graph analysis: which functions are charged in advance, which count depth, and how deep. */
+/** Call graph analysis: which functions are prepaid by their callers, and which track call depth. */
 import { mark } from '../assert.ts';
 import { engineLimits, type InstrumentLimits } from './limits.ts';
 import type { Walk } from './operand-stack.ts';
@@ -10,14 +10,14 @@ export const prepaidMax = 64;
 
 /** What the call graph needs to know about a function. */
 export type Summary = {
-  /** Fuel of all its slots, without that of prepaid callees. */
+  /** Total fuel of its slots, excluding prepaid callees. */
   readonly fuel: number;
   /** Functions that it calls directly, each once. */
   readonly callees: readonly number[];
   /** The calls that its slots pay for; empty if its own fuel exceeds {@link prepaidMax}. */
   readonly paidCalls: readonly number[];
   readonly indirect: readonly number[];
-  /** It has a repeated loop, or an instruction that is charged by an operand. */
+  /** Whether it has a repeating loop, or an instruction whose cost depends on an operand. */
   readonly open: boolean;
   readonly frame: number;
 };
@@ -25,7 +25,7 @@ export type Summary = {
 export type CallPlan = {
   /** Fuel of each prepaid function; -1 for the others. */
   readonly prepaid: Int32Array;
-  /** Depth units of each counted function; 0 for the others. */
+  /** Depth units of each function that tracks its depth at run time; 0 for the others. */
   readonly weights: Int32Array;
 };
 
@@ -59,11 +59,11 @@ export function planCalls(
   const prepaid = new Int32Array(functions.length).fill(-1);
   const weights = new Int32Array(functions.length);
   const chainDepth = Math.min(limits.chainDepth, engineLimits.chainDepth);
-  /** The deepest chain of frames that starts here; 0 if the callee counts its own depth. */
+  /** The deepest call chain that starts at each node; 0 if the callee tracks its own depth. */
   const chains = new Float64Array(edges.length);
   for (const component of components(edges)) {
     const recursive = component.length > 1 || edges[component[0]!]!.includes(component[0]!);
-    // Nodes of types first, because the functions of a component need them.
+    // Process the type nodes first, because the functions of the component depend on them.
     component.sort((a, b) => b - a);
     for (const node of component) {
       let deepest = 0;

@@ -6,7 +6,7 @@ import type { ParsedModule } from './parse.ts';
 import { emitNan, giveBack, one, subtract } from './snippets.ts';
 import type { Writer } from './writer.ts';
 
-/** What the rewriter adds to the module, by index, and what it knows about all functions. */
+/** The indexes of what the rewriter adds to the module, and its analysis of all functions. */
 export type Scheme = {
   readonly plan: CallPlan;
   readonly fuelGlobal: number;
@@ -16,9 +16,9 @@ export type Scheme = {
   readonly clones: Int32Array;
   /** Functions below this index belong to the host, which may call back. */
   readonly importedFunctions: number;
-  /** Bytes of the largest loop that is unrolled. */
+  /** Size in bytes of the largest loop that is unrolled. */
   readonly unrolledBytes: number;
-  /** Index of the type without parameters and with the results of a type. */
+  /** Returns the index of a type that has no parameters and the same results as `type`. */
   readonly resultsType: (type: number) => number;
 };
 
@@ -30,13 +30,13 @@ type Emission = {
   readonly walk: Walk;
   readonly scheme: Scheme;
   readonly mode: Mode;
-  /** Depth units that it uses; 0 if it is not counted. */
+  /** Depth units that the function uses; 0 if it does not track depth. */
   readonly weight: number;
-  /** Locals that are added: fuel, a length, the depth, a NaN of each shape. */
+  /** Indexes of the added locals: fuel, a length, the depth, and one NaN for each shape. */
   readonly fuel: number;
   readonly length: number;
   readonly depth: number;
-  /** It may call a function that calls back, directly or indirectly. */
+  /** Whether it may call a host function, directly or through a table. The host may call back. */
   readonly leaves: boolean;
   readonly nan: readonly number[];
   /** Whether it checks at entry that fuel is left. */
@@ -47,8 +47,8 @@ type Emission = {
 /** Types of the locals that hold a NaN, by shape. */
 const nanTypes = [0, 0x7d, 0x7c, 0x7b, 0x7b];
 /**
- * Writes the locals and instructions of a function, without the length prefix. The callers pay for
- * a raw one, so only its NaNs are handled.
+ * Writes the locals and instructions of a function, without the length prefix. A raw function is paid
+ * for by its callers, so only its NaNs are handled.
  */
 export function emitBody(
   out: Writer,
@@ -214,8 +214,8 @@ function unrolledSlots(walk: Walk, { plan, unrolledBytes }: Scheme): Set<number>
   return slots;
 }
 
-function isUnrolled({ walk, unrolled }: Emission, place: number): boolean {
-  return place >= 0 && unrolled.has(walk.smallLoops[place]!.slot);
+function isUnrolled({ walk, unrolled }: Emission, loopIndex: number): boolean {
+  return loopIndex >= 0 && unrolled.has(walk.smallLoops[loopIndex]!.slot);
 }
 
 /**
@@ -228,17 +228,17 @@ function emitUnrolled(emission: Emission, bytes: Uint8Array, loop: SmallLoop): v
   const { out, walk, fuel } = emission;
   const { slot, repeatSlot } = loop;
   mark('X90');
-  let most = walk.slotCosts[slot]!;
+  let maxCost = walk.slotCosts[slot]!;
   for (let at = loop.firstEvent; at < loop.endEvent; at += eventStride)
-    if (walk.events[at] === event.slot) most += walk.slotCosts[walk.events[at + 3]!]!;
-  // The minimum cost of an iteration that is not the last one.
-  const unless = repeatSlot < 0 ? 0 : walk.slotCosts[repeatSlot]!;
-  const round = walk.slotCosts[slot]! + unless;
+    if (walk.events[at] === event.slot) maxCost += walk.slotCosts[walk.events[at + 3]!]!;
+  // The extra cost that every iteration except the last one must pay.
+  const repeatCost = repeatSlot < 0 ? 0 : walk.slotCosts[repeatSlot]!;
+  const round = walk.slotCosts[slot]! + repeatCost;
   // block $done, block $last, loop $again
   out.op(0x02, 0x40, 0x02, 0x40, 0x03, 0x40);
   one(out, 0x20, fuel);
   out.byte(0x42);
-  out.signed(roundsAtOnce * most);
+  out.signed(roundsAtOnce * maxCost);
   out.op(0x53, 0x0d, 0x01);
   one(out, 0x20, fuel);
   subtract(out, roundsAtOnce * round);
@@ -247,7 +247,7 @@ function emitUnrolled(emission: Emission, bytes: Uint8Array, loop: SmallLoop): v
     // In a block, a branch back to the loop leads to the next iteration.
     if (left > 0) out.op(0x02, 0x40);
     emitStretch(emission, bytes, loop, true, repeatSlot);
-    giveBack(out, fuel, left * round + unless);
+    giveBack(out, fuel, left * round + repeatCost);
     // br $done
     if (left > 0) out.op(0x0c, 0x03, 0x0b);
     else out.op(0x0c, 0x02, 0x0b, 0x0b);
@@ -255,8 +255,8 @@ function emitUnrolled(emission: Emission, bytes: Uint8Array, loop: SmallLoop): v
 }
 
 /**
- * Traps if the i64 on top of the stack is negative; a function with its own fuel does so through
- * its common exit.
+ * Traps if the i64 on top of the stack is negative. A function that keeps its fuel in a local traps
+ * through its common exit.
  */
 function emitCheck({ out, mode }: Emission, exitLabel: number): void {
   out.op(0x42, 0x00, 0x53);
@@ -307,7 +307,9 @@ function loadFuel({ out, scheme, mode, fuel }: Emission): void {
   one(out, 0x21, fuel);
 }
 
-/** A function that the host called back may have trapped, and the host may have caught the trap. */
+/**
+ * Restores the depth after a host call: a callback may have trapped, and the host may have caught it.
+ */
 function restoreDepth({ out, scheme, depth }: Emission): void {
   mark('X92');
   one(out, 0x20, depth);
@@ -357,7 +359,7 @@ function enterDepth({ out, scheme, weight, depth }: Emission): void {
   out.op(0x41, 0x00, 0x48, 0x04, 0x40, 0x00, 0x0b);
 }
 
-/** After the body: returns fuel and depth. A function that has run out of fuel jumps here. */
+/** Writes the epilogue, which hands back fuel and depth. A function that runs out of fuel jumps here. */
 function emitExit(emission: Emission): void {
   const { out, scheme, mode, weight, fuel } = emission;
   storeFuel(emission);

@@ -1,7 +1,7 @@
-/** The error for a program that is refused: why, and where. */
+/** The error for a rejected program, with the reason and the byte offset. */
 import { ProtocolError } from '../errors.ts';
 
-/** Why a program is not admitted. Stable. */
+/** Why a program is not admitted. These codes are stable. */
 export type ProgramRejectionCode =
   | 'PROGRAM_TOO_LARGE'
   | 'PROGRAM_NOT_WASM'

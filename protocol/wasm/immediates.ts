@@ -26,7 +26,7 @@ export function noSuchInstruction(offset: number, opcode: number): never {
   return unsupported(offset, `the instruction ${name}`);
 }
 
-/** Counts of parameters and results. */
+/** Reads a block type and returns its parameter and result counts. */
 export function readBlockType(
   reader: Reader,
   types: readonly Signature[],
@@ -40,12 +40,12 @@ export function readBlockType(
     return [0, 1];
   }
   const index = reader.index(types.length, 'type');
-  // The index is written as a signed integer: a set sign bit would make it a negative one.
+  // The index is encoded as a signed integer, so a set sign bit would make it negative.
   if ((reader.bytes[reader.at - 1]! & 0x40) !== 0) unsupported(offset, 'this type of a block');
   return [types[index]!.parameters.length, types[index]!.results.length];
 }
 
-/** The context of an instruction; functions that it references as values are added. */
+/** The context of an instruction. Functions that it references as values are added to `references`. */
 type Scope = {
   readonly module: ParsedModule;
   readonly parameters: number;
@@ -121,7 +121,7 @@ function passMemory(reader: Reader, kind: number, module: ParsedModule): void {
   const offset = reader.at;
   if (module.pagesMax === null) reader.malformed('there is no memory');
   if (kind === form.memory || kind === form.memoryLane) {
-    // An alignment of 64 and above would name another memory.
+    // An alignment of 64 or more would select another memory.
     if (reader.u32() >= 64) unsupported(offset, 'this alignment');
     reader.u32();
     if (kind === form.memoryLane) reader.skip(1);

@@ -11,7 +11,7 @@ const shownCharactersMax = 40;
  * `\u{…}`, and limited in length. The module is untrusted.
  */
 export function shownName(name: string): string {
-  // Truncated first, because a name may have megabytes.
+  // Truncate first, because a name can be megabytes long.
   const characters = [...name.slice(0, 2 * shownCharactersMax)];
   const shown = characters.slice(0, shownCharactersMax).map((character) => {
     const plain = /^[!-~]$/.test(character) && character !== '\\';
@@ -20,7 +20,7 @@ export function shownName(name: string): string {
   return `${shown.join('')}${characters.length > shownCharactersMax ? '…' : ''}`;
 }
 
-/** What to do about the typical imports of compilers, by kind and name; the first match counts. */
+/** Advice for the imports that compilers typically add, by kind and name. The first match wins. */
 const remedies: readonly (readonly [import: RegExp, remedy: string])[] = [
   [
     /^function env\.abort$/,
@@ -44,12 +44,12 @@ const remedies: readonly (readonly [import: RegExp, remedy: string])[] = [
   [/^memory /, 'a program brings its own memory and exports it: build without importing one'],
 ];
 
-const always =
+const defaultRemedy =
   'a program gets its input by the ABI and nothing else: define in it what it needs, or do without';
 
 /**
- * Describes the first entry of an import section, and what to do about it. Null for a section
- * without entries. The reader remains after that entry.
+ * Describes the first entry of an import section and how to remove it. Returns null for an empty
+ * section. The reader is left after that entry.
  * @throws {@link ProgramError} when there is an entry that cannot be read.
  */
 export function firstImport(section: Reader): string | null {
@@ -60,7 +60,7 @@ export function firstImport(section: Reader): string | null {
   const kind = importKinds[section.byte()] ?? 'unknown entry';
   // Long enough for the known names; avoids slow matching of long ones.
   const key = `${kind} ${module.slice(0, 64)}.${name.slice(0, 64)}`;
-  const remedy = remedies.find(([known]) => known.test(key))?.[1] ?? always;
+  const remedy = remedies.find(([known]) => known.test(key))?.[1] ?? defaultRemedy;
   const more = count > 1 ? ` and ${count - 1} more` : '';
   return `it imports the ${kind} ${shownName(module)}.${shownName(name)}${more}; ${remedy}`;
 }

@@ -1,19 +1,19 @@
 /**
  * Rewrites a WebAssembly program so that it is metered and gives the same result on every machine.
  *
- * Seats must agree on results byte for byte, also on failures. So no program runs as it was
- * submitted:
+ * Seats must agree byte for byte on results and on failures, so no program runs as it was submitted:
  *
  * 1. `admit.ts` checks the module: no imports, bounded sizes, the exports of the ABI (`abi.ts`).
- * 2. `parse.ts` parses it, `call-graph.ts` analyses its call graph.
- * 3. `scan.ts` and `emit.ts` rewrite each function: it pays *fuel* before each straight section of
- *    code, counts its call depth, and has one form of NaN.
- * 4. `outcome.ts` reads the counters after a call: done, trap, out of fuel, too deep.
+ * 2. `parse.ts` parses it, and `call-graph.ts` analyzes its call graph.
+ * 3. `scan.ts` and `emit.ts` rewrite each function so that it pays *fuel* before each straight-line
+ *    section of code (a *slot*), tracks its call depth, and produces only canonical NaNs.
+ * 4. `outcome.ts` reads the counters after a call: done, trap, out of fuel, or too deep.
  *
- * Fuel counts instructions by a table (`opcodes.ts`), not time. It limits a job and sets its price.
+ * Fuel measures instructions, not time, using a cost table (`opcodes.ts`). It limits a job and sets its
+ * price.
  *
- * The rules are in spec/protocol/execution.md; versions of the rewriter and of the cost table are
- * part of every job.
+ * The rules are in spec/protocol/execution.md. Every job specifies the versions of the rewriter and of
+ * the cost table.
  */
 import { mark } from '../assert.ts';
 import { utf8 } from '../brand.ts';
@@ -41,27 +41,27 @@ export type Instrumented =
     };
 
 export type InstrumentOptions = {
-  /** Limits for the module; by default those of programs. */
+  /** Limits for the module. Defaults to the limits for programs. */
   readonly limits?: Partial<InstrumentLimits>;
   /** `none` for programs; `any` for tests with other modules. */
   readonly imports?: ImportRule;
 };
 
 /**
- * Rewrites a module: the same bytes and options give the same bytes on every host. Any bytes give a
- * module or a rejection, in linear time.
+ * Rewrites a module. The same bytes and options give the same output on every host. For any input, it
+ * returns a module or a rejection in linear time.
  *
- * The caller has to validate the original with the engine. For a valid module the result is valid;
- * for an invalid one it may be anything. It has the exports of the original, and `__anw_fuel` and
- * `__anw_depth`, which the caller sets before each run: instantiate, set both, then call
- * `__anw_start` if it exists.
+ * The caller must validate the original with the engine. If the original is valid, so is the result;
+ * otherwise the result may be anything. The result has the original exports plus `__anw_fuel` and
+ * `__anw_depth`, which the caller sets before each run: instantiate, set both, then call `__anw_start`
+ * if it exists.
  * @see spec/protocol/execution.md X35 to X61
  */
 export function instrument(
   bytes: Uint8Array,
-  { limits: wished = protocolLimits, imports = 'none' }: InstrumentOptions = {},
+  { limits: overrides = protocolLimits, imports = 'none' }: InstrumentOptions = {},
 ): Instrumented {
-  const limits = { ...protocolLimits, ...wished };
+  const limits = { ...protocolLimits, ...overrides };
   try {
     const module = parseModule(bytes, limits, imports);
     return { kind: 'ok', bytes: rewrite(module, limits) };
@@ -87,7 +87,7 @@ function rewrite(module: ParsedModule, limits: InstrumentLimits): Uint8Array {
   let grows = false;
   let operands = 0;
   let products = 0;
-  // Each body is walked twice, so that only one is in memory.
+  // Each body is walked twice, so that only one walk is in memory at a time.
   const summaries = bodies.map((_, at) => {
     const walk = walkBody(module, importedFunctions + at, limits);
     for (const index of walk.references) escaping[index] = 1;
@@ -173,7 +173,7 @@ function addType(
   return types.length + added.typeCount - 1;
 }
 
-/** The order of sections, without custom sections and the start section. */
+/** Writes the sections in order, omitting custom sections and the start section. */
 function assemble(module: ParsedModule, added: Additions, code: Writer): Uint8Array {
   const out = new Writer(code.length + module.bytes.length);
   out.copy(moduleMagic);
@@ -215,7 +215,7 @@ function assemble(module: ParsedModule, added: Additions, code: Writer): Uint8Ar
   return out.written.slice();
 }
 
-/** A section of the module, as the start of a larger one. */
+/** Copies a section of the module with its entry count raised by `count`, so entries can be appended. */
 function extend(out: Writer, module: ParsedModule, id: number, count: number): void {
   const range = module.sections.get(id);
   if (range === undefined) {

@@ -1,4 +1,4 @@
-/** Limits on a module before it is rewritten, against modules that would exhaust a compiler. */
+/** Limits that are checked before rewriting, to reject modules that would exhaust a compiler. */
 import { mark } from '../assert.ts';
 import { largeProgramBytesMax, largeRewriterVersion, programBytesMax } from '../params.ts';
 import {
@@ -9,10 +9,10 @@ import {
   tableElementCountMax,
 } from './outline.ts';
 
-/** Pages of 64 KiB that a program's memory may declare: 256 MiB. */
+/** Maximum memory that a program may declare, in pages of 64 KiB: 256 MiB. */
 export const memoryPagesMax = 4_096;
 
-/** The limits of a module; each is the largest allowed number. */
+/** The limits for a module. Each is an inclusive maximum. */
 export type InstrumentLimits = {
   /** Bytes of the module, and of the body of one function. */
   readonly moduleBytes: number;
@@ -22,34 +22,34 @@ export type InstrumentLimits = {
   readonly functions: number;
   /** Parameters, and results, of a function or block. */
   readonly arity: number;
-  /** Parameters and results of the types of all blocks, loops and ifs of the module together. */
+  /** Total parameters and results of the types of all blocks, loops and ifs in the module. */
   readonly blockOperands: number;
-  /** Locals of one function, its parameters not counted. */
+  /** Locals of one function, excluding its parameters. */
   readonly locals: number;
-  /** Of each function: (parameters + locals) * (blocks, loops and ifs + 1). */
+  /** Per function: (parameters + locals) * (blocks, loops and ifs + 1). */
   readonly localsByConstructs: number;
-  /** The sum of that over all functions, in a module above 4 MiB; a smaller one cannot have much more. */
+  /**
+   * The sum of that product over all functions. It applies to modules above 4 MiB, because a smaller
+   * module cannot exceed it by much.
+   */
   readonly largeLocalsByConstructs: number;
-  /** Blocks, loops and ifs inside each other. */
+  /** Nesting depth of blocks, loops and ifs. */
   readonly nesting: number;
-  /** Labels of one `br_table`, the default not counted. */
+  /** Labels of one `br_table`, excluding the default. */
   readonly branchLabels: number;
-  /** Elements of all tables at first. */
+  /** Initial number of elements in all tables. */
   readonly tableElements: number;
   /** Instructions of one function that change a table. */
   readonly tableChanges: number;
   /** Pages of 64 KiB that the memory may have or grow to. */
   readonly memoryPages: number;
-  /** Depth units of the deepest chain of calls that is not counted when it runs. */
+  /** Depth units of the deepest call chain whose depth is not tracked at run time. */
   readonly chainDepth: number;
-  /**
-   * Bytes of the instructions of a small loop that is written out for several rounds at once. This
-   * only affects speed.
-   */
+  /** Size in bytes of the largest loop body that is unrolled. This only affects speed. */
   readonly unrolledBytes: number;
 };
 
-/** The caps of programs for rewriter 1. */
+/** The limits for programs under rewriter 1. */
 export const protocolLimits: InstrumentLimits = {
   moduleBytes: programBytesMax,
   functionBytes: functionBytesMax,
@@ -69,14 +69,14 @@ export const protocolLimits: InstrumentLimits = {
   unrolledBytes: 128,
 };
 
-/** Those for rewriter 2. It writes the same bytes for a module that both admit. */
+/** The limits under rewriter 2. Both rewriters produce the same bytes for a module that both admit. */
 export const largeLimits: InstrumentLimits = {
   ...protocolLimits,
   ...largeOutlineLimits,
   moduleBytes: largeProgramBytesMax,
   types: largeOutlineLimits.functions,
   localsByConstructs: 10_000_000,
-  // A compiler copies all locals at each construct. 9 MB of C++ come to 3 million.
+  // A compiler copies all locals at each construct. A 9 MB C++ module reaches about 3 million.
   largeLocalsByConstructs: 500_000_000,
   nesting: 1_024,
 };
@@ -88,9 +88,7 @@ export function limitsOfRewriter(rewriter: number): InstrumentLimits {
   return largeLimits;
 }
 
-/**
- * The limits of engines: the rewriter adds code, and must not exceed them if the original did not.
- */
+/** Engine limits. The rewriter adds code, and must not exceed them if the original did not. */
 export const engineLimits = {
   locals: 50_000,
   functionBytes: 7_654_321,

@@ -7,18 +7,18 @@ import { type CustomSection, readModule } from './outline.ts';
 
 /** Name of the custom section that holds the manifest. */
 export const manifestSection = 'anwansi.abi';
-/** Characters of a program's name and of its version. */
+/** Maximum lengths of a program's name and version, in characters. */
 export const programNameMax = 64;
 export const programVersionMax = 32;
 
-/** How an input is cut into items: at line ends, every so many bytes, or not at all. */
+/** How an input is cut into items: at line ends, at a fixed size, or not at all. */
 export type CutRule =
   | { readonly kind: 'lines' }
   | { readonly kind: 'fixed'; readonly bytes: number }
   | { readonly kind: 'whole' };
 const cutKinds = ['lines', 'fixed', 'whole'] as const;
 
-/** What a program says about itself. */
+/** The metadata that a program declares. */
 export type Manifest = {
   readonly abi: 1;
   readonly name: string;
@@ -71,15 +71,15 @@ function decode(bytes: Uint8Array): Manifest | null {
       value = value * 256 + (bytes[at] ?? 0);
     return value;
   };
-  const word = (): string => {
+  const nextString = (): string => {
     const length = next();
     at += length;
     return decoder.decode(bytes.subarray(at - length, at));
   };
   next();
   next();
-  const name = word();
-  const version = word();
+  const name = nextString();
+  const version = nextString();
   next();
   const kind = cutKinds[next()];
   const cut = next() === 1 && kind === 'fixed' ? { kind, bytes: next() } : { kind };
@@ -88,7 +88,7 @@ function decode(bytes: Uint8Array): Manifest | null {
   return isManifest(manifest) && sameBytes(encode(manifest), bytes) ? manifest : null;
 }
 
-/** A malformed byte becomes a character with a different encoding. */
+/** A malformed byte decodes to a character that encodes differently, so the round-trip check fails. */
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
 function isManifest({ name, version, cut }: Manifest): boolean {

@@ -24,7 +24,7 @@ export const form = {
   functionIndex: 18,
   selectTyped: 19,
   memorySize: 20,
-  // The following ones have a special rule each.
+  // Each of the following forms has its own rule.
   unreachable: 21,
   block: 22,
   loop: 23,
@@ -55,7 +55,7 @@ export const form = {
 export const shape = { none: 0, f32: 1, f64: 2, f32x4: 3, f64x2: 4, any: 5 } as const;
 type FloatShape = (typeof shape)[keyof typeof shape];
 
-/** Opcodes behind the prefixes 0xFC and 0xFD start here; one-byte opcodes stand for themselves. */
+/** Table offsets of the opcodes with prefix 0xFC or 0xFD. A one-byte opcode is its own index. */
 export const prefixed = { 252: 256, 253: 512 } as const;
 /** Maximum number of opcodes after a prefix. */
 export const prefixedCount = { 252: 18, 253: 256 } as const;
@@ -63,13 +63,14 @@ const tableSize = 768;
 
 /** {@link form} of each instruction, by opcode. */
 export const forms: Uint8Array = new Uint8Array(tableSize);
-/** Number of operands that it pops and pushes, if that does not depend on a type. */
+/** Number of operands that each instruction pops and pushes, where that does not depend on a type. */
 export const pops: Uint8Array = new Uint8Array(tableSize);
 export const pushes: Uint8Array = new Uint8Array(tableSize);
-/** Fuel, without what depends on an operand. */
+/** Fuel cost, excluding any part that depends on an operand. */
 export const costs: Int32Array = new Int32Array(tableSize);
 /**
- * The layout of floats whose NaN bits do not affect it, and that of the NaN that it may produce.
+ * For each instruction: the float layout whose NaN bits do not affect it, and the layout of the NaN that
+ * it may produce.
  */
 export const tolerates: Uint8Array = new Uint8Array(tableSize);
 export const makes: Uint8Array = new Uint8Array(tableSize);
@@ -164,7 +165,7 @@ function listNumbers(): void {
   list('>I', 0, [0x42], { form: form.i64 });
   list('>f', 0, [0x43], { form: form.f32 });
   list('>F', 0, [0x44], { form: form.f64 });
-  // Tests, comparisons, then per width: counting, adding, multiplying, dividing, bits.
+  // Tests and comparisons, then for each width: bit counts, add and subtract, multiply, divide, bitwise.
   list('i>i', 1, [0x45, 0x50]);
   list('ii>i', 1, [
     [0x46, 0x4f],
@@ -187,7 +188,7 @@ function listFloats(): void {
   ] as const) {
     const arithmetic = { tolerates: own, makes: own };
     list('ff>i', 1, [[compare, compare + 5]], { tolerates: own });
-    // abs and neg move bits; ceil, floor, trunc, nearest and sqrt compute.
+    // abs and neg only manipulate bits; ceil, floor, trunc, nearest and sqrt are arithmetic.
     list('f>f', 2, [[first, first + 1]]);
     list('f>f', 2, [[first + 2, first + 5]], arithmetic);
     list('f>f', 12, [first + 6], arithmetic);
@@ -206,7 +207,7 @@ function listFloats(): void {
   ]);
   list('F>f', 2, [0xb6], { tolerates: shape.f64, makes: shape.f32 });
   list('f>F', 2, [0xbb], { tolerates: shape.f32, makes: shape.f64 });
-  // Reinterpretations show every bit.
+  // Reinterpretations expose every bit.
   list('i>i', 1, [[0xbc, 0xbf]]);
   const saturating = prefixed[0xfc];
   list(
@@ -223,7 +224,7 @@ function listFloats(): void {
   );
 }
 
-/** Vector instructions without floats, numbered as behind the prefix. */
+/** Non-float vector instructions, by their opcode after the prefix. */
 function listVectors(): void {
   const at = (...entries: readonly (number | readonly [number, number])[]) =>
     entries.map((entry): number | readonly [number, number] =>
@@ -241,7 +242,7 @@ function listVectors(): void {
   list('i>v', 2, at([0x0f, 0x14]));
   list('v>i', 2, at(0x15, 0x16, 0x18, 0x19, 0x1b, 0x1d, 0x1f, 0x21), { form: form.lane });
   list('vi>v', 2, at(0x17, 0x1a, 0x1c, 0x1e, 0x20, 0x22), { form: form.lane });
-  // Comparisons of integers, those of i64x2 apart; bits.
+  // Integer comparisons (those for i64x2 have a separate range), then bitwise operations.
   list('vv>v', 2, at([0x23, 0x40], [0xd6, 0xdb], [0x4e, 0x51]));
   list('v>v', 2, at(0x4d));
   list('vvv>v', 2, at(0x52));
@@ -272,7 +273,7 @@ function listFloatVectors(
     list('vv>v', 2, at([first + 4, first + 6]), arithmetic);
     list('vv>v', 12, at(first + 7), arithmetic);
     list('vv>v', 2, at([first + 8, first + 9]), arithmetic);
-    // pmin and pmax give one of their operands, bit by bit.
+    // pmin and pmax return one of their operands with its bits unchanged.
     list('vv>v', 2, at([first + 10, first + 11]));
   }
   list('v>v', 2, at(0x5e), { tolerates: shape.f64x2, makes: shape.f32x4 });

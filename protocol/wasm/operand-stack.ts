@@ -10,13 +10,13 @@ import { Reader } from './reader.ts';
 export const event = {
   /** The start of a slot; the value is its index. */
   slot: 0,
-  /** A direct call, and an indirect one; the value is the function. */
+  /** A direct or an indirect call. For a direct call, the value is the function index. */
   call: 1,
   callIndirect: 2,
-  /** A return; the value is the count of constructs that are open. */
+  /** A return; the value is the number of open constructs. */
   return: 3,
   memoryGrow: 4,
-  /** A bulk instruction, charged by bytes / 8 or elements * 8; the value as for a return. */
+  /** A bulk instruction, charged as bytes / 8 or elements * 8; the value is the same as for a return. */
   bulkBytes: 5,
   bulkElements: 6,
   /**
@@ -33,7 +33,7 @@ export const event = {
   loopEnd: 10,
 } as const;
 
-/** Numbers for each event in {@link Walk.events}: kind, start, end, value. */
+/** Each event takes four numbers in {@link Walk.events}: kind, start, end, value. */
 export const eventStride = 4;
 
 /**
@@ -65,9 +65,9 @@ export type Walk = {
   readonly codeStart: number;
   readonly codeEnd: number;
   readonly events: number[];
-  /** Fuel of each slot, without that of prepaid callees; 0 if another slot pays for it. */
+  /** Fuel of each slot, excluding prepaid callees; 0 if another slot pays for it. */
   readonly slotCosts: number[];
-  /** The slot that pays for this one: itself, the one in front of an unrepeated loop, or -1. */
+  /** The slot that pays for each slot: itself, the slot before a loop that never repeats, or -1. */
   readonly slotPayers: number[];
   /**
    * For loops, which are charged at each iteration: the number of open constructs; 0 for other
@@ -81,7 +81,7 @@ export type Walk = {
   readonly indirect: Set<number>;
   /** Functions that it references as values. */
   readonly references: number[];
-  /** Whether it has a repeating loop, an instruction charged by an operand, an indirect call. */
+  /** Whether it has a repeating loop, a bulk instruction, or a `memory.grow`, respectively. */
   readonly loops: boolean;
   readonly bulk: boolean;
   readonly grows: boolean;
@@ -98,7 +98,7 @@ export type Walk = {
 export type ControlFrame = {
   /** Opcode form that opened it; `end` for the function itself. */
   kind: number;
-  /** Slot that was charged before it, the loop's own, and that of an `if`. */
+  /** The slot that was current before it, its own slot if it is a loop, and its own if it is an `if`. */
   readonly slot: number;
   readonly loopSlot: number;
   readonly armSlot: number;
@@ -113,11 +113,11 @@ export type ControlFrame = {
   named: number;
   /** Number of branches back to this loop, or to the end of this construct. */
   branches: number;
-  /** Event of a loop's begin; -1 for other constructs. */
+  /** The event for the start of a loop; -1 for other constructs. */
   readonly begin: number;
   /** Whether a loop inside it repeats. */
   holdsLoop: boolean;
-  /** Operands below its own. */
+  /** Number of operands on the stack below its own. */
   readonly base: number;
   readonly parameters: number;
   readonly results: number;
@@ -147,12 +147,16 @@ export type State = Mutable<Walk> & {
   readonly slotFree: boolean[];
   /** Number of free instructions in each slot. */
   readonly slotIdle: number[];
-  /** Whether it has vectors, or may get some: an operand may need twice the space. */
+  /**
+   * Whether the function uses or may receive vectors, in which case an operand may need twice the space.
+   */
   vectors: boolean;
   constructs: number;
 };
 
-/** Number of instructions in a slot that may be free, and how many of the following ones cost 1. */
+/**
+ * A slot may have `idleFree` free instructions. Beyond that, every `idlePerFuel` cost at least 1 fuel.
+ */
 const idleFree = 32;
 const idlePerFuel = 8;
 

@@ -1,17 +1,17 @@
 /** Derives the outcome of a metered call from the module's fuel and depth counters. */
 import { mark } from '../assert.ts';
 
-/** Seats agree on all of these except `host-oom`, which is a failure of the machine. */
+/** Seats agree on all of these except `host-oom`, which is a failure of the host. */
 export type RunOutcome = 'ok' | 'trap' | 'out-of-fuel' | 'too-deep' | 'host-oom';
 
-/** Maximum depth units of a run, low enough that no machine's stack overflows. */
+/** Maximum depth units of a run, low enough that no host's stack overflows. */
 export const depthLimit = 100_000;
-/** The depth value that signals that the machine ran out of memory. */
+/** The depth value that signals that the host ran out of memory. */
 const noMemory = -(2 ** 31);
 
 /** How a run ended, and the values of the exported globals afterwards. */
 export type RunEnd = {
-  /** True if it returned, false if it trapped. Any other end is a failure of the machine. */
+  /** True if it returned, false if it trapped. Any other ending is a failure of the host. */
   readonly returned: boolean;
   readonly fuel: bigint;
   readonly depth: number;

@@ -14,14 +14,14 @@ export const functionBytesMax = 256 * 1024;
 export const localCountMax = 4_096;
 export const tableElementCountMax = 65_536;
 
-/** Those of them that depend on the rewriter. */
+/** The outline limits that depend on the rewriter version. */
 export type OutlineLimits = {
   readonly functions: number;
   readonly functionBytes: number;
   readonly tableElements: number;
 };
 
-/** Of rewriter 2. Compilers write some 300 bytes a function, and Go puts each into a table. */
+/** Limits of rewriter 2. Compilers emit about 300 bytes per function, and Go puts each in a table. */
 export const largeOutlineLimits: OutlineLimits = {
   functions: 100_000,
   functionBytes: 1024 * 1024,
@@ -30,7 +30,7 @@ export const largeOutlineLimits: OutlineLimits = {
 
 export type CustomSection = {
   readonly name: string;
-  /** Where its content lies in the module. */
+  /** The byte range of its content in the module. */
   readonly start: number;
   readonly end: number;
 };
@@ -65,7 +65,7 @@ export type ModuleOutline = {
 
 type OutlineDraft = { -readonly [K in keyof ModuleOutline]: ModuleOutline[K] };
 
-/** Places of the sections 1 to 12 in a module: the data count (12) comes before the code (10). */
+/** The required order of sections 1 to 12, by id: the data count (12) comes before the code (10). */
 export const sectionPlaces = [0, 1, 2, 3, 4, 5, 7, 8, 9, 10, 12, 13, 11];
 const valueTypeLetters: Readonly<Record<number, string>> = {
   127: 'i',
@@ -81,7 +81,7 @@ const valueTypeLetters: Readonly<Record<number, string>> = {
  * instance; an engine creates an object for each export and each function in a table.
  */
 const setupFuelPerByte: Readonly<Record<number, number>> = { 6: 1, 7: 4, 9: 4, 11: 1 };
-/** Fuel for an initial page of memory: the same as for one that is added. */
+/** Fuel for each initial page of memory. */
 const setupFuelPerPage = 2_000;
 export const exportKinds = ['function', 'table', 'memory', 'global'] as const;
 export const moduleMagic = Uint8Array.of(0, 0x61, 0x73, 0x6d, 1, 0, 0, 0);
@@ -99,9 +99,10 @@ export function limit(offset: number, what: string, max: number): never {
 }
 
 /**
- * Reads sections and types. Any bytes give an outline or a {@link ProgramError}.
+ * Reads sections and types. For any input, it returns an outline or throws a {@link ProgramError}.
  *
- * The engine's validation and later the rewriter check globals, elements, data and instructions.
+ * Globals, elements, data and instructions are checked by the engine's validation and later by the
+ * rewriter.
  */
 export function readModule(bytes: Uint8Array, limits = largeOutlineLimits): ModuleOutline {
   const reader = new Reader(bytes);
@@ -116,7 +117,7 @@ export function readModule(bytes: Uint8Array, limits = largeOutlineLimits): Modu
     imports: null,
   };
   const customs: CustomSection[] = [];
-  let place = 0;
+  let lastRank = 0;
   while (!reader.done) {
     const offset = reader.at;
     const id = reader.byte();
@@ -126,8 +127,8 @@ export function readModule(bytes: Uint8Array, limits = largeOutlineLimits): Modu
       continue;
     }
     const next = sectionPlaces[id] ?? unsupported(offset, `section ${id}`);
-    if (next <= place) reader.malformed(`section ${id} is out of order`);
-    place = next;
+    if (next <= lastRank) reader.malformed(`section ${id} is out of order`);
+    lastRank = next;
     readSection(draft, id, section, offset, limits);
   }
   return { ...draft, customs };
@@ -219,8 +220,8 @@ function readMemory(reader: Reader): MemoryType {
 function readExport(reader: Reader): ModuleExport {
   const offset = reader.at;
   const name = reader.name();
-  const place = reader.byte();
-  const kind = exportKinds[place] ?? unsupported(offset, `export kind ${place}`);
+  const kindByte = reader.byte();
+  const kind = exportKinds[kindByte] ?? unsupported(offset, `export kind ${kindByte}`);
   return { name, kind, index: reader.u32(), offset };
 }
 

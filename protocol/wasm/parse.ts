@@ -46,13 +46,13 @@ export type ParsedModule = {
   readonly globals: number;
   readonly importedGlobals: number;
   readonly elements: number;
-  /** Data segments that the code may name. */
+  /** Number of data segments that the code may reference. */
   readonly dataSegments: number;
   /** Pages that the memory may grow to; null without a memory. */
   readonly pagesMax: number | null;
   readonly exports: number;
   readonly start: number | null;
-  /** A function type or a global has vectors. */
+  /** Whether any function type or global uses vectors. */
   readonly vectors: boolean;
   /**
    * 1 for each function that can be called indirectly or from outside: in a table, export or

@@ -87,7 +87,7 @@ export class Reader {
     return values;
   }
 
-  /** The same without storing the values; returns their number. */
+  /** Like {@link list}, but does not store the values. Returns their count. */
   each(read: (reader: this) => void): number {
     const count = this.count();
     for (let i = 0; i < count; i++) read(this);

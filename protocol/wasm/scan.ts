@@ -23,7 +23,7 @@ import {
 import { limit } from './outline.ts';
 import type { ParsedModule } from './parse.ts';
 
-/** @throws {@link ProgramError} when the body cannot be read, is not allowed or passes a cap. */
+/** @throws {@link ProgramError} when the body is malformed, is not allowed, or exceeds a limit. */
 export function walkBody(module: ParsedModule, index: number, limits: InstrumentLimits): Walk {
   const state = enter(module, index, limits);
   const { reader } = state;
@@ -32,7 +32,7 @@ export function walkBody(module: ParsedModule, index: number, limits: Instrument
     const opcode = readOpcode(reader);
     const kind = forms[opcode]!;
     if (kind === 0) noSuchInstruction(at, opcode);
-    if (kind >= form.unreachable) ruled(state, kind, opcode, at);
+    if (kind >= form.unreachable) scanSpecial(state, kind, opcode, at);
     else {
       passOver(reader, kind, state);
       if (!state.dead) plain(state, opcode);
@@ -42,13 +42,13 @@ export function walkBody(module: ParsedModule, index: number, limits: Instrument
   return leave(state);
 }
 
-function die(state: State): void {
+function markDead(state: State): void {
   cutBack(state, state.top.base);
   state.dead = true;
 }
 
-function ruled(state: State, kind: number, opcode: number, at: number): void {
-  // A loop is paid inside, each time around; from `memory.grow` on, the operands move as usual.
+function scanSpecial(state: State, kind: number, opcode: number, at: number): void {
+  // A loop is charged inside, on each iteration. Forms from `memory.grow` on are charged by `plain`.
   if (kind < form.memoryGrow && kind !== form.loop && !state.dead) pay(state, costs[opcode]!);
   switch (kind) {
     case form.block:
@@ -57,7 +57,7 @@ function ruled(state: State, kind: number, opcode: number, at: number): void {
       open(state, kind, at);
       break;
     case form.else:
-      otherwise(state);
+      scanElse(state);
       break;
     case form.end:
       close(state, at);
@@ -73,7 +73,7 @@ function ruled(state: State, kind: number, opcode: number, at: number): void {
       branchTable(state);
       break;
     case form.return:
-      giveBack(state, at);
+      scanReturn(state, at);
       break;
     case form.call:
       call(state, at);
@@ -87,7 +87,10 @@ function ruled(state: State, kind: number, opcode: number, at: number): void {
   }
 }
 
-/** Types of many operands are short to name and dear to validate. @throws {@link ProgramError} */
+/**
+ * Limits block operands: a type with many operands is cheap to reference but expensive to validate.
+ * @throws {@link ProgramError}
+ */
 export function limitOperands(
   offset: number,
   operands: number,
@@ -135,13 +138,13 @@ function open(state: State, kind: number, at: number): void {
   );
 }
 
-/** Notes where a loop begins, as one that is not small; returns the event. */
+/** Records the start of a loop, initially as not small. Returns the position of the event. */
 function noteLoop(state: State, at: number): number {
   note(state, event.loop, at, at, -1);
   return state.events.length - eventStride;
 }
 
-/** The slot inside a loop or an `if`: loops are charged as if one construct more were open. */
+/** Opens the slot inside a loop or an `if`. A loop is charged as if one more construct were open. */
 function openInside(state: State, kind: number): void {
   openSlot(state, kind === form.loop ? slotKind.loop : slotKind.arm);
   if (kind !== form.loop) return;
@@ -149,12 +152,12 @@ function openInside(state: State, kind: number): void {
   pay(state, costs[0x03]!);
 }
 
-/** The result operands of the construct on top leave it. */
+/** Pops the results of the innermost construct. */
 function yieldResults(state: State): void {
   if (!state.dead) pop(state, state.top.results, shape.none);
 }
 
-function otherwise(state: State): void {
+function scanElse(state: State): void {
   const { top } = state;
   if (top.kind !== form.if) state.reader.malformed('an else without its if');
   yieldResults(state);
@@ -185,7 +188,7 @@ function close(state: State, at: number): void {
     if (frame.branches > 0) {
       mark('X48');
       state.loops = true;
-      // In a copy, labels outside of it have other numbers: the engine minds them in dead code too.
+      // Outer labels have different indexes in an unrolled copy, and engines validate dead code too.
       const outermost = Math.min(frame.target, frame.named);
       const closed = outermost >= frames.length && frame.parameters + frame.results === 0;
       if (closed && !frame.holdsLoop) noteSmallLoop(state, frame, at);
@@ -195,11 +198,11 @@ function close(state: State, at: number): void {
       state.slotLoops[frame.loopSlot] = 0;
     }
   }
-  // Nothing leaves this arm but a branch to the loop around it.
+  // The only way out of this arm is a branch to the enclosing loop.
   const again = outer.loopSlot >= 0 && frame.target === frames.length - 1;
   if (frame.kind === form.if && again && !fallsThrough) outer.repeatSlot = frame.armSlot;
   if (frame.target >= frames.length) {
-    // No branch leads out of it: what follows runs as often as what came before.
+    // No branch leaves the construct, so the code after it runs as often as the code before it.
     mark('X46');
     state.slot = frame.slot;
   } else {
@@ -210,17 +213,17 @@ function close(state: State, at: number): void {
 
 function noteSmallLoop(state: State, frame: ControlFrame, end: number): void {
   const { events, smallLoops, reader } = state;
-  const place = smallLoops.length;
-  // Behind the loop's begin comes its slot, and then what is inside.
+  const loopIndex = smallLoops.length;
+  // The loop's start event is followed by its slot event, and then by the events of its body.
   const slotEvent = frame.begin + eventStride;
-  events[frame.begin + 3] = place;
+  events[frame.begin + 3] = loopIndex;
   const start = events[slotEvent + 1]!;
   const firstEvent = slotEvent + eventStride;
   const { loopSlot: slot, branches } = frame;
-  // With a second way around, rounds may go on without the arm.
+  // If there is a second branch back to the loop, an iteration may repeat without entering the arm.
   const repeatSlot = branches === 1 ? frame.repeatSlot : -1;
   smallLoops.push({ slot, repeatSlot, start, end, firstEvent, endEvent: events.length });
-  note(state, event.loopEnd, reader.at, reader.at, place);
+  note(state, event.loopEnd, reader.at, reader.at, loopIndex);
 }
 
 function trap(state: State): void {
@@ -229,11 +232,13 @@ function trap(state: State): void {
     mark('X50');
     state.slotFree[state.slot] = true;
   }
-  die(state);
+  markDead(state);
 }
 
-/** Reads a label and notes that a branch leads there; says how many operands it takes along. */
-function aim(state: State): number {
+/**
+ * Reads a label and records the branch to it. Returns the number of operands that the branch carries.
+ */
+function readLabel(state: State): number {
   const { frames, reader } = state;
   const label = reader.index(frames.length, 'label');
   const target = frames.length - 1 - label;
@@ -247,11 +252,11 @@ function aim(state: State): number {
 }
 
 function branch(state: State, kind: number): void {
-  const taken = aim(state);
+  const taken = readLabel(state);
   if (state.dead) return;
   if (kind === form.branchIf) pop(state, 1, shape.none);
   pop(state, taken, shape.none);
-  if (kind === form.branch) die(state);
+  if (kind === form.branch) markDead(state);
   else {
     push(state, taken);
     openSlot(state, slotKind.arm);
@@ -266,20 +271,20 @@ function branchTable(state: State): void {
     mark('X45');
     limit(offset, `${count} labels in one br_table`, limits.branchLabels);
   }
-  for (let i = 0; i < count; i++) aim(state);
-  const taken = aim(state);
+  for (let i = 0; i < count; i++) readLabel(state);
+  const taken = readLabel(state);
   if (state.dead) return;
   pop(state, 1, shape.none);
   pop(state, taken, shape.none);
-  die(state);
+  markDead(state);
 }
 
-function giveBack(state: State, at: number): void {
+function scanReturn(state: State, at: number): void {
   if (state.dead) return;
   state.top.target = 0;
   note(state, event.return, at, state.reader.at, state.frames.length);
   pop(state, state.frames[0]!.results, shape.none);
-  die(state);
+  markDead(state);
 }
 
 function call(state: State, at: number): void {

@@ -45,9 +45,9 @@ export function emitNan(out: Writer, local: number, made: number): void {
 }
 
 /**
- * The body of the function that replaces `memory.grow`. It returns -1 only if the declared maximum
- * or the limit is exceeded. If the machine has too little memory, the run ends, signalled by the
- * lowest depth value; a program must not notice this.
+ * Writes the body of the function that replaces `memory.grow`. It returns -1 only if the declared
+ * maximum or the limit is exceeded. If the host has too little memory, the run ends with the minimum
+ * depth value as a signal, because a program must not be able to observe this.
  */
 export function emitGrow(
   out: Writer,
@@ -66,7 +66,7 @@ export function emitGrow(
   one(out, 0x23, fuelGlobal);
   out.op(0x42, 0x00, 0x53, 0x04, 0x40, 0x00, 0x0b);
   out.op(0x20, 0, 0x40, 0, 0x22, 0, 0x41, 0x7f, 0x46, 0x04, 0x40);
-  // The least i32.
+  // The minimum i32.
   out.op(0x41, 0x80, 0x80, 0x80, 0x80, 0x78);
   one(out, 0x24, depthGlobal);
   out.op(0x00, 0x0b, 0x20, 0, 0x0b);

@@ -1,7 +1,8 @@
 /**
- * The source text inside a JavaScript program, for the readers of its receipts.
+ * The source text embedded in a JavaScript program, for readers of its receipts.
  *
- * Whoever packs a program can put any text there. Only a build with the same bytes proves it.
+ * The author of a program can embed any text. Only a build that reproduces the same bytes proves that
+ * the text is the real source.
  */
 import { concatBytes, utf8 } from '../brand.ts';
 import { programBytesMax } from '../params.ts';
@@ -9,12 +10,14 @@ import { readModule } from './outline.ts';
 
 /** Name of the custom section with the script. Seats ignore it. */
 const sourceSection = 'anwansi.source';
-/** Bytes that stay free for the head of the section, the manifest and the form of the input. */
+/** Bytes reserved for the section header, the manifest and the input form. */
 const reservedBytes = 1_024;
 
 export type ProgramSource = {
   readonly text: string;
-  /** False if it has only the functions that the engine keeps, without the statements around them. */
+  /**
+   * False if the text has only the functions that the engine retains, not the statements around them.
+   */
   readonly isWhole: boolean;
 };
 
@@ -31,7 +34,7 @@ export function packSource(module: Uint8Array, script: string): Uint8Array {
 
 /**
  * The source that a program carries; null if it has none.
- * @throws ProgramError for bytes that are no module
+ * @throws ProgramError if the bytes are not a module
  */
 export function programSource(program: Uint8Array): ProgramSource | null {
   const section = readModule(program).customs.find(({ name }) => name === sourceSection);
@@ -42,15 +45,15 @@ export function programSource(program: Uint8Array): ProgramSource | null {
   return functions.length === 0 ? null : { text: functions.join('\n'), isWhole: false };
 }
 
-/** How a function of the bundler begins. Those of the engine's prelude have blanks in these places. */
+/** Matches the start of a bundled function. Functions in the engine's prelude have extra spaces. */
 const functionStart =
   /^(\w+ ?)??(function[ *][\w$]*\([^)]*\)\{|class [\w$. ]*[\w$]\{|(\([^)]*\)|[\w$]+)=>)/;
-/** Characters that the pattern sees: its time grows with their square, and the text is a stranger's. */
+/** Maximum characters to match against. The pattern takes quadratic time, and the text is untrusted. */
 const startLengthMax = 256;
-/** Functions that are looked at: each is searched in all others. */
+/** Maximum number of functions to examine, because each is searched for in all the others. */
 const functionCountMax = 2_000;
 
-/** The engine keeps the text of each function in its memory, between zeros, and so of inner ones. */
+/** The engine stores the text of each function, including nested ones, between zero bytes in memory. */
 function keptFunctions(memory: string): readonly string[] {
   const texts = memory
     .split(/[^\n -~]/)
@@ -62,7 +65,7 @@ function keptFunctions(memory: string): readonly string[] {
   return outer.sort();
 }
 
-/** Whether two programs carry the same source, as far as both tell. */
+/** Whether two programs carry the same source, as far as their available text shows. */
 export function isSameSource(one: ProgramSource, other: ProgramSource): boolean {
   if (one.isWhole === other.isWhole) return one.text === other.text;
   const [whole, parts] = one.isWhole ? [one, other] : [other, one];

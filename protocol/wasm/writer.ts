@@ -1,5 +1,5 @@
-/** A growing buffer for WebAssembly binaries. */
-/** A place to append to. */
+/** A growable buffer for WebAssembly binaries. */
+/** An append-only byte buffer. */
 export class Writer {
   bytes: Uint8Array;
   length = 0;
@@ -8,7 +8,7 @@ export class Writer {
     this.bytes = new Uint8Array(capacity);
   }
 
-  /** What was written so far; only until the next write. */
+  /** The bytes written so far. The view is valid only until the next write. */
   get written(): Uint8Array {
     return this.bytes.subarray(0, this.length);
   }
@@ -26,7 +26,7 @@ export class Writer {
     this.bytes[this.length++] = value;
   }
 
-  /** Bytes one by one: opcodes and what is as short. */
+  /** Writes a few individual bytes, such as opcodes. */
   op(...values: readonly number[]): void {
     for (const value of values) this.byte(value);
   }
@@ -35,7 +35,7 @@ export class Writer {
   copy(bytes: Uint8Array, from = 0, to = bytes.length): void {
     const count = to - from;
     this.#reserve(count);
-    // Most pieces are a few bytes, for which a view costs more than a loop.
+    // Most pieces are only a few bytes long, and for those a loop is cheaper than creating a view.
     if (count > 64) this.bytes.set(bytes.subarray(from, to), this.length);
     else for (let at = 0; at < count; at++) this.bytes[this.length + at] = bytes[from + at]!;
     this.length += count;
