@@ -6,7 +6,7 @@ import { InputError } from './error.ts';
 
 const lineFeed = 0x0a;
 
-/** Whether text may be cut after a byte: below 0x80, neither letter nor digit. */
+/** Whether text may be cut after a byte: it is ASCII, and neither a letter nor a digit. */
 function separates(byte: number): boolean {
   if (byte >= 0x80) return false;
   const letter = byte | 0x20;
@@ -27,13 +27,13 @@ export class Cutter {
   /** The buffered data is between `start` and `end`. */
   #start = 0;
   #end = 0;
-  /** Number of buffered bytes that are known to have no place to cut. */
+  /** Number of buffered bytes that are known to contain no cut point. */
   #searched = 0;
   #offset = 0;
   #count = 0;
   #ended = false;
 
-  /** @param keepsLines - Whether the rule `lines` may cut at line ends only, however long they are. */
+  /** @param keepsLines - Whether the `lines` rule may only cut at line ends, even in very long lines. */
   constructor(rule: CutRule, keepsLines = false) {
     this.#rule = rule;
     this.#keepsLines = keepsLines;
@@ -127,9 +127,7 @@ export class Cutter {
     return this.#searchedTo(end, held);
   }
 
-  /**
-   * There is no place to cut before `end`, so more data is needed, unless the maximum is reached.
-   */
+  /** There is no cut point before `end`, so more data is needed, unless the maximum is reached. */
   #searchedTo(end: number, held: number): number {
     this.#searched = end;
     if (held > itemBytesMax) this.#unsplittable();
@@ -157,7 +155,7 @@ export class Cutter {
   }
 }
 
-/** The items of a complete input. @throws {@link InputError} as the cutter does. */
+/** Cuts a complete input into items. @throws {@link InputError} like {@link Cutter} */
 export function cutInput(rule: CutRule, input: Uint8Array): Uint8Array[] {
   const cutter = new Cutter(rule);
   const items = cutter.push(input);

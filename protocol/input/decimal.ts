@@ -1,18 +1,18 @@
-/** Parses decimal numbers as people write them into one plain form. */
+/** Parses decimal numbers in common notations into one normalized form. */
 
-/** The decimal sign; a table has only one. */
+/** The decimal separator. A table uses only one. */
 export type DecimalSign = '.' | ',';
 
-/** The plain form: `-?digits(.digits)?` without trailing zeros. */
+/** The normalized ("plain") form: `-?digits(.digits)?` without trailing zeros. */
 export type PlainNumber = {
   readonly text: string;
   /** Decimal places. */
   readonly digits: number;
-  /** The decimal sign that it was written with; null if it could be either. */
+  /** The decimal separator that the number was written with; null if it could be either. */
   readonly sign: DecimalSign | null;
 };
 
-/** Integers, with or without groups of three digits, and the part after the decimal sign. */
+/** Matches the integer part, with or without thousands separators, and the fractional part. */
 const bodies: Readonly<Record<DecimalSign, RegExp>> = {
   '.': /^(\d+|[1-9]\d{0,2}(?:,\d{3})+|[1-9]\d{0,2}(?:[\u00a0\u2009\u202f'\u2019]\d{3})+)?(?:\.(\d*))?$/,
   ',': /^(\d+|[1-9]\d{0,2}(?:\.\d{3})+|[1-9]\d{0,2}(?:[\u00a0\u2009\u202f'\u2019]\d{3})+)?(?:,(\d*))?$/,
@@ -22,7 +22,7 @@ const parts =
 /** Larger powers of ten exceed the range of every program. */
 const exponentMax = 30;
 
-/** Null if it is not a number; both readings if they depend on the decimal sign. */
+/** Returns the value under each decimal separator, or null if the text is not a number. */
 export function readDecimal(
   text: string,
 ): Readonly<Record<DecimalSign, PlainNumber | null>> | null {
@@ -44,21 +44,21 @@ export function readDecimal(
   return { '.': either, ',': either };
 }
 
-/** Removes surrounding blanks and a currency sign at the start or end. */
+/** Removes surrounding whitespace and a leading or trailing currency symbol. */
 function bare(text: string): string {
   const whole = narrow(text).trim();
-  const behind = whole.replace(/^([+\u2212-]?)\s*\p{Sc}\s*/u, '$1');
-  return behind === whole ? whole.replace(/\p{Sc}$/u, '').trimEnd() : behind;
+  const unprefixed = whole.replace(/^([+\u2212-]?)\s*\p{Sc}\s*/u, '$1');
+  return unprefixed === whole ? whole.replace(/\p{Sc}$/u, '').trimEnd() : unprefixed;
 }
 
-/** Converts full-width characters, as typed on Chinese keyboards, to the usual ones. */
+/** Converts full-width characters, as typed on Chinese keyboards, to ASCII. */
 function narrow(text: string): string {
   return text.replace(/[\uff01-\uff5e]/g, (wide) =>
     String.fromCharCode(wide.charCodeAt(0) - 0xfee0),
   );
 }
 
-/** U+2212 is the minus sign of typographers, and of some spreadsheets. */
+/** U+2212 is the typographic minus sign, which some spreadsheets also use. */
 function isMinus(sign: string | undefined): boolean {
   return sign === '-' || sign === '\u2212';
 }

@@ -1,4 +1,4 @@
-/** The error for an input that is refused: why, where, and what to do. */
+/** The error for a rejected input, with the reason, the location and a fix. */
 import { ProtocolError } from '../errors.ts';
 
 export type InputErrorDetail = Readonly<

@@ -8,26 +8,27 @@ import { Writer } from '../wasm/writer.ts';
 /** Name of the custom section with the format. Seats ignore it. */
 export const formSection = 'anwansi.input';
 
-/** The columns that a program needs, by their titles. Numbers get their plain form. */
+/** The columns that a program needs, by name. Numbers are normalized. */
 export type DeclaredColumns = Readonly<Record<string, 'text' | 'number'>>;
 
 /**
- * The input format of a program. `bytes` is the unchanged file. The others are decoded from text
+ * The input format of a program. `bytes` is the unchanged file. The other forms are decoded from text
  * files (see `input.ts`): `text` may be cut between words, `lines` only between lines. The rest are
  * tables, with one record per line and tabs between cells.
  *
- * `rows` and `series` tell data from titles and totals. In `rows`, every item begins with the titles;
- * `series` has plain numbers in the column that a parameter of the job selects.
+ * `rows` and `series` separate data from header rows and totals. In `rows`, every item begins with the
+ * header row. `series` has normalized numbers in the column that a job parameter selects.
  *
- * The others pass on every record: `table` keeps cells as they are, `numbers` converts all numbers to
- * plain decimals, `column` only those in the selected column.
+ * The other table forms pass on every record: `table` keeps cells as they are, `numbers` converts all
+ * numbers to plain decimals, and `column` converts only the selected column.
  *
- * `numbered` and `files` are unchanged bytes behind a line with the item's index (`numbered.ts`); an
- * item of `files` is one file, and that line has its path, too.
+ * `numbered` and `files` are unchanged bytes preceded by a line with the item's index (`numbered.ts`).
+ * In `files`, each item is one file, and that line also has its path.
  *
- * `sql` is that of the SQL engine. Its rows depend on the query, and `node/sql/input/` makes them.
+ * `sql` is the form of the SQL engine. Its rows depend on the query and are built by `node/sql/input/`.
  *
- * What a form makes of a file never changes, because receipts are compared with files.
+ * The items that a form produces from a file must never change, because receipts are checked against
+ * files.
  */
 export type InputForm =
   | { readonly kind: 'bytes' | 'text' | 'lines' | 'table' | 'numbers' | 'sql' }
@@ -37,7 +38,7 @@ export type InputForm =
 
 export type ColumnForm = {
   readonly kind: 'column' | 'series';
-  /** The parameter that selects the column, by its number from 1 or by its name. */
+  /** The parameter that selects the column, by 1-based number or by name. */
   readonly column: string;
   /** The parameter for the number of decimal places, and its maximum. */
   readonly digits: string;
@@ -59,7 +60,7 @@ export function isColumnForm(form: InputForm): form is ColumnForm {
   return form.kind === 'column' || form.kind === 'series';
 }
 
-/** Columns that a program may declare; each is searched for in the first records. */
+/** Maximum number of columns that a program may declare. Each is searched for in the first records. */
 export const declaredCountMax = 256;
 
 const plainKinds = [

@@ -1,15 +1,16 @@
 /**
  * Reads an input file in the format that a program declares, and cuts it into items.
  *
- * The same file must give the same items on every machine and in every release, because the reader
- * of a receipt compares them with those of his own copy. A program declares a *form* (`form.ts`).
+ * The same file must give the same items on every machine and in every release, because verifiers
+ * compare the items in a receipt with those from their own copy of the file. A program declares a *form*
+ * (`form.ts`).
  *
- * 1. `text.ts` turns encodings and line ends into UTF-8 with line feeds.
- * 2. For tables, `table.ts` parses cells, `table-layout.ts` finds the column titles, `records.ts` and
- *    `totals.ts` leave out what is not data, and `decimal.ts` writes numbers in one way.
- * 3. `cut.ts` cuts the result into *items* by the rule in the program's manifest.
+ * 1. `text.ts` converts encodings and line endings to UTF-8 with line feeds.
+ * 2. For tables, `table.ts` parses cells, `table-layout.ts` finds the header row, `records.ts` and
+ *    `totals.ts` drop records that are not data, and `decimal.ts` normalizes numbers.
+ * 3. `cut.ts` cuts the result into *items* using the rule in the program's manifest.
  *
- * Commands get bytes as they are, in the items of `numbered.ts`.
+ * Commands receive unchanged bytes, in the item format of `numbered.ts`.
  *
  * The rules are in spec/protocol/execution.md.
  */
@@ -58,14 +59,14 @@ export class InputReader {
   readonly #text: TextReader | null;
   readonly #table: TableReader | null;
   readonly #given: Uint8Array;
-  /** Known once the head of a table was read. */
+  /** Set once the first records of a table have been read. */
   #layout: ReturnType<typeof tableLayout> | null = null;
   #filter: RecordFilter | null = null;
   #titles: RowTitles | null = null;
-  /** Whether there was any text, and whether it ended with a newline. */
+  /** Whether the text so far is empty, and whether it ends with a newline. */
   #isEmpty = true;
   #endsLine = true;
-  /** Items so far, and their bytes without titles. */
+  /** Number of items so far, and their total size without header rows. */
   #count = 0;
   #offset = 0;
 
@@ -143,7 +144,7 @@ export class InputReader {
     return givenValue(new TextDecoder().decode(this.#given), name);
   }
 
-  /** The selected column, by its number from 1 or its name. The program refuses anything else. */
+  /** The selected column, by 1-based number or by name. The program rejects any other value. */
   #column(): number | string | null {
     const column = isColumnForm(this.#form) ? this.#parameter(this.#form.column) : null;
     const isNumber = Number.isSafeInteger(column) && (column as number) >= 1;
@@ -157,7 +158,7 @@ export class InputReader {
     return column === null ? 'none' : { column };
   }
 
-  /** Decides the layout of a table in the forms that tell data from the rest. */
+  /** Determines the table layout for the forms that separate data from other records. */
   #choose(head: FirstRows): ReturnType<CellChoice> {
     const form = this.#form;
     const column = this.#column();
@@ -186,7 +187,7 @@ export class InputReader {
     throw new InputError({ code: 'INPUT_HEADER', reason });
   }
 
-  /** The records that the program gets. The forms that pass on all of them are only looked at. */
+  /** The records that the program receives. Forms that pass on every record are only inspected. */
   #data(records: Uint8Array): Uint8Array {
     if (records.length === 0) return records;
     if (this.#filter === null) {
@@ -211,9 +212,9 @@ export class InputReader {
   }
 
   /**
-   * The parameters of the job: the given ones, with the column as a number, and with the decimal
-   * places of its numbers if none were given. Before {@link finish} they depend on what was read so
-   * far. With these parameters, the same file gives the same items again.
+   * The job's parameters: the given ones, with the column as a number, and with the column's number of
+   * decimal places if none was given. Before {@link finish}, they depend on what has been read so far.
+   * With these parameters, the same file gives the same items again.
    */
   parameters(): Uint8Array {
     const tally = this.#table?.tally();
@@ -223,13 +224,13 @@ export class InputReader {
     let text = withNumber(new TextDecoder().decode(this.#given), column, tally.column);
     const most = Math.min(tally.digits.length - 1, digitsMax);
     if (most >= 1 && this.#parameter(digits) === undefined) text = withMember(text, digits, most);
-    // The name showed where the titles are, and its number does not.
+    // The column name located the header row. A column number cannot, so record the line.
     if (kind === 'series' && this.#layout!.isNamed)
       text = withMember(text, 'headerLine', this.#layout!.lines[this.#layout!.header!]!);
     return utf8(text);
   }
 
-  /** Which line was taken for the titles; null in the forms that do not decide that. */
+  /** Describes which line was used as the header row; null for forms that do not detect one. */
   reading(): string | null {
     const { kind } = this.#form;
     if (this.#layout === null || (kind !== 'rows' && kind !== 'series')) return null;
@@ -250,23 +251,23 @@ export class InputReader {
           `--params '{"${this.#form.column}":1}'`,
       ];
     if (this.#layout !== null) notes.push(...this.#layoutNotes(this.#layout));
-    const place = tally.column === null ? '' : `column ${tally.column}: `;
+    const prefix = tally.column === null ? '' : `column ${tally.column}: `;
     const { others, firstOther } = tally;
     if (isColumnForm(this.#form)) {
       const { digits, finer } = this.#taken(this.#form, tally);
       if (finer > 0)
         notes.push(
-          `${place}${several(finer, 'number has', 'numbers have')} more than ${digits} digits behind the point`,
+          `${prefix}${several(finer, 'number has', 'numbers have')} more than ${digits} digits behind the point`,
         );
     }
     if (tally.doubtful !== null && tally.digits.length > 0)
       notes.push(
-        `${place}line ${tally.doubtful.line} has ${tally.doubtful.text}, which is read as a number ` +
+        `${prefix}line ${tally.doubtful.line} has ${tally.doubtful.text}, which is read as a number ` +
           'below 1000 with three decimals: write whole numbers without groups of three',
       );
     if (firstOther !== null)
       notes.push(
-        `${place}${several(others, 'cell holds', 'cells hold')} no number, the first in line ${firstOther.line}: ` +
+        `${prefix}${several(others, 'cell holds', 'cells hold')} no number, the first in line ${firstOther.line}: ` +
           JSON.stringify(firstOther.text.slice(0, 80)),
       );
     return notes;
@@ -298,7 +299,7 @@ export class InputReader {
     return notes;
   }
 
-  /** Decimal places that the job uses, and how many numbers have more or not. */
+  /** The decimal places that the job uses, and how many numbers fit within them or have more. */
   #taken({ digits, digitsMax }: ColumnForm, tally: NumberTally) {
     const given = this.#parameter(digits);
     const most = Math.min(tally.digits.length - 1, digitsMax);
@@ -339,8 +340,8 @@ function several(count: number, one: string, many: string): string {
 }
 
 /**
- * The parameters for a table that a program has written: every record is data, except for the titles in
- * its first line, if it has some. Parameters that are given stay as they are.
+ * The parameters for a table that a program wrote: every record is data, except for the header row in
+ * the first line, if there is one. Parameters that are already set are left unchanged.
  */
 export function everyRowParameters(
   form: InputForm,
@@ -365,7 +366,7 @@ function withMember(parameters: string, name: string, value: number): string {
   return `${open}${open.endsWith('{') ? '' : ','}"${name}":${value}}`;
 }
 
-/** Bytes at the start of an item that are column titles or its index: every part of it needs them, too. */
+/** Length of the header row or index line at the start of an item. Any part of the item needs it too. */
 export function titleBytes(item: Uint8Array, form: InputForm): number {
   return form.kind === 'rows' || isNumberedForm(form) ? item.indexOf(0x0a) + 1 : 0;
 }
@@ -376,7 +377,7 @@ export function linesOfFile(item: Uint8Array, form: InputForm): number {
   return lineEnds(records) + (isTableForm(form) ? escapedLineEnds(records) : 0);
 }
 
-/** The value of a parameter; undefined for text that is no JSON object. */
+/** The value of a parameter; undefined if the text is not a JSON object. */
 function givenValue(parameters: string, name: string): unknown {
   try {
     return (parseJson(parameters) as Readonly<Record<string, unknown>> | null)?.[name];
@@ -395,7 +396,7 @@ function withNumber(parameters: string, name: string, value: number): string {
   for (const [at, [token]] of tokens.entries()) {
     if (token === '{' || token === '[') depth += 1;
     else if (token === '}' || token === ']') depth -= 1;
-    // If a name occurs twice, the last one counts.
+    // If a name occurs twice, the last occurrence wins.
     else if (depth === 1 && tokens[at + 1]?.[0] === ':' && JSON.parse(token) === name)
       found = tokens[at + 2];
   }

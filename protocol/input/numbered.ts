@@ -1,13 +1,14 @@
-/** The items of the forms `numbered` and `files`: bytes as they are, behind a line with their place. */
+/** Items of the `numbered` and `files` forms: unchanged bytes, preceded by a line with the item's index. */
 import { mark } from '../assert.ts';
 import { concatBytes, utf8 } from '../brand.ts';
 import { itemBytesMax } from '../params.ts';
 import { InputError } from './error.ts';
 
 /**
- * A program is not told which item it maps, so an item says it.
- * @param index - Among the items of all files of the job.
- * @param path - That of the file, in the form `files`.
+ * Builds an item that carries its own index, because a program is not passed the index of the item that
+ * it maps.
+ * @param index - The index among the items of all files in the job.
+ * @param path - The path of the file, in the `files` form.
  * @throws {@link InputError} INPUT_UNSPLITTABLE, INPUT_HEADER
  * @see spec/protocol/execution.md X127 to X129
  */

@@ -1,4 +1,4 @@
-/** Separates the data of a table from its titles, captions and totals, and names what is not data. */
+/** Separates a table's data from its header row, captions and totals, and reports what is not data. */
 
 import { mark } from '../assert.ts';
 import { joinBytes, sameBytes, utf8 } from '../brand.ts';
@@ -12,19 +12,19 @@ const lineFeed = 0x0a;
 const blank = 0x20;
 const byteOrderMark = utf8('\ufeff');
 
-/** Columns that are added up to recognize totals; each costs time in every row. */
+/** Maximum number of columns that are summed to detect totals. Each one costs time in every row. */
 const summedCountMax = 8;
-/** Lines that a note names. */
+/** Maximum number of line numbers in a note. */
 const namedLinesMax = 8;
 
-/** What becomes of a record that is no data. */
+/** How to handle a record that is not data. */
 export type RecordRule = {
   /**
-   * `rows` leaves it out, `series` empties its cell in the column of numbers, and `report` leaves it
-   * as it is, for the forms that pass on every record.
+   * `rows` drops the record, `series` empties its cell in the numeric column, and `report` leaves it
+   * unchanged, for the forms that pass on every record.
    */
   readonly action: 'rows' | 'series' | 'report';
-  /** The columns that the program reads as numbers, and that have their plain form. */
+  /** The columns that the program reads as numbers. Their values are already normalized. */
   readonly plain: readonly number[] | 'all';
   readonly keepsTotals: boolean;
   /** What the notes say gets the records; by default `program`. */
@@ -51,7 +51,7 @@ export class RecordFilter {
   readonly #layout: TableLayout;
   readonly #rule: RecordRule;
   readonly #totals: TotalFinder;
-  /** Cells of the header, without empty ones at its end. */
+  /** Number of cells in the header row, excluding trailing empty ones. */
   readonly #width: number;
   readonly #found = new Map<RecordKind, FoundRecords>();
   #header: Uint8Array | null = null;
@@ -77,7 +77,7 @@ export class RecordFilter {
     const hasEscapes = records.includes(0x5c);
     const parts: Uint8Array[] = [];
     let kept = 0;
-    for (let [start, place] = [0, 0]; start < records.length; place++) {
+    for (let [start, recordIndex] = [0, 0]; start < records.length; recordIndex++) {
       const end = records.indexOf(lineFeed, start);
       const record = records.subarray(start, end);
       const lines = 1 + (hasEscapes ? escapedLineEnds(record) : 0);
@@ -85,7 +85,7 @@ export class RecordFilter {
       let isData = !isLead && !this.#isFiller(record);
       if (isLead) this.#lead(record);
       if (isData) {
-        const verdict = this.#totals.add(records, start, end, labels.get(place));
+        const verdict = this.#totals.add(records, start, end, labels.get(recordIndex));
         isData = verdict !== 'total' || this.#rule.keepsTotals;
         this.#lastRow = isData ? { line: this.#line, record } : null;
         if (verdict !== 'text') this.#lastData = verdict === 'data' ? this.#lastRow : null;
@@ -112,29 +112,29 @@ export class RecordFilter {
     return parts.length === 0 ? records : joinBytes([...parts, records.subarray(kept)]);
   }
 
-  /** Looks at the end of the table. */
+  /** Checks the last rows of the table for a total or a footnote. */
   finish(): void {
     const last = this.#lastData;
     if (last !== null && this.#totals.endsWithSums()) this.#note('equal', last.record, last.line);
     const row = this.#lastRow;
     if (row === null || this.#rule.action !== 'rows' || this.#width < 2) return;
-    // A footnote, which a spreadsheet fills up with empty cells.
+    // Detect a footnote, which a spreadsheet pads with empty cells.
     const isLone = cellsIn(row.record).every((cell, at) => at === 0 || cell === '');
     if (isLone && !this.#isRagged(row.record)) this.#note('ragged', row.record, row.line);
   }
 
-  /** The records that the submitter should look at. */
+  /** Notes about records that the submitter should check. */
   notes(): readonly string[] {
     return [...this.#found].flatMap(([finding, { count, lines, first }]) => {
-      const said = findingText(finding, this.#rule, count === 1);
-      if (said === null) return [];
+      const description = findingText(finding, this.#rule, count === 1);
+      if (description === null) return [];
       const more = count > lines.length ? ` and ${count - lines.length} more` : '';
       const which = count === 1 ? `line ${lines[0]}` : `lines ${lines.join(', ')}${more}`;
-      return [`${which}${first === '' ? '' : ` ("${first}"${count === 1 ? '' : ', …'})`} ${said}`];
+      return [`${which}${first === '' ? '' : ` ("${first}"${count === 1 ? '' : ', …'})`} ${description}`];
     });
   }
 
-  /** A record above the data. */
+  /** Handles a record that precedes the data. */
   #lead(record: Uint8Array): void {
     const isHeader = this.#index === this.#layout.header;
     if (isHeader) this.#header = record.slice();
@@ -144,17 +144,17 @@ export class RecordFilter {
     if (!isHeader || action === 'report') this.#note(isHeader ? 'titles' : 'caption', record);
   }
 
-  /** Whether a record among the data is empty, or the titles once more. */
+  /** Whether a record within the data is empty or repeats the header row. */
   #isFiller(record: Uint8Array): boolean {
     if (isEmpty(record)) {
       if (this.#rule.action === 'rows' && this.#width === 1) this.#note('empty', record);
       return true;
     }
     const header = this.#header;
-    // A row may well equal a first one that is data itself, or that has one cell.
+    // A data row can legitimately equal the first row if that row may be data itself, or has one cell.
     if (header === null || this.#layout.doubtful !== null || this.#width < 2) return false;
     if (this.#rule.keepsTotals) return false;
-    // Files that were joined keep their byte-order marks.
+    // Concatenated files keep their byte-order marks.
     const extra = record.length - header.length;
     const isMarked = extra === 3 && sameBytes(record.subarray(0, 3), byteOrderMark);
     if ((extra !== 0 && !isMarked) || !sameBytes(record.subarray(extra), header)) return false;
@@ -199,7 +199,7 @@ export class RecordFilter {
   }
 }
 
-/** The rest of a sentence about some lines; null if they need none. */
+/** The text that follows the line numbers in a note; null if no note is needed. */
 function findingText(finding: RecordKind, rule: RecordRule, isOne: boolean): string | null {
   const [is, it, s] = isOne ? ['is', 'it', 's'] : ['are', 'them', ''];
   const counted = `the ${rule.receiver ?? 'program'} gets ${it} as data: delete ${it} from the file if that is wrong`;
@@ -232,7 +232,7 @@ function findingText(finding: RecordKind, rule: RecordRule, isOne: boolean): str
   }
 }
 
-/** The number of columns that have titles, or of a table without titles. */
+/** The width of the header row, or of the widest row if the table has no header. */
 export function titleCount({ rows, header }: TableLayout): number {
   const used = (row: readonly string[]): number =>
     row.findLastIndex((cell) => cell.trim() !== '') + 1;
@@ -240,7 +240,7 @@ export function titleCount({ rows, header }: TableLayout): number {
   return rows.reduce((most, row) => Math.max(most, used(row)), 0);
 }
 
-/** The program's own columns of numbers, then the table's first others. */
+/** The columns to sum: the program's numeric columns first, then the table's other numeric columns. */
 function summedColumns(layout: TableLayout, plain: RecordRule['plain']): SummedColumn[] {
   const columns = [...new Set([...(plain === 'all' ? [] : plain), ...layout.numeric])];
   return columns
@@ -252,7 +252,7 @@ function summedColumns(layout: TableLayout, plain: RecordRule['plain']): SummedC
     });
 }
 
-/** The decimal sign of the first number in a column that can only be read with one. */
+/** The decimal separator of the first unambiguous number in a column. */
 function signOf({ rows, dataFrom }: TableLayout, column: number): DecimalSign {
   for (const row of rows.slice(dataFrom)) {
     const read = readDecimal(row[column] ?? '');

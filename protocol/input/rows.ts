@@ -1,4 +1,4 @@
-/** The form `rows`: a line of unique column titles at the start of every item. */
+/** The `rows` form, in which every item starts with a header row of unique column names. */
 import { mark } from '../assert.ts';
 import { utf8 } from '../brand.ts';
 import { readDecimal } from './decimal.ts';
@@ -9,15 +9,15 @@ import { recordOf } from './table.ts';
 import { shownCells, type TableLayout, titledColumn } from './table-layout.ts';
 
 export type RowTitles = {
-  /** With its line end. */
+  /** The header row, including its line feed. */
   readonly line: Uint8Array;
-  /** The columns that are declared as numbers, from 0. */
+  /** Zero-based indexes of the columns that are declared as numbers. */
   readonly numbers: readonly number[];
   readonly notes: readonly string[];
 };
 
 /**
- * The titles as the program gets them.
+ * Builds the header row that the program receives.
  * @throws {@link InputError} INPUT_COLUMN
  * @see spec/protocol/execution.md X125
  */
@@ -27,8 +27,8 @@ export function rowTitles(layout: TableLayout, declared: DeclaredColumns): RowTi
   const given = header === null ? [] : rows[header]!;
   const titles = Array.from({ length: titleCount(layout) }, (_, at) => given[at]?.trim() ?? '');
   const named = new Map<number, string>();
-  for (const [place, name] of Object.keys(declared).entries()) {
-    const column = header === null ? place : titledColumn(layout, name);
+  for (const [position, name] of Object.keys(declared).entries()) {
+    const column = header === null ? position : titledColumn(layout, name);
     if (named.has(column) || column >= titles.length) {
       const reason = `the table has no column of its own for it: ${shownCells(rows[header ?? 0] ?? [])}`;
       throw new InputError({ code: 'INPUT_COLUMN', column: name, reason });
@@ -47,7 +47,7 @@ export function rowTitles(layout: TableLayout, declared: DeclaredColumns): RowTi
   });
   const numbers = [...named].flatMap(([at, name]) => (declared[name] === 'number' ? [at] : []));
   const twice = `some columns have the title of another, and are called: ${shownCells(renamed)}`;
-  // A program that declares its columns has said which of them it reads as numbers.
+  // A program that declares its columns has already specified which ones are numbers.
   const unread = named.size === 0 ? writtenNumbers(layout, unique) : [];
   const notes = [...(renamed.length > 0 ? [twice] : []), ...unread];
   return { line: utf8(`${recordOf(unique)}\n`), numbers, notes };

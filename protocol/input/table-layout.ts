@@ -1,31 +1,31 @@
-/** Decides which of a table's first records are column titles, and where its data begins. */
+/** Finds the header row among a table's first records, and where the data begins. */
 import { mark } from '../assert.ts';
 import { readDecimal } from './decimal.ts';
 import { InputError } from './error.ts';
 
 type Cells = readonly string[];
 
-/** The first records of a table, and the line in which each begins, and then the next. */
+/** The first records of a table, and the starting line of each record and of the one after the last. */
 export type FirstRows = { readonly rows: readonly Cells[]; readonly lines: readonly number[] };
 
-/** What the first records are. Records and columns count from 0. */
+/** The roles of the first records. Record and column indexes are zero-based. */
 export type TableLayout = FirstRows & {
-  /** The record with the titles; null if there is none. */
+  /** The index of the header row; null if there is none. */
   readonly header: number | null;
   readonly dataFrom: number;
-  /** A record that could be titles as well as data; null if the decision is clear. */
+  /** A record that could be either the header row or data; null if there is no ambiguity. */
   readonly doubtful: number | null;
   /** The columns that hold mostly numbers. */
   readonly numeric: readonly number[];
 };
 
-/** Records among which titles are looked for: captions of real exports are shorter. */
+/** Number of records to search for the header row. Captions in real exports are shorter than this. */
 const leadRowsMax = 50;
-/** Records that show what a column holds. */
+/** Number of records that are sampled to infer what a column holds. */
 const sampleRowsMax = 200;
-/** Texts above a column's first number that do not count against it: captions, titles, units. */
+/** Text cells above a column's first number that do not make it non-numeric: captions, names, units. */
 const leadTextsMax = 3;
-/** Records with numbers that a block of captions may have above an empty line. */
+/** Maximum number of records with numbers in a caption block that ends with an empty line. */
 const captionNumbersMax = 5;
 
 const missingValue = /^(?:n\/?a|nan|null|none|[-–—?.]+|#[a-z/0]+[!?]?)$/i;
@@ -44,7 +44,7 @@ function kindOf(cell: string): CellKind {
 type Survey = {
   readonly rows: readonly Cells[];
   readonly kinds: readonly (readonly CellKind[])[];
-  /** Cells of each record that are not empty. */
+  /** Number of non-empty cells in each record. */
   readonly filled: readonly number[];
   /** The records that are neither empty nor captions. */
   readonly wide: readonly number[];
@@ -60,9 +60,9 @@ function survey(head: FirstRows): Survey {
     return count > 0 && count === row.length - 1 && row[0] === 'empty' ? row.length : count;
   });
   const counts = filled.filter((count) => count > 0).sort((a, b) => a - b);
-  const usual = counts[counts.length >> 1] ?? 0;
+  const median = counts[counts.length >> 1] ?? 0;
   const isCaption = (at: number): boolean =>
-    2 * filled[at]! <= usual || (filled[at]! <= 2 && /^[^:]+:$/.test(rows[at]![0]!.trim()));
+    2 * filled[at]! <= median || (filled[at]! <= 2 && /^[^:]+:$/.test(rows[at]![0]!.trim()));
   const wide = [...rows.keys()].filter((at) => !isCaption(at));
   const width = wide.reduce((most, at) => Math.max(most, rows[at]!.length), 0);
   const numeric = Array.from({ length: width }, (_, column) => column).filter((column) => {
@@ -75,10 +75,10 @@ function survey(head: FirstRows): Survey {
   return { rows, kinds, filled, wide, numeric };
 }
 
-/** `numbered` are titles that are numbers, such as years. */
+/** `numbered` is a header row whose column names are numbers, such as years. */
 type RowKind = 'titles' | 'numbered' | 'doubtful' | 'data';
 
-/** What a record is by its cells in the columns of numbers. */
+/** Classifies a record by its cells in the numeric columns. */
 function rowKind({ rows, kinds, wide, numeric }: Survey, at: number): RowKind {
   const columns = numeric.filter((column) => kinds[at]![column] === 'number');
   const texts = numeric.filter((column) => kinds[at]![column] === 'text').length;
@@ -100,17 +100,17 @@ function rowKind({ rows, kinds, wide, numeric }: Survey, at: number): RowKind {
   return texts >= own.length ? 'doubtful' : 'data';
 }
 
-/** Whether there are several whole numbers, each one more than the one before. */
+/** Whether the cells are two or more consecutive integers. */
 function counts(cells: Cells): boolean {
   const first = Number(cells[0]);
   return cells.length > 1 && cells.every((cell, at) => /^\d+$/.test(cell) && +cell === first + at);
 }
 
 /**
- * The layout that the records themselves show.
+ * Infers the layout from the records alone.
  * @see spec/protocol/execution.md X119 to X121
  */
-function shownLayout(found: Survey): Pick<TableLayout, 'header' | 'dataFrom' | 'doubtful'> {
+function inferLayout(found: Survey): Pick<TableLayout, 'header' | 'dataFrom' | 'doubtful'> {
   const { filled, numeric } = found;
   const lead = found.wide.filter((at) => at < leadRowsMax);
   const [first = null] = lead;
@@ -130,7 +130,7 @@ function shownLayout(found: Survey): Pick<TableLayout, 'header' | 'dataFrom' | '
     mark(kind === 'titles' ? 'X119' : 'X120');
     const width = header === null ? 0 : filled[header]!;
     if (filled[at]! > width || (isApart && filled[at] === width)) header = at;
-    // A second line of titles, such as units, has no name for its row.
+    // A second header line, such as one with units, has an empty first cell.
     const isSecond = at === dataFrom && found.kinds[at]![0] === 'empty';
     if (header === at || kind === 'numbered' || isSecond) dataFrom = at + 1;
     if (kind === 'numbered') break;
@@ -141,18 +141,18 @@ function shownLayout(found: Survey): Pick<TableLayout, 'header' | 'dataFrom' | '
   return { header, dataFrom, doubtful: isDoubtful ? first : null };
 }
 
-/** What a job says about its table. */
+/** The layout options of a job. */
 export type LayoutOptions = {
-  /** The line with the titles, 0 for none; null to decide by the records. */
+  /** The line of the header row, 0 for none, or null to detect it. */
   readonly headerLine: number | null;
-  /** Titles that the table must have. */
+  /** Column names that the table must have. */
   readonly names: readonly string[];
-  /** Whether the first record is taken for titles even if it looks like data. */
+  /** Whether to use the first record as the header row even if it looks like data. */
   readonly needsTitles: boolean;
 };
 
 /**
- * The layout of a table. `isNamed` says that the names decided it against the records.
+ * The layout of a table. `isNamed` is true if the required column names overrode the inferred layout.
  * @throws {@link InputError} INPUT_HEADER
  */
 export function tableLayout(
@@ -170,29 +170,29 @@ export function tableLayout(
     const reason = `"headerLine" is ${headerLine}, but no titles begin in that line`;
     throw new InputError({ code: 'INPUT_HEADER', reason });
   }
-  const shown = { ...common, ...shownLayout(found) };
+  const inferred = { ...common, ...inferLayout(found) };
   const [first] = found.wide;
   const hasNames = (at: number): boolean =>
     names.every((name) => columnsNamed(head.rows[at]!, name).length > 0);
   const titled = [...found.rows.keys()].filter((at) =>
-    needsTitles ? at === shown.header : at < shown.dataFrom,
+    needsTitles ? at === inferred.header : at < inferred.dataFrom,
   );
   if (names.length > 0 && !titled.some(hasNames)) {
     // A number further down is data that happens to equal the name.
     const isText = names.every((name) => kindOf(name) !== 'number');
     const header = [...found.rows.keys()].find(
-      (at) => at < leadRowsMax && (isText || at === first || at < shown.dataFrom) && hasNames(at),
+      (at) => at < leadRowsMax && (isText || at === first || at < inferred.dataFrom) && hasNames(at),
     );
     if (header !== undefined) {
       mark('X122');
       return { ...from(header), isNamed: true };
     }
   }
-  if (shown.header !== null || !needsTitles || first === undefined) return shown;
+  if (inferred.header !== null || !needsTitles || first === undefined) return inferred;
   return { ...from(first), doubtful: first };
 }
 
-/** The cells of a record that have a name; letter case and blanks count only if they must. */
+/** The columns whose cell matches a name. If none matches exactly, case and whitespace are ignored. */
 function columnsNamed(row: Cells, name: string): number[] {
   const loose = (text: string): string =>
     text.normalize('NFC').trim().replace(/\s+/g, ' ').toLowerCase();
@@ -200,7 +200,7 @@ function columnsNamed(row: Cells, name: string): number[] {
   return exact.length > 0 ? exact : [...row.keys()].filter((at) => loose(row[at]!) === loose(name));
 }
 
-/** The column with a title. @throws {@link InputError} INPUT_COLUMN */
+/** Finds the column with the given name. @throws {@link InputError} INPUT_COLUMN */
 export function titledColumn({ rows, header, dataFrom }: TableLayout, name: string): number {
   const above = header === null ? [] : [rows[header]!, ...rows.slice(0, dataFrom)];
   const [column, second] =
@@ -217,7 +217,7 @@ export function titledColumn({ rows, header, dataFrom }: TableLayout, name: stri
   throw new InputError({ code: 'INPUT_COLUMN', column: name, reason });
 }
 
-/** Cells that a message shows, and the characters of each. */
+/** Maximum number of cells in a message, and maximum characters per cell. */
 const shownCellsMax = 20;
 const shownLengthMax = 40;
 

@@ -1,4 +1,4 @@
-/** Parses tables as spreadsheets save them (CSV and similar) into tab-separated records. */
+/** Parses CSV and other delimited text into tab-separated records. */
 import { mark } from '../assert.ts';
 import { concatBytes } from '../brand.ts';
 import { itemBytesMax } from '../params.ts';
@@ -20,20 +20,17 @@ const semicolon = 0x3b;
 const backslash = 0x5c;
 
 /**
- * Size of the head, from which the separator and the named column are detected; it ends with a
- * line.
+ * Size of the *head*: the start of the file, from which the separator and the named column are detected.
+ * The head extends to the next line end.
  */
 const headBytes = 65_536;
 /** The possible separators; if two fit equally well, the first one wins. */
 const separators = [tab, semicolon, 0x7c, comma];
 
-/**
- * The cells in which numbers are converted: none, all, or one column, by its number from 1 or its
- * name.
- */
+/** The cells in which numbers are converted: none, all, or one column, by 1-based number or by name. */
 export type NumberCells = 'none' | 'all' | { readonly column: number | string };
 
-/** Chooses them by the head: some columns, from 0, in the records from `dataFrom` on. */
+/** Picks the cells to convert from the head: zero-based columns, in the records from `dataFrom` on. */
 export type CellChoice = (head: FirstRows) => {
   readonly columns: readonly number[];
   readonly dataFrom: number;
@@ -41,18 +38,18 @@ export type CellChoice = (head: FirstRows) => {
 
 /** Statistics about the cells with numbers. */
 export type NumberTally = {
-  /** The column, from 1; null if not a single one. */
+  /** The 1-based column number; null unless exactly one column is converted. */
   readonly column: number | null;
-  /** Number of numbers, by their decimal places. */
+  /** Count of numbers, indexed by their number of decimal places. */
   readonly digits: readonly number[];
   /** Cells after the first number that are not numbers, and the first of them. */
   readonly others: number;
   readonly firstOther: Cell | null;
-  /** The first number with a point, if every such number could also have a thousands separator. */
+  /** The first number with a point, if the point could be a thousands separator in every such number. */
   readonly doubtful: Cell | null;
   /** The last cell before the first number. */
   readonly title: Cell | null;
-  /** Cells that most records of the head have. */
+  /** The most common number of cells per record in the head. */
   readonly columns: number;
 };
 
@@ -67,7 +64,7 @@ type Sign = Cell & { readonly is: DecimalSign };
  */
 export class TableReader {
   readonly #numbers: NumberCells | CellChoice;
-  /** Null until it was detected. */
+  /** Null until it has been detected. */
   #separator: number | null;
   /** Buffered data: the head, or the start of a record. */
   #held: Uint8Array = nothing;
@@ -77,12 +74,12 @@ export class TableReader {
   #line = 1;
   #offset = 0;
   #column: number | null = null;
-  /** Whether the numbers of a column are converted, by its number from 1. */
+  /** Whether the numbers in a column are converted, indexed by 1-based column number. */
   readonly #wanted: boolean[] = [];
-  /** The line from which they are. */
+  /** The line at which conversion starts. */
   #dataLine = 0;
   #head: FirstRows | null = null;
-  /** Whether the quotes of the head speak for another separator than the one that was taken. */
+  /** Whether the quotes in the head suggest a different separator from the chosen one. */
   #isMisdivided = false;
   #sign: Sign | null = null;
   /** Whether an unambiguous number was seen. */
@@ -221,8 +218,8 @@ export class TableReader {
   }
 
   /**
-   * The decimal sign of the first unambiguous number in the wanted cells of the head; if there is
-   * none, that of the other cells, if they agree.
+   * The decimal separator of the first unambiguous number in the selected cells of the head. If there is
+   * no such number, the separator that the other cells use, provided that they agree.
    */
   #signIn(rows: readonly (readonly string[])[], from: number): Sign | null {
     const others = new Map<DecimalSign, Sign>();
@@ -308,8 +305,8 @@ export class TableReader {
   }
 
   /**
-   * The quickest way, for a text without quotes and escapes: only its separators change.
-   * @returns Where its whole records end; 0 for another text.
+   * The fastest path, for text without quotes or escapes, in which only the separators change.
+   * @returns The end of the last complete record; 0 if this path does not apply.
    */
   #plainRecords(text: Uint8Array, separator: number): number {
     const end = text.lastIndexOf(lineFeed) + 1;
@@ -324,12 +321,12 @@ export class TableReader {
   }
 
   /**
-   * The quick way for most records: those of one line, with nothing to escape and no quote within a cell.
-   * @returns Where the first other one begins.
+   * The fast path for most records: a single line, with nothing to escape and no quote inside a cell.
+   * @returns The start of the first record that does not qualify.
    */
   #simpleRecords(text: Uint8Array, start: number, separator: number): number {
     const out = this.#out;
-    // No record becomes longer here, and none is one that is too long.
+    // Records never grow on this path, and this bound keeps out any record that is too long.
     const last = Math.min(text.length, start + out.length - this.#end, start + itemBytesMax);
     let record = start;
     let written = this.#end;
@@ -407,7 +404,7 @@ export class TableReader {
     for (const digits of this.#found)
       if (digits >= 0) this.#digits[digits] = (this.#digits[digits] ?? 0) + 1;
       else if (this.#digits.length > 0 || this.#dataLine > 1) {
-        // Unless a header was found, the cells above the first number are taken for one.
+        // If no header row was found, the cells above the first number are treated as the header.
         this.#others += 1;
         this.#firstOther ??= this.#foundOther;
       }
@@ -477,14 +474,15 @@ export class TableReader {
     for (const character of number.text) this.#byte(character.charCodeAt(0));
   }
 
-  /** The decimal sign, as shown by the first number that has one. */
+  /** Infers the decimal separator from the first number that has one. */
   #signOf(
     read: NonNullable<ReturnType<typeof readDecimal>>,
     text: string,
     line: number,
   ): DecimalSign {
     if (read['.'] === null) return ',';
-    // `1.234` is a number with a point unless commas were seen; `1,234` needs the separator to tell.
+    // `1.234` has a decimal point unless decimal commas were seen. `1,234` depends on the cell
+    // separator.
     if (read[','] === null || read['.'].sign === null || !text.includes(',')) return '.';
     if (this.#separator === semicolon) return ',';
     mark('X115');
@@ -545,8 +543,8 @@ function withTabs(words: Int32Array, separator: number): number {
 type Division = {
   readonly separator: number;
   /**
-   * Cells that most lines have, and how many lines have so many, less the cells with text behind a
-   * closing quote; 0 where that is one cell.
+   * The most common number of cells per line, and the number of lines with that many, minus the cells
+   * with text after a closing quote. Lines with only one cell are not counted.
    */
   readonly cells: number;
   readonly alike: number;
@@ -554,7 +552,7 @@ type Division = {
   readonly isTidy: boolean;
 };
 
-/** Of equals, the first. */
+/** The division with the most lines of equal width. The first one wins a tie. */
 function mostAlike(divisions: readonly Division[]): Division | null {
   return divisions.reduce<Division | null>(
     (a, b) => (a === null || b.alike > a.alike ? b : a),
@@ -562,7 +560,7 @@ function mostAlike(divisions: readonly Division[]): Division | null {
   );
 }
 
-/** The line in which each record begins, and the one behind the last. */
+/** The starting line of each record, followed by the line after the last record. */
 function linesOf(rows: Division['rows'], first: number): number[] {
   const lines = [first];
   for (const row of rows) lines.push(lines.at(-1)! + row.join('').split('\n').length);
@@ -577,7 +575,7 @@ function divided(head: Uint8Array, separator: number, isLast: boolean): Division
     parts.push(reader.push(head));
     if (isLast) parts.push(reader.finish());
   } catch {
-    // What is wrong with the table is told when it is read.
+    // Errors in the table are reported later, when it is actually read.
   }
   const lines = new TextDecoder()
     .decode(concatBytes(...parts))

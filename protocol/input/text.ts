@@ -1,4 +1,4 @@
-/** Decodes text files as people save them: encodings and line ends become UTF-8 with line feeds. */
+/** Decodes text files, converting their encodings and line endings to UTF-8 with line feeds. */
 import { mark } from '../assert.ts';
 import { concatBytes, utf8 } from '../brand.ts';
 import { InputError } from './error.ts';
@@ -7,10 +7,10 @@ const nothing = new Uint8Array(0);
 const lineFeed = 0x0a;
 const carriageReturn = 0x0d;
 
-/** Bytes that are looked at to tell what a file is. */
+/** Number of bytes that are inspected to detect the file type. */
 const headBytes = 4_096;
 
-/** How files begin that are no text (null for any byte), and what to call them. */
+/** Magic numbers of binary formats (null matches any byte), with a description for error messages. */
 const signatures: readonly (readonly [start: readonly (number | null)[], name: string])[] = [
   [[0x1f, 0x8b], 'compressed by gzip'],
   [[0x50, 0x4b, 0x03, 0x04], 'a zip archive, as .xlsx, .ods and .docx are'],
@@ -26,19 +26,21 @@ const signatures: readonly (readonly [start: readonly (number | null)[], name: s
 type Encoding = 'utf-8' | 'utf-16le' | 'utf-16be';
 
 /**
- * Reads a text in stretches of any size; what comes out does not depend on them.
+ * Reads text in chunks of any size. The output does not depend on the chunk boundaries.
  * @see spec/protocol/execution.md X102 to X106
  */
 export class TextReader {
   #head: Uint8Array | null = nothing;
   #encoding: Encoding = 'utf-8';
-  /** The beginning of a character whose end has not come yet. */
+  /** The first bytes of an incomplete character. */
   #rest: Uint8Array = nothing;
-  /** The last byte was a carriage return: a line feed behind it belongs to it. */
+  /**
+   * Whether the last byte was a carriage return. A line feed after it is part of the same line ending.
+   */
   #afterReturn = false;
-  /** Number of the line that comes next, from 1. */
+  /** The 1-based number of the next line. */
   #line = 1;
-  /** The first line with bytes that are not of the encoding. */
+  /** The first line with bytes that are invalid in the encoding. */
   #oddLine: number | null = null;
   #isLast = false;
 
@@ -49,7 +51,7 @@ export class TextReader {
     return this.#head.length < headBytes ? nothing : this.#begin(this.#head);
   }
 
-  /** What was held back. @throws {@link InputError} as {@link push} does */
+  /** Returns the remaining buffered text. @throws {@link InputError} as {@link push} does */
   finish(): Uint8Array {
     const last = this.#head === null ? nothing : this.#begin(this.#head);
     if (this.#rest.length === 0) return last;
@@ -57,12 +59,12 @@ export class TextReader {
     return concatBytes(last, this.#read(nothing));
   }
 
-  /** The first line so far with bytes that are not of the encoding. */
+  /** The first line so far with bytes that are invalid in the encoding. */
   oddLine(): number | null {
     return this.#oddLine;
   }
 
-  /** What the submitter should know of his text. */
+  /** Warnings for the submitter about the text. */
   notes(): readonly string[] {
     if (this.#oddLine === null) return [];
     return [
@@ -102,14 +104,14 @@ export class TextReader {
     return lines;
   }
 
-  /** Bytes that are not UTF-8 stay as they are: a program may do without them. */
+  /** Invalid UTF-8 is passed through unchanged, because the program may not need those bytes. */
   #decoded(bytes: Uint8Array): Uint8Array {
     if (this.#encoding === 'utf-8') return bytes;
     mark('X103');
     return utf8(new TextDecoder(this.#encoding, { ignoreBOM: true }).decode(bytes));
   }
 
-  /** Looks for the first line that was not of the encoding. */
+  /** Records the first line that is invalid in the encoding. */
   #look(lines: Uint8Array): void {
     const at = this.#encoding === 'utf-8' ? indexOfOdd(lines) : indexOfReplaced(lines);
     if (at < 0) return;
@@ -117,7 +119,7 @@ export class TextReader {
     this.#oddLine = this.#line + lineEnds(lines.subarray(0, at));
   }
 
-  /** Line ends of all systems (CR LF, CR, LF) as line feeds. */
+  /** Converts all line endings (CR LF, CR, LF) to line feeds. */
   #withLineFeeds(text: Uint8Array): Uint8Array {
     if (text.length === 0) return text;
     const skipped = this.#afterReturn && text[0] === lineFeed ? 1 : 0;
@@ -125,7 +127,7 @@ export class TextReader {
     let from = text.indexOf(carriageReturn);
     if (from < 0) return text.subarray(skipped);
     mark('X106');
-    // The slice of a Node Buffer would be no copy.
+    // Copy explicitly, because `slice` on a Node Buffer does not copy.
     const lines = new Uint8Array(text);
     let to = from;
     for (; from < text.length; from++) {
@@ -137,7 +139,7 @@ export class TextReader {
   }
 }
 
-/** How many bytes are control characters that no text has many of. */
+/** Counts the control characters that are rare in text. */
 function controls(head: Uint8Array): number {
   const tab = 0x09;
   const escapes = 0x1b;
@@ -156,10 +158,10 @@ function isUtf8(bytes: Uint8Array): boolean {
   }
 }
 
-/** Where the first line begins that is not UTF-8; -1 for nowhere. */
+/** The offset of the first line that is not valid UTF-8; -1 if there is none. */
 function indexOfOdd(text: Uint8Array): number {
   if (isUtf8(text)) return -1;
-  // A line feed is never part of another character of UTF-8.
+  // In UTF-8, a line feed byte is never part of another character.
   for (let start = 0; ; ) {
     const end = text.indexOf(lineFeed, start) + 1;
     if (end === 0 || !isUtf8(text.subarray(start, end))) return start;
@@ -167,20 +169,23 @@ function indexOfOdd(text: Uint8Array): number {
   }
 }
 
-/** Where U+FFFD stands first, by which a decoder replaces what it cannot read; -1 for nowhere. */
+/**
+ * The offset of the first U+FFFD, which a decoder substitutes for invalid input; -1 if there is none.
+ */
 function indexOfReplaced(text: Uint8Array): number {
   for (let at = text.indexOf(0xef); at >= 0; at = text.indexOf(0xef, at + 1))
     if (text[at + 1] === 0xbf && text[at + 2] === 0xbd) return at;
   return -1;
 }
 
-/** The encoding of a text, and the bytes of the mark that says so. */
+/** The encoding of a text, and the length of its byte-order mark. */
 function encodingOf(head: Uint8Array): readonly [Encoding, number] {
   const [a, b, c] = head;
   if (a === 0xef && b === 0xbb && c === 0xbf) return ['utf-8', 3];
   if (a === 0xff && b === 0xfe) return ['utf-16le', 2];
   if (a === 0xfe && b === 0xff) return ['utf-16be', 2];
-  // Without a mark: letters of ASCII have a zero byte beside them, always on the same side.
+  // Without a byte-order mark, detect UTF-16 by the zero byte that is always on one side of ASCII
+  // characters.
   const zeros = [0, 0];
   for (const [at, byte] of head.entries()) if (byte === 0) zeros[at & 1]! += 1;
   const [even = 0, odd = 0] = zeros;
@@ -189,7 +194,7 @@ function encodingOf(head: Uint8Array): readonly [Encoding, number] {
   return [odd > 0 ? 'utf-16le' : 'utf-16be', 0];
 }
 
-/** Length of the whole characters that bytes begin with, where they are of the encoding. */
+/** The length of `bytes` without an incomplete character at the end. */
 function wholeLength(bytes: Uint8Array, encoding: Encoding): number {
   const { length } = bytes;
   if (encoding !== 'utf-8') {
@@ -207,7 +212,7 @@ function wholeLength(bytes: Uint8Array, encoding: Encoding): number {
   return length;
 }
 
-/** How many line feeds there are. */
+/** Counts line feeds. */
 export function lineEnds(bytes: Uint8Array): number {
   let count = 0;
   for (let at = bytes.indexOf(lineFeed); at >= 0; at = bytes.indexOf(lineFeed, at + 1)) count++;

@@ -1,9 +1,9 @@
-/** Recognizes the rows of a table that sum up other rows, by their labels and by their numbers. */
+/** Detects total rows in a table by their labels and their numbers. */
 import { type DecimalSign, readDecimal } from './decimal.ts';
 
-// The words are part of X124: a changed list gives other items, and so needs a new form.
+// These words are part of X124. Changing a list changes the items, and so requires a new form.
 
-/** What spreadsheets and people call a sum. */
+/** Common labels for a sum, in many languages. */
 const sumWords = [
   '(?:sub|sous|grand|eind)?[- ]?(?:totals?|totale[ns]?|totali|totaux|totaal|totalt)',
   '(?:zwischen|gesamt|end)?summen?|(?:gesamt|teil)ergebnis|gesamtbetrag|(?:ins)?gesamt',
@@ -11,17 +11,19 @@ const sumWords = [
   'ukupno|összesen|toplam|σύνολο|итого?|всего|сумма|разом|всього|усього|общо|jumlah|tổng|cộng',
   '合计|合計|总计|總計|小计|小計|総計|汇总|集計|합계|소계|총계|المجموع|الإجمالي|סה["״]כ|कुल|योग|รวม',
 ].join('|');
-/** Words that ordinary rows have too often to be worth a warning by themselves. */
+/** Words that are too common in ordinary rows to justify a warning on their own. */
 const weakWords = 'all|alle|overall|result|ergebnis|som';
-/** Figures of other rows that are no sums. */
+/** Labels for aggregates other than sums. */
 const meanWords =
   'average|avg|mean|median|mittelwert|durchschnitt|moyenne|promedio|média|gemiddelde|среднее|平均值?|평균';
 
 const anyWord = `(?<![a-z])(?:${sumWords}|${weakWords}|${meanWords})(?![a-z])`;
-/** Characters of a cell that can be a label. */
+/** Maximum length of a label cell, in characters. */
 const labelLengthMax = 48;
 
-/** `exact` is a cell that ends with the word, as in "North total"; "Total Energies" does not. */
+/**
+ * `isExact` means that the cell ends with the word: true for "North total", not for "Total Energies".
+ */
 export type RowLabel = { readonly kind: 'sum' | 'weak' | 'mean'; readonly isExact: boolean };
 
 const labelPatterns = Object.entries({ sum: sumWords, weak: weakWords, mean: meanWords }).map(
@@ -59,16 +61,16 @@ function labelOf(cells: readonly string[]): RowLabel | null {
   return null;
 }
 
-/** A column whose numbers are added up, from 0. */
+/** A column whose numbers are summed. The index is zero-based. */
 export type SummedColumn = { readonly column: number; readonly sign: DecimalSign };
 
-/** Numbers are added as whole units of so many decimal places; further places are cut off. */
+/** Numbers are summed in fixed point with this many decimal places. Further places are truncated. */
 const places = 12;
 const scales = Array.from({ length: places + 1 }, (_, used) => 10n ** BigInt(places - used));
-/** Digits that a safe integer holds, and bytes of a cell that can be an amount. */
+/** Maximum digits that fit in a safe integer, and maximum bytes of a cell that holds an amount. */
 const fastDigitsMax = 15;
 const amountBytesMax = 64;
-/** Earlier totals from which a sum may begin: groups inside groups. */
+/** Maximum number of earlier totals at which a sum may start, to support nested groups. */
 const startsMax = 64;
 
 const tab = 0x09;
@@ -102,8 +104,8 @@ type Amounts = readonly (bigint | null)[];
 type Sums = { readonly sums: readonly bigint[]; readonly rows: number };
 
 /**
- * `total` has the label and the numbers of one. `labelled` has only the label, `equal` only the
- * numbers. `text` has no number.
+ * `total` has both the label and the numbers of a total. `labelled` has only the label, and `equal` only
+ * the numbers. `text` has no number.
  */
 export type RowVerdict = 'data' | 'text' | 'total' | 'labelled' | 'equal';
 
@@ -129,7 +131,7 @@ export class TotalFinder {
     this.#starts = [{ sums: [...this.#sums], rows: 0 }];
   }
 
-  /** Judges the record between `start` and its line end at `end`. */
+  /** Classifies the record between `start` and its line feed at `end`. */
   add(text: Uint8Array, start: number, end: number, label: RowLabel | undefined): RowVerdict {
     const amounts = this.#amounts(text, start, end);
     if (amounts.every((amount) => amount === null)) return 'text';
@@ -149,7 +151,9 @@ export class TotalFinder {
     return verdict;
   }
 
-  /** Whether the last row of data equals the sums above it, more than by chance. */
+  /**
+   * Whether the last data row equals the sums above it, and the match is unlikely to be a coincidence.
+   */
   endsWithSums(): boolean {
     const sums = this.#sums.map((sum, at) => sum - (this.#last[at] ?? 0n));
     const above = { sums, rows: this.#rows - 1 };
@@ -169,11 +173,14 @@ export class TotalFinder {
     return isSum || isWhole ? 'total' : 'labelled';
   }
 
-  /** For each place where a sum may begin: its rows, and how well the amounts equal its sums. */
+  /**
+   * For each possible start of a sum: the number of rows since, and how well the amounts match their
+   * sums.
+   */
   #matches(amounts: Amounts, { sums, rows }: Sums, previous: Amounts) {
     return this.#starts.map((start) => {
       const isEqual = (at: number): boolean => amounts[at] === sums[at]! - start.sums[at]!;
-      // Zeros prove nothing, and in a column of row numbers 3 follows 1 and 2.
+      // Ignore coincidences: zeros, and row numbers, where 3 follows 1 and 2.
       const telling = amounts.filter(
         (amount, at) =>
           isEqual(at) && amount !== 0n && amount !== (previous[at] ?? 0n) + scales[0]!,
