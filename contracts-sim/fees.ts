@@ -1,4 +1,4 @@
-/** The contract `fees`: pays the fuel of each execution that counts, and refunds the rest. */
+/** The `fees` contract: pays for the fuel of each valid execution and refunds the rest. */
 
 import { type Contracts, fuelUnit, type JobEnd } from './contracts.ts';
 import { prices } from './prices.ts';
@@ -8,13 +8,13 @@ export const fees: Required<Contracts> = {
   ...prices,
   ...stake,
   name: 'fees',
-  // An item is of one lane, which pays a seat once, for no more than the limits of its items; and
-  // rounding down, lane by lane, gives no more than rounding up at once. So no job can owe more. A
-  // job that offers no fee deposits all the same: who has nothing to lose cannot fill the network
-  // with work.
+  // No job can owe more than this. Each item belongs to one lane, a lane pays a seat once and for no
+  // more than its items' fuel limits, and rounding down per lane never exceeds rounding up once. A job
+  // that offers no fee still makes a deposit, so that a submitter with nothing to lose cannot flood the
+  // network with work.
   escrow: ({ items, fuelItem, fee, seats }) => {
-    const most = BigInt(items) * fuelItem * (fee > 0n ? fee : 1n);
-    return BigInt(seats) * ((most + fuelUnit - 1n) / fuelUnit);
+    const feeMax = BigInt(items) * fuelItem * (fee > 0n ? fee : 1n);
+    return BigInt(seats) * ((feeMax + fuelUnit - 1n) / fuelUnit);
   },
   settle: ({ fee, escrow, work }: JobEnd) => {
     let left = escrow;

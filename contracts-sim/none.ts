@@ -1,4 +1,4 @@
-/** The contract `none`: holds no tokens and pays nobody. */
+/** The `none` contract: holds no tokens and pays nobody. */
 
 import type { Contracts } from './contracts.ts';
 import { prices } from './prices.ts';
@@ -8,7 +8,7 @@ export const none: Required<Contracts> = {
   ...prices,
   ...stake,
   name: 'none',
-  // Jobs are free, so only the accounts that were given tokens may bring them.
+  // Jobs are free, so only accounts that were given tokens may submit them.
   maySubmit: (tokens) => tokens > 0n,
   escrow: () => 0n,
   settle: ({ escrow }) => ({ payments: [], refund: escrow }),

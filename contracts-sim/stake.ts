@@ -1,8 +1,8 @@
-/** Bonds: a seat stakes one, and loses it for signing two messages that exclude each other. */
+/** Bonds: each seat stakes a bond, and loses it if it signs two conflicting messages. */
 import type { Stake } from './contracts.ts';
 
 export const stake: Stake = {
-  mayJoin: (bond, leastBond) => bond >= leastBond,
-  // Only a tenth, or a seat could accuse itself and keep its bond.
+  mayJoin: (bond, minimumBond) => bond >= minimumBond,
+  // Only a tenth; otherwise a seat could accuse itself and keep its bond.
   reward: (bond) => bond / 10n,
 };
