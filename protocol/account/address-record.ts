@@ -1,8 +1,8 @@
 /**
- * Address records: where the owner of a key can be reached, on its signed word and outside the ledger.
+ * Address records: signed announcements, kept outside the ledger, of where a key's owner can be reached.
  *
- * A *resource* is a public key with metadata, and its hash is an *address*. A *record* adds what
- * changes: places, replicas, and when the owner was last seen.
+  * A *resource* is a public key with metadata, and its hash is an *address*. A *record* adds the parts
+  * that change: network locations (`places`), replicas, and when the owner was last seen.
  */
 import { mark } from '../assert.ts';
 import { compareBytes } from '../brand.ts';
@@ -13,7 +13,7 @@ import { signedMessage } from '../crypto/signature.ts';
 import type { CryptoSuite } from '../crypto/suite.ts';
 import { digestBytes, publicKeyBytes, signatureBytes, timeMsMax } from '../params.ts';
 
-/** Milliseconds for which a record holds at most, and by which its owner's clock may be ahead. */
+/** The maximum lifetime of a record, and how far ahead its owner's clock may be, in milliseconds. */
 export const recordLifeMsMax = 86_400_000;
 const aheadMsMax = 60_000;
 const recordBytesMax = 2_048;
@@ -28,7 +28,7 @@ const resourceCodec = codec('resource', recordBytesMax, resourceShape);
 const recordShape = struct({
   resource: resourceShape,
   places: list(text(200), 8),
-  /** Addresses of resources that serve the same. */
+  /** Addresses of other resources that provide the same service. */
   replicas: list(fixedBytes(digestBytes), 8),
   seenMs: uint(timeMsMax),
   expiresMs: uint(timeMsMax),
@@ -53,12 +53,15 @@ export function resourceAddress(resource: KeyResource): Digest {
   return hash('resource', resourceCodec.encode(resource));
 }
 
-/** What the owner signs. @throws CodecError beyond the limits */
+/** The bytes that the owner signs. @throws CodecError if the record exceeds its limits */
 export function addressMessage(network: Uint8Array, record: AddressRecord): Uint8Array {
   return signedMessage('address', network, recordCodec.encode(record));
 }
 
-/** Why a record does not count, or null. One that has expired counts against older ones. @see spec/protocol/network.md W77 */
+/**
+ * Returns why a record is invalid, or null. An expired record still supersedes older ones.
+ * @see spec/protocol/network.md W77
+ */
 export function addressFault(
   { record, signature }: SignedAddress,
   rules: { readonly network: Uint8Array; readonly verify: CryptoSuite['verify'] },
@@ -84,7 +87,7 @@ export function addressFault(
   return isSigned ? null : 'its key has not signed it for this network';
 }
 
-/** Whether all records that it has replaced have expired too. */
+/** Whether a record can be forgotten, because every record that it replaced has also expired. */
 export function isForgotten({ seenMs }: AddressRecord, nowMs: number): boolean {
   return seenMs + recordLifeMsMax <= nowMs;
 }

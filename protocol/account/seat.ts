@@ -1,4 +1,4 @@
-/** The keys of a seat, as a genesis or an owner names them. */
+/** The public keys of a seat, as listed in a genesis or registered by an owner. */
 import { concatBytes } from '../brand.ts';
 import { fixedBytes, type ShapeOf, struct } from '../codec/schema.ts';
 import { signedMessage } from '../crypto/signature.ts';
@@ -13,7 +13,7 @@ export const seatShape = struct({
   possession: fixedBytes(vrfProofBytes),
 });
 
-/** One bond, one vote, one draw. */
+/** A seat has one bond, one vote and one chance to be drawn. */
 export type Seat = ShapeOf<typeof seatShape>;
 
 /** The public part of a seat's keys. */
@@ -22,12 +22,12 @@ export function publicSeat(keys: SeatKeys): Seat {
   return { publicKey, vrfPublicKey, possession: vrfPossession(keys) };
 }
 
-/** What the signing key of a seat signs so that one account, and no other, can register it. */
+/** The message that a seat's key signs so that exactly one account can register the seat. */
 export function consentMessage(seat: Seat, owner: Uint8Array, network: Uint8Array): Uint8Array {
   return signedMessage('consent', network, concatBytes(owner, seat.vrfPublicKey));
 }
 
-/** The fields of `join` and `rekey` by which the holder of keys lets an account register them. */
+/** The fields of `join` and `rekey` with which the holder of the keys lets an account register them. */
 export function offerSeat(
   keys: SeatKeys,
   owner: Uint8Array,

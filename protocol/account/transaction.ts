@@ -1,16 +1,16 @@
 /**
- * The transaction: what an account asks for and signs, its id, and its encoding.
+ * Transactions: the requests that accounts sign, with their ids and their encoding.
  *
- * An account is a key with tokens. Its transaction names one or more *actions*, which a block applies
- * in their order, all or none. Version 2 of the rules knows transactions.
+  * An account is a key with a token balance. A transaction lists one or more *actions*, which a block
+  * applies in order and atomically. Transactions exist from version 2 of the rules.
  *
- * - The *nonce* is drawn from those of the account's jobs: each is used once. So the entry of the
- *   state under a nonce shows whether the transaction was ordered.
- * - After `latestMs` it can no longer be ordered, and its signer may safely sign another.
+  * - An account's transactions and jobs share one set of *nonces*, and each nonce is used once. The
+  *   state entry for a nonce therefore shows whether the transaction was ordered.
+  * - After `latestMs` a transaction can no longer be ordered, and its signer may safely sign another.
  *
- * What can be judged from the transaction alone is judged here; balance, time and replay depend on
- * the chain (`../ledger/accounts/transactions.ts`). A further kind of action is a variant of `actionShape` here
- * and an entry of `applied` there. The rules are in spec/protocol/account.md.
+  * This file has the checks that need only the transaction. Balance, time and replay depend on the
+  * chain (`../ledger/accounts/transactions.ts`). To add a kind of action, add a variant to
+  * `actionShape` here and an entry to `applied` there. The rules are in spec/protocol/account.md.
  */
 import { mark } from '../assert.ts';
 import { sameBytes } from '../brand.ts';
@@ -52,22 +52,22 @@ const evidenceShape = bytesUpTo(1_200);
 
 const actionShape = union({
   transfer: struct({ to: key, tokens: bigUint(2n ** 64n - 1n, 1n) }),
-  /** Of networks whose seats change. `key` is that of a seat that the account owns. */
+  /** For networks whose seats can change. `key` identifies a seat that the account owns. */
   join: struct({ seat: seatShape, consent, bond: bigUint(2n ** 64n - 1n) }),
   leave: struct({ key }),
   rekey: struct({ key, seat: seatShape, consent }),
   entrust: struct({ key, to: key }),
-  /** Two encoded messages that one seat must not sign both; or an `early` vote, and its signer's key. */
+  /** Two conflicting encoded messages signed by one seat; or an `early` vote and its signer's key. */
   accuse: struct({
     about: oneOf(['votes', 'proposals', 'commits', 'early']),
     first: evidenceShape,
     second: evidenceShape,
   }),
-  /** Of networks with machines. */
+  /** For networks with machines. */
   update: updateShape,
-  /** Of networks that admit newcomers: all seats that the account owns admit the seat with this key. */
+  /** For networks with admission: all of the account's seats vote to admit the seat with this key. */
   admit: struct({ key }),
-  /** Of networks with tables. */
+  /** For networks with tables. */
   table: struct({ change: tableChangeShape }),
 });
 
@@ -80,19 +80,21 @@ const transactionFields = {
   account: fixedBytes(publicKeyBytes),
   nonce: bigUint(2n ** 64n - 1n),
   latestMs: uint(timeMsMax),
-  /** Tokens that the account pays for the order itself. Nobody gets them. */
+  /** Tokens that the account pays to have the transaction ordered. They are burned. */
   price: bigUint(2n ** 64n - 1n),
   actions: list(actionShape, actionCountMax, 1),
 };
 const transactionShape = extended(transactionFields, {
-  /** From version 4 on: it pays by its weight, at least `price` and at most this, also if it fails. */
+  /**
+   * From version 4: the cost depends on weight, between `price` and this, and is paid even on failure.
+   */
   priceMax: bigUint(2n ** 64n - 1n),
 });
 
 /** A transaction, as its account signs it. */
 export type Transaction = ShapeOf<typeof transactionShape>;
 
-// Whatever a block can carry has an id; the ledger refuses what is too long for its version.
+// Any transaction that fits in a block has an id; the ledger refuses any too long for its version.
 export const transactionCodec: Codec<Transaction> = codec(
   'transaction',
   2 * gossipBytesMax,
@@ -113,14 +115,16 @@ export const signedTransactionCodec: Codec<SignedTransaction> = codec(
   signedTransactionShape,
 );
 
-/** Evidence, and the word of a holder, are worth their place: a key without tokens can bring them. */
+/** Evidence and a holder's confirmation are worth their space, so a key without tokens may send them. */
 export function isFree({ actions }: Pick<Transaction, 'actions'>): boolean {
   return actions.every(
     (one) => one.kind === 'accuse' || (one.kind === 'table' && one.change.kind === 'stored'),
   );
 }
 
-/** Whether rules have all that a transaction uses. For those that do not, it is no transaction at all. */
+/**
+ * Whether the rules support everything that a transaction uses. If not, it is not a valid transaction.
+ */
 export function knowsTransaction(features: RulesFeatures, transaction: Transaction): boolean {
   const isKnown = (action: Action): boolean =>
     action.kind === 'table'
@@ -133,7 +137,7 @@ export function knowsTransaction(features: RulesFeatures, transaction: Transacti
 }
 
 /**
- * The id of a transaction: its digest, signature left out.
+  * The id of a transaction: its digest, excluding the signature.
  * @see spec/protocol/account.md Q1
  */
 export function transactionId(transaction: Transaction): Digest {
@@ -151,7 +155,7 @@ export function transactionMessage(transaction: Transaction): Uint8Array {
 }
 
 /**
- * Checks a transaction without the chain.
+  * Runs the checks of a transaction that do not depend on the chain.
  * @see spec/protocol/account.md Q3, Q4, Q21 to Q23
  */
 export function admitTransaction(
