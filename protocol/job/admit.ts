@@ -1,4 +1,4 @@
-/** Admission of a job, as far as it can be judged from the job alone. */
+/** Job admission: the checks that need only the job itself. */
 
 import { mark } from '../assert.ts';
 import { sameBytes } from '../brand.ts';
@@ -28,13 +28,13 @@ export type JobRules = {
   readonly network: Digest;
   readonly seats: number;
   readonly suite: CryptoSuite;
-  /** Version of the network's rules; 1 if it is left out. */
+  /** Version of the network's rules. Defaults to 1. */
   readonly version?: number;
 };
 
 /**
- * Checks a job without the chain: anything that can never become valid is rejected with a code. The
- * ledger checks nonces, balances and time.
+  * Runs the checks of a job that do not depend on the chain, and rejects with a code any job that can
+  * never become valid. The ledger checks nonces, balances and time.
  * @see spec/protocol/job.md J3 to J14
  */
 export function admitJob(signed: SignedJob, rules: JobRules): Verdict {
@@ -56,7 +56,7 @@ export function admitJob(signed: SignedJob, rules: JobRules): Verdict {
   if ((job.input.kind === 'generated') !== (job.cut === 'generated') || !namesBlob(job.program))
     return refuse('J10', 'JOB_INPUT_MALFORMED');
   if (job.waves < waveCountMin) return refuse('J11', 'JOB_TOO_FEW_WAVES');
-  // Where seats change, there may be fewer of them when it is drawn: K is f then.
+  // If seats can change, there may be fewer by the time of the draw. In that case K falls back to f.
   if (!epochs && !adversaryFits(signed, rules.seats))
     return refuse('J12', 'JOB_ADVERSARY_TOO_LARGE');
   const message = signedMessage('job', rules.network, jobCodec.encode(job));
@@ -68,7 +68,7 @@ export function admitJob(signed: SignedJob, rules: JobRules): Verdict {
 
 function fuelInRange({ fuelItem, fuelCombine, fuelFold, fuelRender }: Job): boolean {
   const calls = [fuelItem, fuelCombine, fuelRender];
-  const fits = (fuel: bigint, most: bigint): boolean => fuel >= 1n && fuel <= most;
+  const fits = (fuel: bigint, max: bigint): boolean => fuel >= 1n && fuel <= max;
   return calls.every((fuel) => fits(fuel, fuelCallMax)) && fits(fuelFold, fuelFoldMax);
 }
 

@@ -1,18 +1,18 @@
 /**
- * The job: what a submitter asks for and signs, its id, and its encoding.
+ * Jobs: the requests that submitters sign, with their ids and their encoding.
  *
- * A job names a program and an input by content id, the parameters, the wished assurance (loss and
- * adversary), fuel limits, a fee, and a recent block as its anchor. It must be ordered within a
- * minute of that block.
+  * A job specifies a program and an input by content id, the parameters, the requested assurance (loss
+  * and adversary), fuel limits, a fee, and a recent block as its anchor. It must be ordered within a
+  * minute of that block.
  *
  * - *Items* are the parts of the input; the program is called once for each.
- * - *Subtasks* are runs of consecutive items that are executed as one (`split.ts`).
- * - *Lanes* share the subtasks; all seats of a lane execute the same ones.
+  * - *Subtasks* are runs of consecutive items that are executed together (`split.ts`).
+  * - The subtasks are divided among *lanes*; all seats of a lane execute the same subtasks.
  * - *Statements* (`statement.ts`) are what the drawn seats sign about their lane: commit, abstain,
  *   reveal, open.
  *
- * `admit.ts` decides what can be decided from the job alone; balance, time and replay depend on the
- * chain and are checked by the ledger. The rules are in spec/protocol/job.md.
+  * `admit.ts` has the checks that need only the job. Balance, time and replay depend on the chain and
+  * are checked by the ledger. The rules are in spec/protocol/job.md.
  */
 import { mark } from '../assert.ts';
 import { type Codec, codec } from '../codec/codec.ts';
@@ -46,12 +46,12 @@ import {
   waveCountMax,
 } from '../params.ts';
 
-/** Assurance tiers. Only `exact` is supported so far; the others are refused. */
+/** Assurance tiers. `exact` is always supported, `none` only under rules with `tiers`, the rest never. */
 export const tiers = ['none', 'exact', 'proved', 'rational'] as const;
 export type Tier = (typeof tiers)[number];
 
 /**
- * The rule by which the input was cut into items, for information: the items themselves are signed.
+  * How the input was split into items. This is only informational: the items themselves are signed.
  */
 export const cutRules = ['lines', 'fixed', 'whole', 'generated'] as const;
 
@@ -71,7 +71,10 @@ const jobFields = {
   submitter: fixedBytes(publicKeyBytes),
   nonce: bigUint(2n ** 64n - 1n),
   program: fixedBytes(cidBytes),
-  /** RFC 9162 root over the CIDs of the items, and how many there are; or generated from parameters. */
+  /**
+   * Either the RFC 9162 root of the items' CIDs, or items generated from the parameters; and their
+   * count.
+   */
   input: union({
     list: struct({ root: fixedBytes(digestBytes), items: uint(itemCountMax, 1) }),
     generated: struct({ items: uint(itemCountMax, 1) }),
@@ -89,7 +92,7 @@ const jobFields = {
   fuelFold: bigUint(fuelMax),
   fuelRender: bigUint(fuelMax),
   slowItemMs: uint(slowItemMsMax),
-  /** Tokens for a million units of fuel of one execution. */
+  /** Tokens per million units of fuel, for one execution. */
   fee: bigUint(2n ** 64n - 1n),
   anchorHeight: uint(heightMax),
   anchorHash: fixedBytes(digestBytes),
@@ -98,7 +101,7 @@ const jobFields = {
 };
 
 export const jobShape = extended(jobFields, {
-  /** With rewriter 2: the length of the program, which the job pays for. Seats run no longer one. */
+  /** With rewriter 2: the program size that the job pays for. Seats refuse to run a larger program. */
   programBytes: uint(largeProgramBytesMax, 1),
 });
 
@@ -119,7 +122,7 @@ export const signedJobCodec: Codec<SignedJob> = codec(
 );
 
 /**
- * The id of a job: its digest, signature left out.
+  * The id of a job: its digest, excluding the signature.
  * @see spec/protocol/job.md J15
  */
 export function jobId(job: Job): Digest {
@@ -132,7 +135,7 @@ export function itemCount(job: Job): number {
   return job.input.items;
 }
 
-/** The denominator that sampling counts with. */
-export function adversaryDenominator(word: AdversaryName): Adversary {
-  return adversaryDenominators[adversaryWords.indexOf(word)]!;
+/** The denominator that sampling uses for a named adversarial share. */
+export function adversaryDenominator(name: AdversaryName): Adversary {
+  return adversaryDenominators[adversaryWords.indexOf(name)]!;
 }

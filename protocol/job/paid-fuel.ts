@@ -1,14 +1,16 @@
-/** The fuel that a job of version 2 pays for beside that of its items. */
+/** The fuel that a version 2 job pays for in addition to the fuel of its items. */
 import { mark } from '../assert.ts';
 import type { FoldFuel } from '../execution/evaluate.ts';
 import { fuelCallMax, paidJobVersion, programByteFuel } from '../params.ts';
 import type { Job } from './job.ts';
 
-/** All are 0 for a job of version 1. */
+/** All fields are 0 for a version 1 job. */
 export type PaidFuel = {
-  /** Paid for each combine within a subtask: what one uses depends on the seat's own bracket. */
+  /**
+   * A flat amount paid per combine within a subtask, since actual use depends on the seat's bracketing.
+   */
   readonly fuelCombine: bigint;
-  /** The most that is paid for the fold of a lane, which uses the same on all seats. */
+  /** The maximum paid for a lane's fold, which uses the same amount of fuel on every seat. */
   readonly fuelFold: bigint;
   /** Paid for each execution of a lane. */
   readonly fuelProgram: bigint;
@@ -25,8 +27,8 @@ export function paysCombines({ version }: Pick<Job, 'version'>): boolean {
 }
 
 /**
- * The limits of a job's folds. Where fuelCombine is paid in full it is tight, and says nothing about
- * the larger values of a fold.
+  * The fuel limits of a job's folds. When `fuelCombine` is paid in full it is set tightly, so it is not
+  * a suitable limit for the larger values in a fold.
  * @see spec/protocol/four.md F17
  */
 export function foldFuelOf(job: Pick<Job, 'version' | 'fuelCombine' | 'fuelFold'>): FoldFuel {
@@ -41,13 +43,13 @@ export function paidFuelOf(job: FuelTerms): PaidFuel {
   return { fuelCombine, fuelFold, fuelProgram: BigInt(programBytes) * programByteFuel };
 }
 
-/** The most lanes with a fold: only a lane of two subtasks or more has one. */
+/** The maximum number of lanes with a fold. Only a lane with at least two subtasks has one. */
 export function foldCountMax(subtasks: number, seats: number): number {
   return Math.min(Math.floor(subtasks / 2), seats);
 }
 
 /**
- * The most fuel that one seat can be paid for if it is in all lanes, spread over the items.
+  * The maximum fuel that one seat can be paid for if it is in every lane, averaged over the items.
  * @see spec/protocol/four.md F16
  */
 export function escrowFuel(job: FuelTerms, seats: number): bigint {

@@ -1,4 +1,4 @@
-/** The signed statements of a seat about its lane. Which ones count depends on the network's rules. */
+/** The statements that a seat signs about its lane. The network's rules decide which kinds are valid. */
 
 import { openingShape } from '../algebra/transcript.ts';
 import { mark } from '../assert.ts';
@@ -34,7 +34,7 @@ import {
 } from '../params.ts';
 import type { RulesFeatures } from '../versions.ts';
 
-/** Why a seat could not, or refused to, run its lane. This is local and never part of a result. */
+/** Why a seat could not or would not run its lane. The reason is local and never part of a result. */
 export const abstainClasses = [
   'timeout',
   'killed',
@@ -48,7 +48,7 @@ export type AbstainClass = (typeof abstainClasses)[number];
 /** The claim x of a seat about its lane, on which all seats of the lane must agree. */
 export const laneClaimShape = struct({
   laneRoot: fixedBytes(digestBytes),
-  /** CID of the lane's value; null if any leaf says failed. */
+  /** CID of the lane's value; null if any leaf records a failure. */
   valueCid: nullable(fixedBytes(cidBytes)),
   /** Fuel of the lane's items, as defined in spec/protocol/job.md. */
   mapFuel: bigUint(fuelMax),
@@ -78,7 +78,7 @@ const openShape = struct({ ...common, openings: list(openingShape, openedItemCou
 const nameShape = struct({
   ...common,
   salt: fixedBytes(digestBytes),
-  /** The claim's name, and the proof that this seat knows the claim behind it. */
+  /** The claim's name, and the proof that this seat knows the claim with that name. */
   name: fixedBytes(digestBytes),
   proof: fixedBytes(digestBytes),
 });
@@ -109,7 +109,7 @@ export type Statement = ShapeOf<typeof statementShape>;
 export type StatementKind = Statement['kind'];
 export const statementKinds = ['commit', 'abstain', 'reveal', 'open', 'name', 'publish'] as const;
 
-/** Whether the lanes of a network know a kind of statement. */
+/** Whether the lanes of a network support a kind of statement. */
 export function knowsStatement({ hiddenLanes }: RulesFeatures, kind: StatementKind): boolean {
   const foreign = hiddenLanes ? ['reveal', 'open'] : ['name', 'publish'];
   return !foreign.includes(kind);
@@ -150,7 +150,7 @@ export function statementMessage(statement: Statement, network: Digest): Uint8Ar
 }
 
 /**
- * The digest by which a lane's log names a message.
+  * The digest that identifies a message in a lane's log.
  * @see spec/protocol/job.md J19
  */
 export function messageHash(signed: SignedStatement): Digest {
@@ -177,7 +177,7 @@ export function commitDigest(opened: Omit<Reveal, 'value'>): Digest {
 }
 
 /**
- * The name of a claim: it says nothing about the claim to whoever cannot guess it.
+  * The name of a claim: a hash that reveals nothing about the claim unless the claim can be guessed.
  * @see spec/protocol/hidden.md H1
  */
 export function claimName(job: Uint8Array, lane: number, claim: LaneClaim): Digest {
@@ -186,7 +186,7 @@ export function claimName(job: Uint8Array, lane: number, claim: LaneClaim): Dige
 }
 
 /**
- * What only a seat that knows the claim can say about it: no other seat's proof is the same.
+  * A proof that only a seat that knows the claim can compute. It is different for every seat.
  * @see spec/protocol/hidden.md H2
  */
 export function claimProof(subject: HiddenSubject, claim: LaneClaim): Digest {
@@ -199,7 +199,7 @@ export function claimProof(subject: HiddenSubject, claim: LaneClaim): Digest {
 export type HiddenSubject = Pick<Name, 'drawId' | 'job' | 'lane' | 'seat'>;
 
 /**
- * The commitment that a name must open. The salt keeps guesses from being tested.
+  * The commitment that a `name` statement must open. The salt prevents others from testing guesses.
  * @see spec/protocol/hidden.md H3
  */
 export function hiddenCommit(opened: Omit<Name, 'wave'>): Digest {
