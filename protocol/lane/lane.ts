@@ -1,12 +1,12 @@
 /**
  * What all lanes share: their constants, their log, their accept table and their fuel.
  *
- * A *lane* is the group of seats that executes the same subtasks of a job. Its seats are drawn in
- * *waves*; a *slot* is one drawn seat, and votes for a *claim*: the result that it came to. A lane
- * ends as accepted, contradiction, abstained or expired. It is a function of the ordered statements,
- * so an auditor who replays them gets the same lane.
+  * A *lane* is the group of seats that executes the same subtasks of a job. Its seats are drawn in
+  * *waves*. A *slot* is one drawn seat, and it votes for a *claim*: the result that the seat computed.
+  * A lane ends as accepted, contradiction, abstained or expired. It is a pure function of the ordered
+  * statements, so an auditor who replays them gets the same lane.
  *
- * A network has one of two kinds of lanes, as its version of the rules says:
+  * A network uses one of two kinds of lane, depending on its version of the rules:
  *
  * - `hidden/`: a claim is shown only once enough seats have named it.
  * - `revealed/`: seats reveal their claims after the commits have closed (rules 1).
@@ -23,8 +23,8 @@ import type { Ratio } from '../ratio.ts';
 import { type WaveTable, waveTable } from '../sampling/plan.ts';
 
 /**
- * Maximum number of slots in a lane. Waves first draw unused seats, then all others; a lane without
- * room for one more wave of all seats draws none.
+  * Maximum number of slots in a lane. Waves draw unused seats first, then all the others. A lane draws
+  * no further wave unless it has room for a wave of all seats.
  */
 export const laneSlotCountMax = seatCountMax * 4;
 
@@ -45,20 +45,20 @@ export const laneOutcomes = ['open', 'accepted', 'contradiction', 'abstained', '
 
 /** The constants of a lane. */
 export type LaneRules = {
-  /** Seats n of the epoch, and those assumed adversarial, K. */
+  /** The number of seats in the epoch (n), and how many of them are assumed adversarial (K). */
   readonly seats: number;
   readonly adversarial: number;
-  /** Loss of the whole job, and lanes G of the permutation: the lane's share is loss / (B G). */
+  /** The whole job's loss, and the lanes G in the permutation. The lane's share is loss / (B G). */
   readonly loss: Ratio;
   readonly lanesMax: number;
-  /** Seats of a lane, l: never fewer votes accept. */
+  /** Seats per lane, l. A claim is never accepted with fewer votes. */
   readonly perLane: number;
   /**
    * Faulty seats f that consensus tolerates; a phase lasts until f + 1 distinct leaders had a block
    * in it.
    */
   readonly faulty: number;
-  /** Place of the lane in the job, and the geometry of the job. */
+  /** The index of the lane in the job, and the dimensions of the job. */
   readonly lane: number;
   readonly lanes: number;
   readonly items: number;
@@ -72,7 +72,7 @@ export type LaneRules = {
   readonly openingWindowMs: number;
   /** Waves after which the lane expires. */
   readonly waves: number;
-  /** From rules 4 on: all waves walk one order, and what is paid beside the items. */
+  /** From rules 4: whether all waves draw from one order, and the fuel paid in addition to the items. */
   readonly hasOneOrder?: boolean;
   readonly paid?: PaidFuel;
 };
@@ -102,12 +102,15 @@ export function laneTable(
   });
 }
 
-/** The beacon's permutation and the names that go with one drawing. */
+/** The beacon's permutation of the seats, and the values that identify one draw. */
 export type WaveDraw = {
   readonly base: number;
   readonly drawId: Uint8Array;
   readonly skippedViews: number;
-  /** Wave 0: the lane's cut. Later: the whole permutation, of which the lane takes what it needs. */
+  /**
+   * Wave 0: the lane's slice. Later waves: the whole permutation, from which the lane takes what it
+   * needs.
+   */
   readonly order: readonly number[];
 };
 
@@ -138,7 +141,7 @@ export function laneFuelMax(rules: LaneRules): bigint {
 }
 
 /**
- * Units of fuel that one execution is paid for, by the accepted claim; null if there is none.
+  * The fuel that one execution is paid for, given the accepted claim, or null if none was accepted.
  * @see spec/protocol/aggregation.md A39, A40; four.md F15
  */
 export function claimFuel(claim: LaneClaim | null, rules: LaneRules): bigint {

@@ -1,22 +1,22 @@
 /**
- * The state of a lane whose claims stay hidden until they are accepted: from rules 2 on.
+ * The state of a lane whose claims stay hidden until they are accepted (rules 2 and later).
  *
- * A *lane* is the group of seats that executes the same subtasks; its claim is what they came to.
- * Nobody shows a claim before it can be accepted, so that whoever is drawn late has nothing to copy:
+  * A *lane* is the group of seats that executes the same subtasks, and a *claim* is a seat's result. No
+  * claim is shown before it can be accepted, so a seat that is drawn later has nothing to copy:
  *
- * 1. *commit*: each seat orders a salted hash.
- * 2. *name*: it opens the hash to the claim's *name* (a hash of it) and a *proof* that only a seat
- *    which knows the claim can make.
- * 3. *publish*: once enough seats have given one name, one of them shows the claim. Only now can the
- *    proofs be checked; those that fit it are votes.
+  * 1. *commit*: each seat submits a salted hash.
+  * 2. *name*: each seat opens its commit, which reveals the claim's *name* (its hash) and a *proof*
+  *    that only a seat that knows the claim can compute.
+  * 3. *publish*: once enough seats have given the same name, one of them publishes the claim. Only then
+  *    can the proofs be checked. Each proof that matches the claim counts as a vote.
  *
- * Commits stay open until they suffice for a result. Where seats are silent, more are drawn before
- * anything is named: such draws are further *waves* of the same *round*. If a round ends without a
- * result, the next wave begins another one.
+  * Commits stay open until there are enough for a result. If seats are silent, more are drawn before
+  * any name is given; these draws are further *waves* of the same *round*. If a round ends without a
+  * result, the next wave begins a new round.
  *
- * `votes.ts` counts along the public order of the seats, `order.ts` applies statements, `phases.ts`
- * draws waves and ends blocks. A lane is a function of what was ordered: replicas and auditors come
- * to the same one.
+  * `votes.ts` counts votes in the public order of the seats, `order.ts` applies statements, and
+  * `phases.ts` draws waves and handles the end of each block. A lane is a pure function of the ordered
+  * statements, so replicas and auditors compute the same state.
  *
  * The rules are in spec/protocol/hidden.md.
  */
@@ -53,9 +53,9 @@ const waveShape = struct({
   drawId: fixedBytes(digestBytes),
   /** Views skipped around the draw, each of which may have given an adversary another beacon. */
   skippedViews: uint(viewMax),
-  /** All seats were used: those without a name may commit again. */
+  /** Set when every seat has already been drawn: seats that gave no name may commit again. */
   reopened: bool,
-  /** Chain time from which on the wave no longer waits for everybody. */
+  /** Chain time after which the wave no longer waits for every seat. */
   dueMs: uint(timeMsMax),
   /** Height at which commits were closed; null while the round is open. */
   commitClose: nullable(uint(heightMax)),
@@ -72,19 +72,19 @@ const slotShape = struct({
   commit: nullable(fixedBytes(digestBytes)),
   equivocated: bool,
   abstained: nullable(oneOf(abstainClasses)),
-  /** Place of the name that it gave in the lane's list, and its proof. */
+  /** The index, in the lane's `names`, of the name that the seat gave, and the seat's proof. */
   name: nullable(uint(laneSlotCountMax)),
   proof: nullable(fixedBytes(digestBytes)),
 });
 
-/** What one drawn seat did in one wave. Slots stand in the public order of the draws. */
+/** What one drawn seat did in one wave. Slots are listed in the public order of the draws. */
 export type HiddenSlot = ShapeOf<typeof slotShape>;
 
 const publishedShape = struct({ name: uint(laneSlotCountMax), claim: laneClaimShape });
 
 const laneShape = struct({
   outcome: oneOf(laneOutcomes),
-  /** The accepted claim's place among the published ones, and the height at which the lane closed. */
+  /** The index of the accepted claim in `published`, and the height at which the lane closed. */
   accepted: nullable(uint(laneSlotCountMax)),
   closed: nullable(uint(heightMax)),
   waves: list(waveShape, waveCountMax + 1),
@@ -95,7 +95,7 @@ const laneShape = struct({
   log: list(logEntryShape, logEntryCountMax),
 });
 
-/** Everything ordered about one hidden lane. */
+/** The state of one hidden lane, built from everything that has been ordered about it. */
 export type HiddenLane = ShapeOf<typeof laneShape>;
 export const hiddenLaneCodec: Codec<HiddenLane> = codec(
   'hidden lane',
@@ -104,10 +104,10 @@ export const hiddenLaneCodec: Codec<HiddenLane> = codec(
   2 ** 20,
 );
 
-/** The constants of a hidden lane: proofs name its job. */
+/** The constants of a hidden lane. They include the job, because proofs are bound to it. */
 export type HiddenRules = LaneRules & {
   readonly job: Uint8Array;
-  /** The ledger reads the value, which has to be published with its claim. */
+  /** Whether the ledger reads the value, in which case the value must be published with its claim. */
   readonly needsValue?: boolean;
 };
 
@@ -130,7 +130,7 @@ export function lastWave(lane: HiddenLane): HiddenWave {
   return wave;
 }
 
-/** The claim that the lane accepted; null without one. */
+/** The claim that the lane accepted, or null if there is none. */
 export function acceptedClaim({ accepted, published }: HiddenLane): LaneClaim | null {
   return accepted === null ? null : published[accepted]!.claim;
 }

@@ -84,7 +84,7 @@ function commit(
   return withSlot(lane, place, { ...slot, equivocated: true });
 }
 
-/** The first name of a round closes its commits, which it may only if nobody is left out. */
+/** The first name of a round closes its commits, which is allowed only if no seat would be left out. */
 function giveName(
   lane: HiddenLane,
   rules: HiddenRules,
@@ -108,7 +108,7 @@ function giveName(
   return withSlot({ ...open, names }, place, { ...slot, name, proof: statement.proof });
 }
 
-/** A claim is only taken once it can be accepted: else it would be there to be copied. */
+/** A claim may be published only once it can be accepted; otherwise other seats could copy it. */
 function publish(
   lane: HiddenLane,
   rules: HiddenRules,

@@ -14,10 +14,10 @@ import {
 } from './lane.ts';
 import { commitsSuffice, distinctSeats, isSealed, ripeNames, standing } from './votes.ts';
 
-/** Waves whose commit window grows: each has twice the time of the one before. */
+/** The number of waves for which the commit window doubles. */
 const growingWaves = 3;
 
-/** Distinct leaders that a phase needs before it leaves somebody out, unless it is the last. */
+/** Distinct leaders that a phase must see before it may leave a seat out, except in the last wave. */
 const leadersMin = 3;
 
 /**
@@ -75,7 +75,7 @@ function isSilent({ commit, abstained }: HiddenSlot): boolean {
   return commit === null && abstained === null;
 }
 
-/** Whether commits suffice, and can be closed without leaving anybody of the round out. */
+/** Whether there are enough commits, and closing them would leave out no seat of the round. */
 export function isComplete(lane: HiddenLane, rules: HiddenRules): boolean {
   const { slots, waves } = lane;
   const hasSpoken = slots.every(
@@ -84,7 +84,7 @@ export function isComplete(lane: HiddenLane, rules: HiddenRules): boolean {
   return hasSpoken && commitsSuffice(lane, rules);
 }
 
-/** Closes the commits of a round: from here on its seats may give names. */
+/** Closes the commits of a round, after which its seats may give names. */
 export function closeCommits(
   lane: HiddenLane,
   rules: HiddenRules,
@@ -97,11 +97,11 @@ export function closeCommits(
   return { ...lane, waves };
 }
 
-/** A phase of a lane that may end by time alone. */
+/** A phase of a lane that can end by timeout. */
 export type HiddenPhase = {
   readonly kind: 'commit' | 'name' | 'publish';
   readonly dueMs: number;
-  /** Height after which the phase began, and the distinct leaders that it needs to see. */
+  /** The height after which the phase began, and how many distinct leaders it must see. */
   readonly since: number;
   readonly leaders: number;
 };
@@ -110,12 +110,12 @@ export type HiddenPhase = {
 export type HiddenBlockEnd = {
   readonly height: number;
   readonly timeMs: number;
-  /** Whether chain time has come to `dueMs`, and the blocks above `since` had so many leaders. */
+  /** Whether chain time has reached `dueMs` and the blocks above `since` had enough distinct leaders. */
   readonly isOver: (phase: HiddenPhase) => boolean;
 };
 
 /**
- * Follows a hidden lane to the end of a block.
+  * Advances a hidden lane at the end of a block.
  * @see spec/protocol/hidden.md H14 to H20
  */
 export function endHidden(lane: HiddenLane, rules: HiddenRules, block: HiddenBlockEnd): HiddenLane {
@@ -141,7 +141,7 @@ function ended(
   return { ...lane, outcome, closed: height };
 }
 
-/** One claim is acceptable: unless another may still become so, it is accepted. */
+/** Accepts the single published claim, unless a rival claim may still become acceptable. */
 function endPublished(
   lane: HiddenLane,
   rules: HiddenRules,
@@ -155,10 +155,10 @@ function endPublished(
   return { ...ended(lane, 'H15', 'accepted', height), accepted: 0 };
 }
 
-/** Before names: closes commits if they suffice, or has more seats drawn. */
+/** The commit phase: closes commits if there are enough, and otherwise requests another wave. */
 function endCommits(lane: HiddenLane, rules: HiddenRules, block: HiddenBlockEnd): HiddenLane {
   const suffices = commitsSuffice(lane, rules);
-  // A further wave leaves nobody out: its seats only join.
+  // Another wave only adds seats and leaves none out, so one leader is enough.
   const leaders = suffices ? leadersNeeded(lane, rules) : 1;
   const isAwaited = lane.waves.map(
     ({ commitClose, dueMs, base }) =>
@@ -173,7 +173,7 @@ function endCommits(lane: HiddenLane, rules: HiddenRules, block: HiddenBlockEnd)
   return closeCommits(lane, rules, block);
 }
 
-/** While names come in: has more seats drawn once no claim can be accepted any more. */
+/** The name phase: requests another wave once no claim can be accepted anymore. */
 function endNames(
   lane: HiddenLane,
   rules: HiddenRules,
@@ -206,7 +206,7 @@ function leadersNeeded({ waves }: HiddenLane, { waves: most, faulty }: HiddenRul
   return waves.length >= most ? faulty + 1 : Math.min(faulty + 1, leadersMin);
 }
 
-/** Has the next wave drawn, or ends the lane if none may follow. */
+/** Requests the next wave, or ends the lane if no further wave is allowed. */
 function endWave(lane: HiddenLane, rules: HiddenRules, height: number): HiddenLane {
   const used = new Set(lane.slots.map(({ seat }) => seat)).size;
   const isLast =
@@ -218,7 +218,9 @@ function endWave(lane: HiddenLane, rules: HiddenRules, height: number): HiddenLa
   return { ...lane, waves };
 }
 
-/** Reasons that lie in the job, whoever runs it. All others pass: another seat may have more luck. */
+/**
+ * Reasons caused by the job, whichever seat runs it. The rest are transient: another seat may succeed.
+ */
 const jobClasses: readonly AbstainClass[] = ['inadmissible', 'lawless'];
 
 /** The first class in which more than K distinct seats abstained. */

@@ -1,4 +1,4 @@
-/** Counts the votes of a hidden lane along the public order of its seats. */
+/** Counts the votes of a hidden lane in the public order of its seats. */
 
 import { mark } from '../../assert.ts';
 import { sameBytes } from '../../brand.ts';
@@ -6,15 +6,15 @@ import { claimProof, type LaneClaim } from '../../job/statement.ts';
 import { laneTable } from '../lane.ts';
 import { acceptedClaim, type HiddenLane, type HiddenRules, type HiddenSlot } from './lane.ts';
 
-/** Whether a slot counts for something. */
+/** A predicate that selects the slots to count. */
 type Counts = (slot: HiddenSlot) => boolean;
 
 /**
- * Whether the slots that count are enough for a result: for some prefix of the public order, as many
- * as the accept table needs beside all others of that prefix.
+  * Whether the selected slots are enough for a result: some prefix of the public order must contain as
+  * many of them as the accept table requires, given the number of other slots in that prefix.
  *
- * Once all seats were drawn, a seat can have several slots and places prove nothing: then more than
- * K distinct seats are enough.
+  * Once every seat has been drawn, a seat can have several slots and positions prove nothing. In that
+  * case more than K distinct seats are enough.
  * @see spec/protocol/hidden.md H12, H13
  */
 export function isEnough(lane: HiddenLane, rules: HiddenRules, counts: Counts): boolean {
@@ -32,25 +32,28 @@ export function isEnough(lane: HiddenLane, rules: HiddenRules, counts: Counts): 
   });
 }
 
-/** Distinct seats among the slots that count. */
+/** The number of distinct seats among the selected slots. */
 export function distinctSeats({ slots }: HiddenLane, counts: Counts): number {
   return new Set(slots.filter(counts).map(({ seat }) => seat)).size;
 }
 
-/** Slots that gave a name. */
+/** Selects the slots that gave this name. */
 const gave =
   (name: number): Counts =>
   (slot) =>
     slot.name === name;
 
-/** Slots whose proof is that of a claim: the only votes. @see spec/protocol/hidden.md H4 */
+/**
+ * Selects the slots whose proof matches a published claim. Only these are votes.
+ * @see spec/protocol/hidden.md H4
+ */
 export function votesFor(lane: HiddenLane, rules: HiddenRules, place: number): Counts {
   mark('H4');
   const { name, claim } = lane.published[place]!;
   return fitting(lane, rules, name, claim);
 }
 
-/** Slots that gave this name with the proof of this claim. */
+/** Selects the slots that gave this name with a valid proof of this claim. */
 export function fitting(
   { waves }: HiddenLane,
   { job, lane }: HiddenRules,
@@ -64,7 +67,7 @@ export function fitting(
   };
 }
 
-/** Names that enough slots gave, whatever their proofs are. */
+/** The *ripe* names: names that enough slots gave, whether or not their proofs are valid. */
 export function ripeNames(lane: HiddenLane, rules: HiddenRules): readonly number[] {
   return [...lane.names.keys()].filter((name) => isEnough(lane, rules, gave(name)));
 }
@@ -87,9 +90,9 @@ const mayGive =
     (name !== null && slot.name === name) || isSealed(lane, slot);
 
 /**
- * The votes that the best claim may have, and all other slots: what the next wave is sized by. Of a
- * name that was ripe and whose claim nobody published only half counts, since its proofs may be
- * made up.
+  * The votes that the leading claim could have, and the number of other slots. These determine the size
+  * of the next wave. A ripe name whose claim was never published counts only half, since its proofs may
+  * be fabricated.
  * @see spec/protocol/hidden.md H22
  */
 export function standing(
@@ -107,7 +110,7 @@ export function standing(
   return { votes, others: lane.slots.length - votes };
 }
 
-/** The final status of a seat's slot: information for people, no evidence of misbehaviour. */
+/** The final status of a seat's slot. It is informational, not evidence of misbehavior. */
 export type HiddenVerdict =
   | 'agreed'
   | 'dissenting'

@@ -1,16 +1,15 @@
 /**
- * The state of a lane whose seats reveal their claims: networks of rules 1.
+ * The state of a lane whose seats reveal their claims (rules 1).
  *
- * Such a lane goes through phases:
+  * The lane goes through three phases:
  *
- * 1. *commit*: each seat orders a salted hash of its result, before it can see any other.
+  * 1. *commit*: each seat submits a salted hash of its result before it can see any other result.
  * 2. *reveal*: once the commits are closed in a final block, the seats show what they committed to.
  * 3. *open*: seats of later waves also open a few items of their work, picked at random.
  *
- * A slot votes for the *claim* that it revealed. `votes.ts` counts along
- * the public order of the draw and decides which claim is acceptable. If none is, `phases.ts` draws
- * more seats: a further *wave*. `order.ts` applies statements as blocks order them, or says why one
- * is refused.
+  * A slot votes for the *claim* that it revealed. `votes.ts` counts votes in the public order of the
+  * draw and decides which claim is acceptable. If none is, `phases.ts` draws another *wave* of seats.
+  * `order.ts` applies statements as blocks order them, or returns why a statement is refused.
  *
  * The rules are in spec/protocol/aggregation.md.
  */
@@ -58,7 +57,7 @@ const waveShape = struct({
   closeMs: uint(timeMsMax),
   /** Height c at which the commit phase closed, and the beacon of c + 1. */
   commitClose: nullable(uint(heightMax)),
-  /** The view of that block: views that lapse from here on count in the next draw. */
+  /** The view of that block. Views skipped after it count toward the next draw. */
   commitCloseView: nullable(uint(viewMax)),
   openingBeacon: nullable(fixedBytes(digestBytes)),
   /** Heights at which the reveal phase and the opening phase closed. */
@@ -75,19 +74,19 @@ const slotShape = struct({
   commit: nullable(fixedBytes(digestBytes)),
   equivocated: bool,
   abstained: nullable(oneOf(abstainClasses)),
-  /** Place of the revealed claim in the lane's list. */
+  /** The index of the revealed claim in the lane's `claims`. */
   claim: nullable(uint(laneSlotCountMax)),
   saltKey: nullable(fixedBytes(digestBytes)),
   workRoot: nullable(fixedBytes(digestBytes)),
   opened: bool,
 });
 
-/** What one drawn seat did in one wave. Slots stand in the public order of the draw. */
+/** What one drawn seat did in one wave. Slots are listed in the public order of the draw. */
 export type Slot = ShapeOf<typeof slotShape>;
 
 const laneShape = struct({
   outcome: oneOf(laneOutcomes),
-  /** The accepted claim's place, and the height at which the lane closed. */
+  /** The index of the accepted claim, and the height at which the lane closed. */
   accepted: nullable(uint(laneSlotCountMax)),
   closed: nullable(uint(heightMax)),
   waves: list(waveShape, waveCountMax + 1),
@@ -96,7 +95,7 @@ const laneShape = struct({
   log: list(logEntryShape, logEntryCountMax),
 });
 
-/** Everything ordered about one lane. */
+/** The state of one lane, built from everything that has been ordered about it. */
 export type LaneState = ShapeOf<typeof laneShape>;
 export const laneCodec: Codec<LaneState> = codec('lane', 8 * 1024 * 1024, laneShape, 2 ** 20);
 
@@ -118,7 +117,7 @@ export function currentWave(lane: LaneState): Wave {
   return wave;
 }
 
-/** The slot of a seat in a wave, with its place in the public order; null if it was not drawn. */
+/** A seat's slot in a wave, with its index in the public order; null if the seat was not drawn. */
 export function findSlot(
   lane: LaneState,
   wave: number,
@@ -133,7 +132,7 @@ export function slotVotes(slot: Slot): boolean {
   return slot.claim !== null && !slot.equivocated && (slot.wave === 0 || slot.opened);
 }
 
-/** The same claim, byte for byte. */
+/** Whether two claims are identical. */
 export function sameClaim(a: LaneClaim, b: LaneClaim): boolean {
   return (
     sameBytes(a.laneRoot, b.laneRoot) &&
@@ -152,8 +151,8 @@ export function replaced<T>(values: readonly T[], place: number, value: T): read
 }
 
 /**
- * The final status of a seat's slot: information for people and receipts, not evidence of
- * misbehaviour.
+  * The final status of a seat's slot. It is information for users and receipts, not evidence of
+  * misbehavior.
  */
 export type SlotVerdict =
   | 'agreed'

@@ -8,7 +8,8 @@ import { currentWave, type LaneState, replaced, type Slot, slotVotes, type Wave 
 import { acceptableClaims, leadingClaim } from './votes.ts';
 
 /**
- * Chain times at which the phases of a wave end at the earliest: fixed when the job was drawn.
+  * The earliest chain times at which the phases of a wave can end. They are fixed when the job is
+  * drawn.
  * @see spec/protocol/aggregation.md A35
  */
 export function waveTimes(
@@ -57,7 +58,7 @@ export function drawWave(lane: LaneState, rules: LaneRules, draw: WaveDraw): Lan
     return withSlots(opened, unused.slice(0, size));
   }
   mark('A38');
-  // All earlier waves are closed, so nothing of them can be opened any more.
+  // All earlier waves are closed, so none of their slots can be opened anymore.
   const counted = new Set(lane.slots.filter(slotVotes).map((slot) => slot.seat));
   const waves = replaced(opened.waves, number, { ...wave, reopened: true });
   return withSlots(
@@ -90,12 +91,12 @@ export type BlockEnd = {
   readonly view: number;
   readonly timeMs: number;
   readonly beacon: Uint8Array;
-  /** Distinct leaders of blocks above a height, up to and with this one; exact up to f + 1. */
+  /** Distinct leaders of the blocks above a height, including this block. Exact up to f + 1. */
   readonly leadersSince: (height: number) => number;
 };
 
 /**
- * Follows one lane to the end of a block: acceptance first, then voiding, then its phases.
+  * Advances a lane at the end of a block: checks for acceptance, then for voiding, then its phases.
  * @see spec/protocol/aggregation.md A26 to A34
  */
 export function endBlock(lane: LaneState, rules: LaneRules, block: BlockEnd): LaneState {

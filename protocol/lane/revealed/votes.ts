@@ -1,4 +1,4 @@
-/** Finds the acceptable claims of a lane: counts votes along the public order of its seats. */
+/** Finds the acceptable claims of a lane by counting votes in the public order of its seats. */
 
 import { mark } from '../../assert.ts';
 import { type LaneRules, laneTable } from '../lane.ts';
@@ -12,12 +12,12 @@ export function isReopened(lane: {
 }
 
 /**
- * Claims that are acceptable now: for some prefix of the public order, `votes >= needed(d)` with d
- * all other seats of that prefix, whatever they did.
+  * The claims that are acceptable now: for some prefix of the public order, `votes >= needed(d)`, where
+  * d is the number of other seats in that prefix, regardless of what they did.
  *
- * A pure function of a set: it holds for any schedule, delay and suppression (theorem 3). Only
- * prefixes that end in a vote need to be checked: any other seat can only increase `needed`.
- * @returns Places in the lane's list of claims, rising.
+  * This is a pure function of a set, so it holds under any scheduling, delay or suppression (theorem
+  * 3). Only prefixes that end in a vote need to be checked: any other seat can only increase `needed`.
+  * @returns Indexes into the lane's list of claims, in ascending order.
  * @see spec/protocol/aggregation.md A24, A25
  */
 export function acceptableClaims(lane: LaneState, rules: LaneRules): readonly number[] {
@@ -47,7 +47,10 @@ function distinctVoters(slots: readonly Slot[], claim: number): number {
   return voters.size;
 }
 
-/** The claim with most votes in the whole prefix, and all other seats; votes 0 without any. */
+/**
+ * The claim with the most votes, its votes (0 if there is no such claim), and the number of other
+ * slots.
+ */
 export function leadingClaim(lane: LaneState): {
   readonly claim: number | null;
   readonly votes: number;
