@@ -1,10 +1,10 @@
-/** Where capabilities come from: made by their target, public, or narrowed from another. */
+/** How capabilities originate: created by their target, public, or narrowed from another capability. */
 import { mark } from '../assert.ts';
 import { type Hex, hex, sameBytes } from '../brand.ts';
 import { hash } from '../crypto/hash.ts';
 import { type Capability, capabilityCodec } from './value.ts';
 
-/** Machines that the ledger itself is. `admin` acts on the machine that its context names. */
+/** Machines implemented by the ledger itself. `admin` acts on the machine that its context names. */
 export const builtInNames = ['create', 'admin', 'compute', 'clock', 'random', 'null'] as const;
 export type BuiltInName = (typeof builtInNames)[number];
 
@@ -18,7 +18,7 @@ export function builtInAt(address: Uint8Array): BuiltInName | null {
   return builtIns.get(hex(address)) ?? null;
 }
 
-/** A capability as its target makes it, without restrictions. */
+/** An unrestricted capability, as created by its target. */
 export function madeBy(to: Uint8Array, context: string, tag: string): Capability {
   const links = [{ maker: to, tag }];
   return { to, context, use: 'many', methods: null, expiresMs: null, priority: 0, links };
@@ -26,14 +26,20 @@ export function madeBy(to: Uint8Array, context: string, tag: string): Capability
 
 export const publicContext = 'public';
 
-/** What every account holds for every address. A machine takes it for its public methods only. */
+/**
+ * The capability that every account holds for every address. Machines accept it only for public
+ * methods.
+ */
 export function publicCapability(to: Uint8Array): Capability {
   return madeBy(to, publicContext, publicContext);
 }
 
 export type Narrowing = Pick<Capability, 'methods' | 'expiresMs'> & { readonly tag: string };
 
-/** A copy that can do no more than both allow, and that `maker` can revoke by its tag. */
+/**
+ * A copy that is limited by both the original and the narrowing, and that `maker` can revoke by its
+ * tag.
+ */
 export function narrowed(
   from: Capability,
   maker: Uint8Array,
@@ -52,12 +58,12 @@ export function allows({ methods }: Capability, method: string): boolean {
   return methods === null || methods.includes(method);
 }
 
-/** Equal for equal capabilities, and only for them. */
+/** A string that is equal for two capabilities exactly when they are equal. */
 export function capabilityName(capability: Capability): Hex {
   return hex(capabilityCodec.encode(capability));
 }
 
-/** Whether an owner may make a capability from nothing. @see spec/protocol/machine.md U1 */
+/** Whether an owner may create a capability from scratch. @see spec/protocol/machine.md U1 */
 export function isMadeBy({ to, use, links, expiresMs }: Capability, own: Uint8Array): boolean {
   mark('U1');
   const isOwn = sameBytes(to, own) && links.every(({ maker }) => sameBytes(maker, own));

@@ -1,10 +1,10 @@
-/** Reads the JSON that programs return and that built-in machines are sent, strictly. */
+/** Strict readers for the JSON that programs return and that is sent to built-in machines. */
 
 import { CodecError } from '../codec/error.ts';
 import type { Shape } from '../codec/schema.ts';
 import { parseJson } from '../json.ts';
 
-/** JSON that is not what was expected. Its message is the same on every host. */
+/** Thrown for JSON of the wrong shape. The message is the same on every host. */
 export class Unexpected extends Error {}
 
 export type JsonFields = Readonly<Record<string, unknown>>;
@@ -46,17 +46,17 @@ export function asWord<W extends string>(data: unknown, name: string, words: rea
 
 export function asWhole(data: unknown, name: string, max: number, min = 0): number {
   const fits = typeof data === 'number' && Number.isSafeInteger(data) && data >= min && data <= max;
-  // Without the sign of -0.
+  // `Math.abs` turns -0 into 0.
   return fits ? Math.abs(data) : expected(`${name} to be a whole number from ${min} to ${max}`);
 }
 
-/** Tokens are decimal texts: JSON has no large integers. */
+/** Token amounts are decimal strings, because JSON has no large integers. */
 export function asTokens(data: unknown, name: string): bigint {
   const text = asText(data, name);
   return /^\d{1,19}$/.test(text) ? BigInt(text) : expected(`${name} to be a number of tokens`);
 }
 
-/** A value that is within the limits of a shape. */
+/** Returns the value after checking that it is within the limits of a shape. */
 export function within<T>(shape: Shape<T>, value: T, name: string): T {
   try {
     shape.write(value);

@@ -25,7 +25,7 @@ import {
   updateWeight,
 } from './weight.ts';
 
-/** Turns of a lane, batches of one of them, and the fuel after which no further turn begins. */
+/** Maximum turns per lane, maximum batches per turn, and the fuel after which no further turn begins. */
 export const laneTurnCountMax = 256;
 export const sharedBatchCountMax = 512;
 export const laneFuelUsedMax = 2n ** 29n;
@@ -33,24 +33,30 @@ export const laneFuelUsedMax = 2n ** 29n;
 export const hintsShape = list(keyShape, hintCountMax);
 const turnOutcomeShape = struct({
   outcomes: list(outcomeShape, sharedBatchCountMax, 1),
-  /** The last keys that its steps asked for: the next turn is told them unasked. */
+  /** The last keys that the turn's steps requested. The next turn receives these entries up front. */
   hints: hintsShape,
 });
 export type TurnOutcome = ShapeOf<typeof turnOutcomeShape>;
 
-/** What the seats of a shared lane vote on: the outcomes of its first turns. The others wait on. */
+/**
+ * What the seats of a shared lane vote on: the outcomes of its first turns. The other turns keep
+ * waiting.
+ */
 export const laneResultCodec: Codec<readonly TurnOutcome[]> = codec(
   'lane result',
   ledgerValueBytesMax,
   list(turnOutcomeShape, laneTurnCountMax, 1),
 );
 
-/** The most that the encoding needs around all turns, and around the outcomes of one. */
+/** The maximum encoding overhead of the whole list of turns, and of one turn's outcomes. */
 const frameBytes = 3;
 const turnBytes = 5;
 const hintBytesMax = hintCountMax * (entryKeyBytesMax + 2);
 
-/** Of applying an outcome. The ledger may have to give its batch back instead. */
+/**
+ * The weight of applying an outcome, or of returning its batch, which the ledger may have to do
+ * instead.
+ */
 export function outcomeWeight(outcome: BatchOutcome, { messages }: Batch): number {
   const applied = outcome.kind === 'applied' ? updateWeight(outcome.update) : 0;
   return batchWeight + Math.max(applied, messagesWeight(messages));
@@ -58,7 +64,7 @@ export function outcomeWeight(outcome: BatchOutcome, { messages }: Batch): numbe
 
 export type SharedTurn = TurnInput & { readonly hints: readonly string[] };
 
-/** A call of the program of one turn, by its place in the lane. */
+/** A call to the program of one turn, which is identified by its index in the lane. */
 export type SharedRequest = StepRequest & { readonly turn: number };
 
 /** @see spec/protocol/four.md F34 */
@@ -92,7 +98,7 @@ export function* runSharedLane(
     if (outcomes.length === 0) break;
     const hints = [...new Set(asked.slice(-hintCountMax))];
     done.push({ outcomes, hints });
-    // A UTF-16 unit has at most three bytes.
+    // A UTF-16 code unit takes at most three bytes in UTF-8.
     bytesLeft -= hints.reduce(
       (sum, key) => sum + Math.min(3 * key.length, entryKeyBytesMax) + 2,
       turnBytes,
@@ -103,7 +109,7 @@ export function* runSharedLane(
   return done;
 }
 
-/** The value and the fuel of a claim: of a shared lane, or else of the one turn of version 3. */
+/** Computes the value and fuel of a claim, for a shared lane or for the single turn of version 3. */
 export function* encodedTurns(
   turns: readonly SharedTurn[],
   isShared: boolean,

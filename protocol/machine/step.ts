@@ -1,4 +1,4 @@
-/** One call of a machine's program: the JSON that it is given, and what its answer means. */
+/** One call of a machine's program: builds its JSON input and interprets its output. */
 import { mark } from '../assert.ts';
 import { hex, sameBytes, utf8 } from '../brand.ts';
 import { timeMsMax } from '../params.ts';
@@ -28,9 +28,9 @@ import {
   updateShape,
 } from './value.ts';
 
-/** Bytes of an answer: JSON needs more than the update that it stands for. */
+/** Maximum size of the output in bytes. The JSON is larger than the update that it encodes. */
 const outputBytesMax = 262_144;
-/** UTF-16 units of a program's reason for a refusal. */
+/** Maximum length of a program's reason for a refusal, in UTF-16 code units. */
 export const reasonLengthMax = 200;
 
 export type StepInput = {
@@ -38,7 +38,7 @@ export type StepInput = {
   readonly timeMs: number;
   readonly message: Message;
   readonly isUpgrade: boolean;
-  /** The entries that the program is told; null for one that does not exist. */
+  /** The entries passed to the program; null for an entry that does not exist. */
   readonly entries: ReadonlyMap<string, CarriedValue | null>;
 };
 
@@ -47,11 +47,11 @@ export type StepOutput =
   | { readonly kind: 'refuse'; readonly reason: string }
   | { readonly kind: 'done'; readonly update: Update };
 
-/** A capability that a program can name by its number, and the entry that it is from. */
+/** A capability that a program can refer to by number, and the key of the entry that it came from. */
 type Handle = { readonly capability: Capability; readonly key: string | null };
 
 /**
- * The bytes of a call, and the reader of its answer, which throws `Unexpected`.
+  * Returns the input bytes of a call and a parser for its output. The parser throws `Unexpected`.
  * @see spec/protocol/machine.md U10, U11
  */
 export function stepCall({ machine, timeMs, message, isUpgrade, entries }: StepInput): {

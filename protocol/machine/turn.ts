@@ -1,4 +1,4 @@
-/** Runs a program over the batches of a turn. Whoever drives it makes the calls, in any sandbox. */
+/** Runs a program over the batches of a turn. The caller performs the program calls, in any sandbox. */
 
 import { fuelUnit } from '../../contracts-sim/contracts.ts';
 import { mark } from '../assert.ts';
@@ -23,11 +23,11 @@ import {
 } from './value.ts';
 
 export const turnBatchCountMax = 64;
-/** Fuel of a batch, and after which a turn begins no further one. */
+/** The fuel limit of a batch. A turn that has used this much also starts no further batch. */
 export const batchFuelMax = 2n ** 27n;
 /** Entries that one message may ask for. */
 const readCountMax = 32;
-/** Small entries that a step is told unasked, because earlier ones of the turn asked for them. */
+/** How many small entries a step receives up front because earlier steps of the turn requested them. */
 export const hintCountMax = 4;
 const hintLengthMax = 256;
 
@@ -49,24 +49,26 @@ export const detailShape = sizedText(3 * reasonLengthMax);
 const fuelShape = bigUint(batchFuelMax);
 export const outcomeShape = union({
   applied: struct({ fuel: fuelShape, update: updateShape }),
-  /** `at` is the place of the last message that was begun. */
+  /** `at` is the index of the last message that was started. */
   failed: struct({ fuel: fuelShape, code: oneOf(failureCodes), at: uint(63), detail: detailShape }),
 });
 export type BatchOutcome = ShapeOf<typeof outcomeShape>;
 
-/** What the seats of a turn vote on: the outcomes of its first batches. The others wait on. */
+/**
+ * What the seats of a turn vote on: the outcomes of its first batches. The other batches keep waiting.
+ */
 export const turnResultCodec: Codec<readonly BatchOutcome[]> = codec(
   'turn result',
   ledgerValueBytesMax,
   list(outcomeShape, turnBatchCountMax, 1),
 );
 
-/** All that the result of a turn depends on, beside its program. */
+/** Everything that the result of a turn depends on, apart from its program. */
 export type TurnInput = {
   readonly owner: Owner;
   readonly batches: readonly Batch[];
   readonly timeMs: number;
-  /** Tokens for a million units of fuel, for all seats together. */
+  /** Tokens per million units of fuel, for all seats together. */
   readonly rate: bigint;
 };
 
@@ -77,13 +79,16 @@ export type StepReply =
   | { readonly kind: 'failed'; readonly class: string };
 export type Stepping<T> = Generator<StepRequest, T, StepReply>;
 
-/** What the outcomes of a result may take. */
+/** Tracks how much room is left in a result for outcomes. */
 export type ResultRoom = {
-  /** Whether an outcome could be a result by itself. @param bytes - Of such a result. */
+  /**
+   * Whether an outcome would fit in a result on its own.
+   * @param bytes - The size of a result that contains only this outcome.
+   */
   readonly fits: (outcome: BatchOutcome, bytes: number, batch: Batch) => boolean;
-  /** Takes the room of an outcome; false if there is not enough. */
+  /** Reserves room for an outcome. Returns false if there is not enough. */
   readonly take: ResultRoom['fits'];
-  /** What a batch pays for an update, beside its steps. */
+  /** What a batch pays for its update, in addition to its steps. */
   readonly fee: (update: Update, price: bigint) => bigint;
 };
 
@@ -97,7 +102,7 @@ function ownRoom(): ResultRoom {
 }
 
 /**
- * @param asked - Keys that were asked for before. Those of this turn are added.
+  * @param asked - Keys that were requested earlier. Keys requested in this turn are appended.
  * @see spec/protocol/machine.md U12, U13
  */
 export function* runTurn(
@@ -134,7 +139,8 @@ export function* runTurn(
     if (!room.take(outcome, outcome.kind === 'applied' ? bytes : sizeOf(outcome), batch)) break;
     outcomes.push(outcome);
     used += fuel;
-    // The ledger has to look at the next batch again: it may have come by what was revoked.
+    // After a revocation the ledger must recheck the next batch, which may have been sent through the
+    // revoked capability.
     if (used >= batchFuelMax || (outcome.kind === 'applied' && outcome.update.revokes.length > 0))
       break;
   }
@@ -157,7 +163,7 @@ function sizeOf(outcome: BatchOutcome): number {
   }
 }
 
-/** @param asked - Keys that steps of this turn have asked for, the latest last. */
+/** @param asked - Keys that the steps of this turn have requested, oldest first. */
 function* runBatch(
   { owner, timeMs, rate }: TurnInput,
   batch: Batch,
@@ -181,7 +187,7 @@ function* runBatch(
     for (let reads = 0; fuel < limit; ) {
       const { input, read } = stepCall({ ...given, entries });
       const reply = yield { input, fuel: limit - fuel };
-      // Engines differ in what a failing call has used.
+      // Engines disagree on how much fuel a failed call used, so it is charged the full limit.
       fuel = reply.kind === 'ok' ? fuel + reply.fuel : limit;
       if (reply.kind === 'failed') {
         if (reply.class === 'out-of-fuel') break;

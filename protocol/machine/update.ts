@@ -19,9 +19,11 @@ import {
   valueCodec,
 } from './value.ts';
 
-/** Capabilities that an update may draw on, and put somewhere: each is compared with each. */
+/** Maximum capabilities that an update may draw on, and that it may place. They are compared pairwise. */
 const comparedCountMax = 256;
-/** Bytes for which a deposit is the price once; what the state needs around a value counts as many. */
+/**
+ * A deposit is one `price` per this many bytes. The state's overhead per value counts as this many too.
+ */
 export const depositBytes = 256;
 
 /** An account or a machine, before an update. */
@@ -34,7 +36,7 @@ export type Owner = {
   readonly price: bigint;
 };
 
-/** What an update comes to. */
+/** The result of an update. */
 export type UpdateBalance = {
   /** The owner's new balance. */
   readonly tokens: bigint;
@@ -44,10 +46,10 @@ export type UpdateBalance = {
   readonly refund: bigint;
 };
 
-/** What a machine got, with the budget that is left after its steps. */
+/** What a machine received, with the budget that is left after its steps. */
 export type Received = Pick<Batch, 'messages' | 'payer' | 'budget'>;
 
-/** Keys that only the ledger writes. Their owners can delete them. */
+/** Whether a key is one that only the ledger writes. The owner can still delete it. */
 export function isReserved(key: string): boolean {
   return key.startsWith('inbox/') || key.startsWith('returned/');
 }
@@ -56,7 +58,7 @@ function depositFor(bytes: number, price: bigint): bigint {
   return price * BigInt(2 + Math.floor(bytes / depositBytes));
 }
 
-/** A message is measured again at each stage of its way. */
+/** Cached, because a message is measured again at each stage of its delivery. */
 const messageLengths = new WeakMap<Message, number>();
 
 function lengthOf(message: Message): number {
@@ -69,7 +71,10 @@ export function depositOf(value: CarriedValue, price: bigint): bigint {
   return depositFor(valueCodec.encode(value).length, price);
 }
 
-/** The part of a budget that no step can use: the deposit for waiting, and for a return. */
+/**
+ * The part of a budget that steps cannot use: the deposits for queueing the messages and returning
+ * them.
+ */
 export function reserveOf(messages: readonly Message[], price: bigint): bigint {
   return 2n * total(messages.map((message) => depositFor(lengthOf(message), price)));
 }
@@ -79,14 +84,14 @@ export function spendable({ budget, messages }: Batch, price: bigint): bigint {
   return budget - lesser(budget, reserveOf(messages, price));
 }
 
-/** What the steps of a batch cost. @param rate - Tokens for each million units of fuel begun. */
+/** What the steps of a batch cost. @param rate - Tokens per million units of fuel, rounded up. */
 export function costOf(batch: Batch, fuel: bigint, rate: bigint, price: bigint): bigint {
   const millions = fuel === 0n ? 1n : (fuel + fuelUnit - 1n) / fuelUnit;
   return lesser(millions * rate, spendable(batch, price));
 }
 
 /**
- * What an update comes to, or the code of the rule that it breaks.
+  * Computes the result of an update, or returns the code of the rule that it breaks.
  * @see spec/protocol/machine.md U3 to U9
  */
 export function accountFor(
@@ -150,7 +155,7 @@ function capabilityFault(
   return isLost ? code('U7', 'CAPABILITY_DROPPED') : null;
 }
 
-/** One batch for each target. Those without a budget of their own share the received one. */
+/** Builds one batch per target. Batches without a budget of their own share the received budget. */
 function fund(
   { address: from, price }: Owner,
   received: Received,

@@ -1,17 +1,18 @@
 /**
  * What machines and accounts hold and send: values, capabilities, messages, updates.
  *
- * - A *value* is a text, JSON by convention, with capabilities beside it.
- * - A *capability* is the right to send messages to one address. Only the ledger moves it.
- * - An *entry* is a value that an account or a machine keeps under a key. What an account receives, and
- *   what comes back to a sender, is an entry too, with an *envelope*.
- * - An *update* is what one owner writes, sends and revokes. An account signs it, the seats of a
- *   machine vote for it; `update.ts` holds both to the same rules.
- * - A *batch* is all messages of an update to one address. It counts as a whole, and has a *budget* of
- *   tokens that pays for it and for all that follows from it.
+  * - A *value* is a string, JSON by convention, with attached capabilities.
+  * - A *capability* is the right to send messages to one address. Only the ledger can transfer it.
+  * - An *entry* is a value that an account or a machine stores under a key. A message that an account
+  *   receives, or that is returned to its sender, is also stored as an entry, with an *envelope*.
+  * - An *update* is what one owner writes, sends and revokes. An account signs its update, while the
+  *   seats of a machine vote on the machine's; `update.ts` applies the same rules to both.
+  * - A *batch* is all the messages of one update to one address. It is applied atomically, and has a
+  *   *budget* of tokens that pays for it and for everything that it triggers.
  * - A *turn* (`turn.ts`) runs a program over some batches, one *step* (`step.ts`) for each message.
  *
- * This folder knows no chain: `../ledger/machines/` does. The rules are in spec/protocol/machine.md.
+  * This folder is independent of the chain; `../ledger/machines/` connects the two. The rules are in
+  * spec/protocol/machine.md.
  */
 import { byteText, utf8 } from '../brand.ts';
 import { type Codec, codec } from '../codec/codec.ts';
@@ -30,27 +31,29 @@ import {
 } from '../codec/schema.ts';
 import { cidBytes, digestBytes, timeMsMax } from '../params.ts';
 
-/** Bytes of the text of a value, and of a key: with an address it is a key of the state. */
+/**
+ * Maximum bytes in a value's text, and in an entry key. An address plus an entry key forms a state key.
+ */
 export const textBytesMax = 16_384;
 export const entryKeyBytesMax = 80;
 export const valueCapabilityCountMax = 32;
-/** The maker of a capability, and seven who pass it on revocably. */
+/** One link for the capability's maker, and seven for holders that pass it on revocably. */
 export const linkCountMax = 8;
-/** Writes, uses, messages and revocations of an update, each. */
+/** The limit on each of an update's lists: writes, uses, messages and revocations. */
 const partCountMax = 64;
-/** Bytes of a stored entry or batch: above the largest value, and the largest update. */
+/** Maximum bytes in a stored entry or batch. It exceeds the largest value and the largest update. */
 const storedBytesMax = 131_072;
 
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
-/** The text of UTF-8, with U+FFFD for what is none. */
+/** Decodes UTF-8, replacing invalid sequences with U+FFFD. */
 export function textOf(bytes: Uint8Array): string {
-  // Most are a few letters, for which the decoder takes ten times as long.
+  // Most strings are only a few letters long, and for those the decoder is ten times slower.
   const isShort = bytes.length <= 64 && bytes.every((byte) => byte < 0x80);
   return isShort ? byteText(bytes) : decoder.decode(bytes);
 }
 
-/** Text that is limited by its bytes. Unlike a text of CBOR, it may begin with U+FEFF. */
+/** A string whose length is limited in bytes. Unlike a CBOR text string, it may begin with U+FEFF. */
 export function sizedText(bytesMax: number, bytesMin = 0): Shape<string> {
   const bytes = bytesUpTo(bytesMax, bytesMin);
   return {
@@ -75,12 +78,12 @@ export const capabilityShape = struct({
   to: addressShape,
   /** Chosen by the maker, who sees it again with each message. */
   context: contextShape,
-  /** `once` has no copies and is used up; `linear` cannot be dropped either. */
+  /** `once` cannot be copied and is consumed by use; `linear` additionally cannot be dropped. */
   use: oneOf(capabilityUses),
-  /** Null for all. */
+  /** The allowed methods; null allows all. */
   methods: nullable(methodsShape),
   expiresMs: nullable(uint(timeMsMax)),
-  /** Higher ones are served first. */
+  /** Higher priorities are served first. */
   priority: uint(3),
   /** Who made it and who passed it on. Each of them can revoke their tag. */
   links: list(struct({ maker: addressShape, tag: tagShape }), linkCountMax, 1),
@@ -99,9 +102,9 @@ export const messageShape = struct({
   to: capabilityShape,
   method: methodShape,
   value: valueShape,
-  /** For the receiver. */
+  /** Tokens transferred to the receiver. */
   tokens: tokensShape,
-  /** Tokens of the sender for the budget of its batch. */
+  /** Tokens that the sender adds to the budget of the message's batch. */
   budget: tokensShape,
   reply: nullable(capabilityShape),
 });
@@ -109,7 +112,7 @@ export type Message = ShapeOf<typeof messageShape>;
 export const messageCodec: Codec<Message> = codec('message', storedBytesMax, messageShape);
 
 export const updateShape = struct({
-  /** Null deletes. */
+  /** A null value deletes the entry. */
   writes: list(struct({ key: keyShape, value: nullable(valueShape) }), partCountMax),
   /** Entries that must exist, and whose capabilities may be copied. */
   uses: list(keyShape, partCountMax),
@@ -120,13 +123,13 @@ export type Update = ShapeOf<typeof updateShape>;
 export const emptyUpdate: Update = { writes: [], uses: [], sends: [], revokes: [] };
 
 const batchShape = struct({
-  /** Gets back what the batch brought if it fails. */
+  /** The sender, which gets the batch's contents back if the batch fails. */
   from: addressShape,
-  /** Gets what is left of the budget. */
+  /** Receives what is left of the budget. */
   payer: addressShape,
   budget: tokensShape,
   messages: list(messageShape, partCountMax, 1),
-  /** The program that this batch tries as an upgrade. */
+  /** For an upgrade, the new program that this batch tries out. */
   upgrade: nullable(fixedBytes(cidBytes)),
 });
 export type Batch = ShapeOf<typeof batchShape>;
@@ -134,7 +137,7 @@ export const batchCodec: Codec<Batch> = codec('batch', storedBytesMax, batchShap
 
 const entryShape = struct({
   value: valueShape,
-  /** Tokens that the owner gets when the entry goes. */
+  /** Tokens that are refunded to the owner when the entry is deleted. */
   deposit: tokensShape,
   envelope: nullable(
     struct({
@@ -142,7 +145,7 @@ const entryShape = struct({
       method: methodShape,
       context: contextShape,
       tokens: tokensShape,
-      /** Of a returned message: the capability that it was sent by, if that has no copy. */
+      /** For a returned message: the capability that it was sent through, if that cannot be copied. */
       reply: nullable(capabilityShape),
     }),
   ),

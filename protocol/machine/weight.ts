@@ -1,14 +1,14 @@
-/** The weights of updates and batches: about the microseconds that a node needs to apply them. */
+/** The weights of updates and batches: roughly the microseconds that a node needs to apply them. */
 import { mark } from '../assert.ts';
 import { builtInAt } from './capability.ts';
 import type { Capability, CarriedValue, Message, Update } from './value.ts';
 
-/** Of the result of a lane, and of the batches that it takes. */
+/** The maximum weight of a lane's result, and of the batches that a lane takes. */
 export const resultWeightMax = 30_000;
-/** Of a turn that is applied or begun, and of a batch, beside what they hold. */
+/** The base weight of starting or applying a turn, and of a batch, excluding their contents. */
 export const turnWeight = 60;
 export const batchWeight = 30;
-/** The weight that one price pays for: a transfer, or a message. */
+/** The weight that one unit of price pays for: enough for a transfer or a message. */
 export const weightOfPrice = 500;
 
 function sum<T>(all: readonly T[], weigh: (one: T) => number): number {
@@ -17,7 +17,7 @@ function sum<T>(all: readonly T[], weigh: (one: T) => number): number {
 
 function capabilityWeight(capability: Capability | null): number {
   if (capability === null) return 0;
-  // Each of its methods may be looked for in each capability that the update knows (U6).
+  // Each of its methods may have to be looked up in every capability that the update draws on (U6).
   return 10 * (capability.links.length + (capability.methods?.length ?? 0));
 }
 
@@ -31,7 +31,7 @@ function messageWeight({ to, reply, value }: Message): number {
   return own + capabilityWeight(to) + capabilityWeight(reply) + valueWeight(value);
 }
 
-/** Of delivering messages, or of giving them back. */
+/** The weight of delivering messages, or of returning them. */
 export function messagesWeight(messages: readonly Message[]): number {
   return sum(messages, messageWeight);
 }
@@ -43,7 +43,9 @@ export function updateWeight({ writes, uses, sends, revokes }: Update): number {
   return 10 + written + 5 * uses.length + messagesWeight(sends) + 30 * revokes.length;
 }
 
-/** What a batch pays for the weight of its update, beside its steps. @see spec/protocol/four.md F46 */
+/**
+ * The fee for the weight of a batch's update, in addition to its steps. @see spec/protocol/four.md F46
+ */
 export function updateFee(update: Update, price: bigint): bigint {
   mark('F46');
   return price * BigInt(Math.floor(updateWeight(update) / weightOfPrice));
