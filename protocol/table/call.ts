@@ -1,4 +1,4 @@
-/** One call of a table's program: the lines that it is given, and what its answer means. */
+/** One call of a table's program: builds its input lines and interprets its output. */
 import { mark } from '../assert.ts';
 import { hex } from '../brand.ts';
 import type { StepReply } from '../machine/turn.ts';
@@ -17,7 +17,9 @@ import {
   valueText,
 } from './row.ts';
 
-/** Messages of one call, and the UTF-16 units of its lines after which it takes no more. */
+/**
+ * A call takes no more messages once it has this many, or once its lines total this many UTF-16 units.
+ */
 const callMessageCountMax = 1_024;
 const callLengthMax = 256 * 1024;
 
@@ -27,17 +29,17 @@ export type AddressedRow = {
   /** The key and the value as JSON. The value changes with each call. */
   readonly name: string;
   value: string;
-  /** Each as `[from, message]`, in the order in which the row gets them. */
+  /** Each is `[from, message]`, in the order in which the row receives them. */
   readonly messages: readonly string[];
 };
 
-/** What the steps of a part have put out and used so far. */
+/** What the steps of a part have output and used so far. */
 export type StepTally = {
   readonly sent: string[];
   readonly refused: string[];
-  /** UTF-16 units of both. */
+  /** The total length of `sent` and `refused`, in UTF-16 code units. */
   length: number;
-  /** UTF-16 units of the rows that steps have returned. */
+  /** The total length of the rows that steps have returned, in UTF-16 code units. */
   made: number;
   fuel: bigint;
 };
@@ -79,7 +81,7 @@ export function* runRows(
     const wished = callBaseFuel + round.fuel * BigInt(count);
     const fuel = wished < fuelCallMax ? wished : fuelCallMax;
     const reply = (yield { kind: 'call', input: bytesOfLines(lines), fuel }) as StepReply;
-    // Engines differ in what a failing call has used.
+    // Engines disagree on how much fuel a failed call used, so it is charged the full limit.
     tally.fuel += reply.kind === 'ok' ? reply.fuel + byteFuel * BigInt(reply.value.length) : fuel;
     if (reply.kind === 'failed') {
       const code = reply.class === 'out-of-fuel' ? 'STEP_OUT_OF_FUEL' : 'STEP_TRAPPED';
@@ -93,7 +95,10 @@ export function* runRows(
   }
 }
 
-/** The host names the key and the sender itself: it trusts nothing that a program returns. @see spec/protocol/table.md Z16 */
+/**
+ * The host fills in the key and the sender itself, because it does not trust a program's output.
+ * @see spec/protocol/table.md Z16
+ */
 function readAnswer(
   answer: Uint8Array,
   rows: readonly AddressedRow[],

@@ -26,20 +26,20 @@ import {
 export const tableNameShape = sizedText(72, 1);
 export const writerCountMax = 64;
 
-/** An account has one table under a name. */
+/** The address of a table. An account has at most one table with a given name. */
 export function tableAddress(network: Uint8Array, owner: Uint8Array, name: string): Uint8Array {
   return hash('table', network, owner, name);
 }
 
-/** What an owner can change. */
+/** The settings that the owner can change. */
 export const tableSettingFields = {
-  /** Without one, only its owner's edits change it. */
+  /** Without a program, only the owner's edits can change the table. */
   program: nullable(cidShape),
-  /** The accounts that may write beside its owner; null for anybody. */
+  /** The accounts that may write in addition to the owner; null allows anyone. */
   writers: nullable(list(addressShape, writerCountMax)),
 };
 
-/** For its whole life. */
+/** The terms that are fixed for the lifetime of the table. */
 export const tableTermFields = {
   lossExponent: uint(lossExponentMax, 1),
   adversary: oneOf(adversaryWords),
@@ -47,25 +47,27 @@ export const tableTermFields = {
 
 /** What a transition is asked to do. */
 export const tableBatchFields = {
-  /** Any number by which its writer finds it again. */
+  /** An arbitrary number that the writer can use to find the transition later. */
   tag: bigUint(2n ** 64n - 1n),
-  /** Lines of `[key, message]`, and a message for each row that exists, which comes first. */
+  /** Lines of `[key, message]`. `each` is a message for every existing row, and is delivered first. */
   batch: nullable(struct({ cid: cidShape, bytes: uint(roundBytesMax, 1) })),
   each: eachShape,
-  /** The messages are the new rows. Only for the owner. */
+  /** In an edit, the messages are the new row values. Only the owner may edit. */
   isEdit: bool,
-  /** For each message. */
+  /** The fuel limit per message. */
   fuel: bigUint(messageFuelMax, 1n),
   rounds: uint(roundCountMax, 1),
 };
 
 export const transitionRequestFields = {
   ...tableBatchFields,
-  /** The one that its writer means, which must be the table's when it begins; null for an edit. */
+  /**
+   * The program that the writer expects the table to have when the transition begins; null for an edit.
+   */
   program: tableSettingFields.program,
-  /** The version that the table must have when it begins; null for any. */
+  /** The version that the table must have when the transition begins; null allows any. */
   expected: nullable(countShape),
-  /** Pays its jobs and the deposit for growth. The rest comes back. */
+  /** Pays for the transition's jobs and the deposit for growth. The rest is refunded. */
   budget: tokensShape,
 };
 
@@ -75,7 +77,10 @@ export const tableChangeShape = union({
   configure: struct({ table: addressShape, ...tableSettingFields }),
   cancel: struct({ table: addressShape, writer: addressShape, tag: tableBatchFields.tag }),
   delete: struct({ table: addressShape }),
-  /** By the key of a seat: it has the list with this root, and all pages of its buckets among these seats. */
+  /**
+   * Signed with a seat's key. Confirms that the seat stores the page list with this root, and all pages
+   * in the buckets that it holds in this seat set.
+   */
   stored: struct({ table: addressShape, root: cidShape, seatSet: addressShape }),
 });
 export type TableChange = ShapeOf<typeof tableChangeShape>;

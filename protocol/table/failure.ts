@@ -1,14 +1,14 @@
-/** Why a transition leaves its table as it was. */
+/** The reasons why a transition fails and leaves its table unchanged. */
 import { nullable, type ShapeOf, struct, text, uint } from '../codec/schema.ts';
 import { sizedText } from '../machine/value.ts';
 
-/** UTF-16 units of what a program says of a refusal or an error. */
+/** Maximum length of a program's reason for a refusal or an error, in UTF-16 code units. */
 export const tableReasonLengthMax = 200;
 
 export const tableFailureShape = struct({
   code: text(64),
   detail: sizedText(3 * tableReasonLengthMax),
-  /** The row, and the line of the batch from 1 on, where they are known. */
+  /** The row's key and the 1-based line of the batch, if they are known. */
   key: nullable(sizedText(200)),
   line: nullable(uint(2 ** 32)),
 });
@@ -18,7 +18,7 @@ export function tableFailure(code: string, detail = ''): TableFailure {
   return { code, detail, key: null, line: null };
 }
 
-/** Ends the work on a transition. It is the same on every seat, and so part of their result. */
+/** Aborts a transition. The failure is the same on every seat, so it is part of their result. */
 export class TableFault extends Error {
   readonly failure: TableFailure;
 

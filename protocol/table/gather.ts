@@ -1,4 +1,4 @@
-/** Gathers: puts the pages that a round has made into the list, and sorts messages by page for the next. */
+/** Gathers: merge a round's new pages into the page list, and sort the next round's messages by page. */
 
 import { mark } from '../assert.ts';
 import { textEnd } from '../json.ts';
@@ -52,7 +52,7 @@ import {
   valueText,
 } from './row.ts';
 
-/** A message is about as much work as so many bytes of a page. */
+/** A message costs about as much work as this many bytes of a page. */
 const messageCost = 512;
 /** Less work than this is not worth a lane. */
 const partCostMin = 256 * 1024;
@@ -131,7 +131,7 @@ function* gatherAll(
   };
 }
 
-/** The values of all items, in their order. @throws the failure of the lowest that has one */
+/** Returns the values of all items, in order. @throws the failure of the first item that failed */
 function* readRound(cids: readonly Uint8Array[]): TableWork<readonly DonePart[]> {
   mark('Z10');
   const values = yield* blobsOf({ kind: 'read', of: 'other', cids, bytesMax: valueBytesMax });
@@ -147,7 +147,7 @@ function* readRound(cids: readonly Uint8Array[]): TableWork<readonly DonePart[]>
   return done;
 }
 
-/** Both lists are in the order of prefixes, and each new page lies under an old one. */
+/** Both lists are sorted by prefix, and each new page's prefix extends the prefix of an old page. */
 function replacePages(old: readonly TablePage[], made: readonly TablePage[]): readonly TablePage[] {
   let at = 0;
   const pages = old.flatMap((page) => {
@@ -159,7 +159,7 @@ function replacePages(old: readonly TablePage[], made: readonly TablePage[]): re
   return pages;
 }
 
-/** As lines of `[key, line, message]`. */
+/** Reads a batch as lines of `[key, line, message]`. */
 function* readBatch({
   cid,
   bytes,
@@ -184,7 +184,7 @@ function* readBatch({
   return lines;
 }
 
-/** The lines of each blob. Their limit is that of all together. */
+/** Returns the lines of each blob. The line limit applies to all blobs together. */
 function* readLines(cids: readonly Uint8Array[]): TableWork<readonly (readonly string[])[]> {
   const all: string[][] = [];
   for (const blob of yield* blobsOf({ kind: 'read', of: 'other', cids, bytesMax: roundBytesMax })) {
@@ -200,7 +200,7 @@ type PageWork = {
   readonly count: number;
 };
 
-/** Cuts the pages that have messages into runs of about the same work. */
+/** Splits the pages that have messages into consecutive parts with about equal work. */
 function* writeParts(
   work: readonly PageWork[],
 ): TableWork<{ readonly parts: readonly Uint8Array[]; readonly partBytes: number }> {

@@ -1,4 +1,4 @@
-/** Which seats keep a page: for each of 64 buckets, those whose keys rank highest for it. */
+/** Which seats store a page: each of 64 buckets is held by the seats whose keys rank highest for it. */
 import { mark } from '../assert.ts';
 import { compareBytes, hex } from '../brand.ts';
 import { hash } from '../crypto/hash.ts';
@@ -7,7 +7,10 @@ import { recent } from '../lru.ts';
 const bucketBits = 6;
 export const bucketCount = 2 ** bucketBits;
 
-/** Buckets are turned by the table's address: else all small tables would have the same holders. @see spec/protocol/table.md Z20 */
+/**
+ * Buckets are rotated by the table's address; otherwise all small tables would have the same holders.
+ * @see spec/protocol/table.md Z20
+ */
 export function bucketOf(table: Uint8Array, prefix: string): number {
   mark('Z20');
   return (
@@ -25,8 +28,8 @@ export type HolderSeats = {
 const rankings = recent<readonly (readonly number[])[]>(8);
 
 /**
- * For each bucket, the numbers of the 2 K + 1 seats that hold it. A new seat takes over its share,
- * and nothing else moves.
+  * For each bucket, the indexes of the 2 K + 1 seats that hold it. A new seat takes over its share of
+  * the buckets, and no other bucket moves.
  * @see spec/protocol/table.md Z21
  */
 export function holdersOf(

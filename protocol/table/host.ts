@@ -1,40 +1,40 @@
-/** What the work on a table asks of whoever runs it: blobs, calls of the program, and pauses. */
+/** The requests that table computations make to their host: blobs, program calls and pauses. */
 import { CodecError } from '../codec/error.ts';
 import type { StepReply } from '../machine/turn.ts';
 import { type TableFailure, TableFault, tableFailure } from './failure.ts';
 import { InvalidRow } from './row.ts';
 
-/** Pages are what holders keep; other blobs are needed only while the transition runs. */
+/** Holders store pages long-term; `other` blobs are needed only while the transition runs. */
 export type TableBlobKind = 'page' | 'list' | 'other';
 
 export type TableRequest =
-  /** The reply is their bytes. A host that lacks one, or finds it longer, gives up: it abstains. */
+  /** The reply is the blobs' bytes. The host abstains if a blob is missing or exceeds `bytesMax`. */
   | {
       readonly kind: 'read';
       readonly of: TableBlobKind;
       readonly cids: readonly Uint8Array[];
-      /** Of pages: they say who holds each. */
+      /** For pages only: the prefixes, which determine who holds each page. */
       readonly prefixes?: readonly string[];
       readonly bytesMax: number;
     }
-  /** The reply is their content ids. */
+  /** The reply is the blobs' content ids. */
   | {
       readonly kind: 'write';
       readonly of: Exclude<TableBlobKind, 'list'>;
       readonly blobs: readonly Uint8Array[];
     }
-  /** The reply is the content id of the list, as the only one. */
+  /** The reply has one element: the content id of the list. */
   | { readonly kind: 'write-list'; readonly entries: readonly Uint8Array[] }
   /** A call of `anw_render` with this input as its value, and without parameters. */
   | { readonly kind: 'call'; readonly input: Uint8Array; readonly fuel: bigint }
-  /** Some milliseconds of work are done: the host may do something else. It needs no reply. */
+  /** Lets the host do something else after a few milliseconds of work. No reply is needed. */
   | { readonly kind: 'pause' };
 
 export type TableReply = readonly Uint8Array[] | StepReply | undefined;
 export type TableWork<T> = Generator<TableRequest, T, TableReply>;
 
 export const pause: TableRequest = { kind: 'pause' };
-/** Lines between two pauses. */
+/** The number of lines processed between two pauses. */
 export const stretchLineCount = 4_096;
 
 export function* blobsOf(
@@ -56,7 +56,10 @@ export function* writeUnlessEmpty(bytes: Uint8Array): TableWork<Uint8Array | nul
     : (yield* blobsOf({ kind: 'write', of: 'other', blobs: [bytes] }))[0]!;
 }
 
-/** The result of some work, or why its transition fails. Only a captured lane leaves a blob that cannot be read. */
+/**
+ * Returns the result of some work, or why its transition fails. A blob can be unreadable only if it was
+ * written by a lane that an adversary captured.
+ */
 export function* unlessFailed<T>(
   work: TableWork<T>,
 ): TableWork<T | { readonly failure: TableFailure }> {
@@ -70,7 +73,10 @@ export function* unlessFailed<T>(
   }
 }
 
-/** A stable sort with pauses: that of millions of lines would keep a seat from voting for seconds. */
+/**
+ * A stable sort with pauses. Sorting millions of lines at once would keep a seat from voting for
+ * seconds.
+ */
 export function* sortedBy<T>(all: readonly T[], compare: (a: T, b: T) => number): TableWork<T[]> {
   if (all.length <= stretchLineCount) return all.toSorted(compare);
   const left = yield* sortedBy(all.slice(0, all.length >> 1), compare);

@@ -1,4 +1,4 @@
-/** Pages: the rows of one prefix of paths. Which pages a table has follows from its rows alone. */
+/** Pages: each holds the rows whose paths share a prefix. A table's rows alone determine its pages. */
 import { mark } from '../assert.ts';
 import { sameBytes } from '../brand.ts';
 import { type Codec, codec } from '../codec/codec.ts';
@@ -9,7 +9,7 @@ import { cidBytes } from '../params.ts';
 import { blobsOf, pause, stretchLineCount, type TableWork } from './host.ts';
 import { bytesOfLines, compareKeys, InvalidRow, linesOfBytes, pathOf, textAt } from './row.ts';
 
-/** The most that a page has. Tests use smaller ones. */
+/** The maximum size of a page. Tests use smaller limits. */
 export type PageLimits = { readonly rows: number; readonly bytes: number };
 export const pageLimits: PageLimits = { rows: 1_024, bytes: 65_536 };
 const pathBits = 256;
@@ -31,12 +31,12 @@ export const pageShape = struct({
   rows: uint(pageLimits.rows),
   bytes: uint(pageLimits.bytes),
 });
-/** An entry of the list whose content id is the root of a table. */
+/** An entry in the page list. The content id of that list is the table's root. */
 export type TablePage = ShapeOf<typeof pageShape>;
 export const pageCodec: Codec<TablePage> = codec('table page', 320, pageShape);
 
 const emptyPage: TablePage = { prefix: '', cid: blobCid(new Uint8Array(0)), rows: 0, bytes: 0 };
-/** The list of a table without rows, which nobody has to keep. */
+/** The page list of an empty table, which no seat has to store. */
 export const emptyTableList = listBlob([pageCodec.encode(emptyPage)]);
 
 export function bitOf(path: Uint8Array, depth: number): number {
@@ -47,7 +47,7 @@ export function isUnder(path: Uint8Array, prefix: string): boolean {
   return [...prefix].every((bit, depth) => Number(bit) === bitOf(path, depth));
 }
 
-/** The pages of the list with a root. @throws InvalidRow, CodecError */
+/** Verifies a page list against its root and decodes it. @throws InvalidRow, CodecError */
 export function pagesOfList(root: Uint8Array, bytes: Uint8Array): readonly TablePage[] {
   const entries = verifyListBlob(root, bytes);
   if (entries === null) throw new InvalidRow('it is no list');
@@ -87,10 +87,13 @@ export function* readPages(pages: readonly TablePage[]): TableWork<string[][]> {
   return pages.map(({ rows }) => (rows > 0 ? linesOfBytes(blobs[at++]!) : []));
 }
 
-/** A binary tree whose leaves are the places of pages in their list. */
+/** A binary tree whose leaves are indexes into the page list. */
 type PageTree = number | readonly [PageTree, PageTree];
 
-/** Gives the place of the page that a path is in. @throws InvalidRow if the pages leave a gap, or overlap */
+/**
+ * Returns a function that finds the index of the page that contains a path.
+ * @throws InvalidRow if the pages leave a gap or overlap
+ */
 export function pageFinder(pages: readonly TablePage[]): (path: Uint8Array) => number {
   let next = 0;
   const treeOf = (prefix: string): PageTree => {
@@ -120,7 +123,7 @@ export function rowInPage(page: Uint8Array, key: string): string | null {
 export type DraftPage = Pick<TablePage, 'prefix' | 'rows'> & { readonly blob: Uint8Array };
 
 /**
- * The pages of the sorted lines of a prefix. Keys are hashed only if the lines do not fit.
+  * Splits the sorted lines of a prefix into pages. Keys are hashed only if the lines do not fit in one.
  * @see spec/protocol/table.md Z4
  */
 export function* splitPage(
@@ -159,10 +162,10 @@ export function* writePages(drafts: readonly DraftPage[]): TableWork<readonly Ta
   }));
 }
 
-/** Pages that become one, or one that stays. */
+/** Either several pages that are merged into one, or a single page that is unchanged. */
 export type JoinedPages = Omit<TablePage, 'cid'> & { readonly parts: readonly TablePage[] };
 
-/** Joins siblings that fit into their parent, again and again. @see spec/protocol/table.md Z6 */
+/** Repeatedly joins sibling pages that fit into their parent. @see spec/protocol/table.md Z6 */
 export function planJoins(pages: readonly TablePage[], limits: PageLimits): readonly JoinedPages[] {
   mark('Z6');
   const stack: JoinedPages[] = [];

@@ -1,4 +1,4 @@
-/** What the jobs of a transition are given, and what they hand on. */
+/** The inputs and outputs of the jobs that make up a transition. */
 import { type Codec, codec } from '../codec/codec.ts';
 import {
   bigUint,
@@ -18,20 +18,25 @@ import { tableFailureShape } from './failure.ts';
 import { pageShape } from './page.ts';
 
 export const roundCountMax = 8;
-/** Of a batch; of what a round sends and refuses; of the pages that a transition joins. */
+/**
+ * The size limit for a batch, for what a round sends and refuses, and for the pages a transition joins.
+ */
 export const roundBytesMax = 64 * 1024 * 1024;
-/** The items of a round. */
+/** The maximum number of items in a round. */
 export const partCountMax = 64;
-/** Of one table. */
+/** The maximum size of one table. */
 export const tableBytesMax = 2 ** 32;
 export const pageCountMax = 2 ** 18;
-/** Of the message for each row, which a transaction carries. */
+/** The size limit for the `each` message, which goes to every row and is carried in the transaction. */
 export const eachBytesMax = 4_096;
-/** The most that a writer can allow for one message, what a call has beside, and what a byte costs the host. */
+/**
+ * The maximum fuel that a writer can allow per message, the extra fuel per call, and the fuel charged
+ * per byte that the host handles.
+ */
 export const messageFuelMax = 2n ** 30n;
 export const callBaseFuel = 2n ** 22n;
 export const byteFuel = 16n;
-/** The bytes that an entry of the list of pages counts as. */
+/** The number of bytes that one entry of the page list is charged as. */
 export const listEntryCost = 64;
 
 export const cidShape = fixedBytes(cidBytes);
@@ -39,19 +44,19 @@ export const countMax = 2 ** 48;
 export const countShape = uint(countMax);
 export const eachShape = nullable(sizedText(eachBytesMax, 1));
 
-/** Of the first gather of a transition, or of one after a round. */
+/** The input of a gather: either the first of a transition, or one that follows a round. */
 export const gatherShape = struct({
   root: cidShape,
-  /** Lines of `[key, message]`; null after a round, and for a batch without any. */
+  /** Lines of `[key, message]`; null after a round, or if the batch has no lines. */
   batch: nullable(struct({ cid: cidShape, bytes: uint(roundBytesMax, 1) })),
   /** Whether each row gets a message. */
   isEach: bool,
-  /** The values of the lanes of the round before. */
+  /** The values of the previous round's lanes. */
   values: list(cidShape, jobLaneCountMax),
 });
 export type GatherInput = ShapeOf<typeof gatherShape>;
 
-/** All that the steps of a round depend on, beside their program and their parts. */
+/** Everything that the steps of a round depend on, apart from their program and their parts. */
 export const roundShape = struct({
   table: addressShape,
   writer: addressShape,
@@ -60,13 +65,13 @@ export const roundShape = struct({
   round: uint(roundCountMax, 1),
   /** The message for each row, as JSON; null in later rounds. */
   each: eachShape,
-  /** Messages are rows, and no program runs. */
+  /** In an edit, the messages are the new row values and no program runs. */
   isEdit: bool,
   fuel: bigUint(messageFuelMax, 1n),
 });
 export type RoundInput = ShapeOf<typeof roundShape>;
 
-/** Lines grow by the key of their sender, or by their number. */
+/** Larger than a round's limit, because each line gains its sender's key or its line number. */
 export const partBytesMax = 4 * roundBytesMax;
 const partShape = list(
   struct({ page: pageShape, messages: bytesUpTo(partBytesMax) }),
@@ -85,9 +90,9 @@ export const roundPartCodec: Codec<RoundPart> = codec(
 const steppedShape = union({
   done: struct({
     part: uint(partCountMax - 1),
-    /** In the place of those of the part. */
+    /** The pages that replace the part's pages. */
     pages: list(pageShape, pageCountMax),
-    /** Lines of `[to, key, message]` and of `[key, line, reason]`, and the bytes of both. */
+    /** Lines of `[to, key, message]`, lines of `[key, line, reason]`, and their total size in bytes. */
     sent: nullable(cidShape),
     refused: nullable(cidShape),
     bytes: uint(roundBytesMax),
@@ -96,7 +101,7 @@ const steppedShape = union({
 });
 /** The value of one item. */
 export type SteppedPart = ShapeOf<typeof steppedShape>;
-/** The value of a lane: those of its items, in their order. So values combine by union. */
+/** The value of a lane: the values of its items, in order. Values therefore combine by union. */
 export const steppedCodec: Codec<readonly SteppedPart[]> = codec(
   'table parts',
   valueBytesMax,
@@ -104,7 +109,7 @@ export const steppedCodec: Codec<readonly SteppedPart[]> = codec(
   2 ** 22,
 );
 
-/** A version of a table, or a state between two. */
+/** Describes a version of a table, or an intermediate state between two versions. */
 export const tableSizeFields = {
   root: cidShape,
   pages: uint(pageCountMax, 1),
@@ -120,10 +125,10 @@ const gatheredShape = union({
     ...tableSizeFields,
     /** The items of the next round; none if the transition is complete. */
     parts: list(cidShape, partCountMax),
-    /** The messages in them, and their bytes with those of their pages. */
+    /** The number of messages in the parts, and their size in bytes including their pages. */
     messages: countShape,
     partBytes: countShape,
-    /** What the round before has refused, in the order of lines and keys. */
+    /** The messages that the previous round refused, sorted by line and key. */
     refusals: nullable(cidShape),
     refused: countShape,
   }),

@@ -8,15 +8,21 @@ import type { TableFailure } from './failure.ts';
 import { TableFault, tableFailure } from './failure.ts';
 
 export const rowKeyBytesMax = 200;
-/** Of a row's value and of a message: bytes, and lists and objects inside each other. */
+/** The limits of a row's value and of a message: size in bytes, and nesting depth. */
 export const rowValueBytesMax = 16_384;
 export const rowDepthMax = 32;
-/** UTF-16 units of JSON that is parsed: a key and a value with nothing but escapes fit. Parsed, it can take 60 times as much memory. */
+/**
+ * The maximum length of JSON to parse, in UTF-16 code units. A key and a value that consist entirely of
+ * escapes still fit. Once parsed, JSON can take 60 times as much memory.
+ */
 const jsonLengthMax = 2 ** 17;
-/** Lines of a batch, of an answer, and of what a round sends or refuses. However short, each takes some 400 bytes of memory. */
+/**
+ * The maximum number of lines in a batch, in a program's output, and in what a round sends or refuses.
+ * Each line takes about 400 bytes of memory, however short it is.
+ */
 export const lineCountMax = 2 ** 21;
 
-/** A key or a value that no table has. Its message is the same on every host. */
+/** Thrown for a key or value that is not allowed in a table. The message is the same on every host. */
 export class InvalidRow extends Error {}
 
 function isLonger(text: string, bytes: number): boolean {
@@ -32,8 +38,9 @@ export function keyText(key: unknown): string {
 }
 
 /**
- * The one text of a value, by RFC 8785: else the root would depend on how a row was written.
- * @param value - As `JSON.parse` gives it.
+  * The canonical JSON of a value (RFC 8785). Without it, the root would depend on how a row was
+  * written.
+  * @param value - A value as returned by `JSON.parse`.
  * @throws InvalidRow
  * @see spec/protocol/table.md Z2
  */
@@ -72,14 +79,14 @@ export function parseJsonText(text: string): unknown {
   }
 }
 
-/** A list of so many values. @throws InvalidRow */
+/** Parses a JSON array of exactly `length` values. @throws InvalidRow */
 export function parseTuple(text: string, length: number): readonly unknown[] {
   const tuple = parseJsonText(text);
   if (Array.isArray(tuple) && tuple.length === length) return tuple;
   throw new InvalidRow(`it is not a list of ${length} values`);
 }
 
-/** Does some work, and turns an invalid key or value into the failure of a transition. */
+/** Runs `work`, and converts an invalid key or value into a failure of the transition. */
 export function blaming<T>(blame: () => Omit<TableFailure, 'detail'>, work: () => T): T {
   try {
     return work();
@@ -89,13 +96,16 @@ export function blaming<T>(blame: () => Omit<TableFailure, 'detail'>, work: () =
   }
 }
 
-/** The text that begins at a quote of a line which a host wrote; by default its key. @throws InvalidRow */
+/**
+ * Reads the JSON string that starts at index `quote` of a line written by a host; by default, the key.
+ * @throws InvalidRow
+ */
 export function textAt(line: string, quote = 1): string {
   const plain = line.slice(quote + 1, line.indexOf('"', quote + 1));
   return plain.includes('\\') ? `${parseJsonText(line.slice(quote, textEnd(line, quote)))}` : plain;
 }
 
-/** The order of UTF-8 bytes. That of `<` puts U+1F600 before U+FF5E. */
+/** Compares keys in UTF-8 byte order. The `<` operator would put U+1F600 before U+FF5E. */
 export function compareKeys(a: string, b: string): number {
   const length = Math.min(a.length, b.length);
   for (let at = 0; at < length; at++)
@@ -103,7 +113,7 @@ export function compareKeys(a: string, b: string): number {
   return a.length - b.length;
 }
 
-/** Where a row lies. @see spec/protocol/table.md Z3 */
+/** The path of a row, which determines its page. @see spec/protocol/table.md Z3 */
 export function pathOf(key: string): Digest {
   mark('Z3');
   return hash('table-key', key);
@@ -121,7 +131,10 @@ export function tooManyLines(): TableFault {
   );
 }
 
-/** @throws InvalidRow; TableFault if there are more than `countMax` @see spec/protocol/table.md Z18 */
+/**
+ * @throws InvalidRow; TableFault if there are more than `countMax` lines
+ * @see spec/protocol/table.md Z18
+ */
 export function linesOfBytes(bytes: Uint8Array, countMax: number = lineCountMax): string[] {
   mark('Z18');
   let lines: string[];

@@ -1,4 +1,4 @@
-/** Steps: applies the messages of one part to its pages. */
+/** Steps: apply the messages of one part to its pages. */
 
 import { mark } from '../assert.ts';
 import { textEnd } from '../json.ts';
@@ -41,12 +41,15 @@ import {
   tooManyLines,
 } from './row.ts';
 
-/** Pages that are held at once. No call has rows of two such groups. */
+/** The number of pages held in memory at once. A call never includes rows from two such groups. */
 const groupPageCount = 64;
-/** UTF-16 units of the values that the steps of one part return: a short message can make a long row. */
+/**
+ * The maximum total length of the values that the steps of one part return, in UTF-16 code units. The
+ * limit is needed because a short message can produce a long row.
+ */
 const partLengthMax = 2 * roundBytesMax;
 
-/** `allowed` is the fuel that the pages and messages so far have brought. */
+/** `allowed` is the fuel allowance accumulated from the pages and messages so far. */
 type PartTally = StepTally & { allowed: bigint };
 
 /** The value of one item of a round, and the fuel that it has used. */
@@ -89,7 +92,10 @@ function* stepAll(cid: Uint8Array, round: RoundInput, limits: PageLimits, tally:
   };
 }
 
-/** Each call has fuel beside that of its messages, which nobody would pay for. @see spec/protocol/table.md Z19 */
+/**
+ * Each call gets extra fuel beyond that of its messages, which would otherwise go unpaid.
+ * @see spec/protocol/table.md Z19
+ */
 function checkFuel({ fuel, length, allowed }: PartTally): void {
   mark('Z19');
   if (fuel + byteFuel * BigInt(length) > allowed)
@@ -172,7 +178,7 @@ function* addressedRows(
   const rows: PlacedRow[] = [];
   for (const key of yield* sortedBy([...inbox.keys()], compareKeys)) {
     let messages = inbox.get(key)!;
-    // The sort keeps the order of one sender's messages.
+    // The sort is stable, so each sender's messages stay in order.
     if (round > 1 && messages.length > 1)
       messages = yield* sortedBy(messages, (a, b) => compareKeys(textAt(a), textAt(b)));
     const first = placeOf(lines, key, end);
@@ -185,11 +191,11 @@ function* addressedRows(
   return rows;
 }
 
-/** The first line from a place on whose key is not below a key. */
+/** The index of the first line, starting at `from`, whose key is not less than `key`. */
 function placeOf(lines: readonly string[], key: string, from: number): number {
   let low = from;
   let high = lines.length;
-  // Where each row has a message, it is the very next.
+  // Try `from` first: when every row has a message, that is the line we want.
   for (let middle = low; low < high; middle = (low + high) >> 1)
     if (compareKeys(textAt(lines[middle]!), key) < 0) low = middle + 1;
     else high = middle;

@@ -2,16 +2,18 @@
  * Tables: millions of rows under one Merkle root, changed by transitions that seats compute in parts.
  *
  * - A *row* is a key with a JSON value (`row.ts`). Its *path* is the hash of its key.
- * - A *page* has the rows of one prefix of paths (`page.ts`). The *root* names the list of all pages.
- * - A *batch* is messages to rows. A *transition* applies one, wholly or not at all, in *rounds*: the
- *   first has the messages of the batch, each later one those that the round before has sent.
- * - A *gather* (`gather.ts`) sorts the messages of a round by page, and cuts the pages into *parts*.
- * - A *step* (`step.ts`) applies the messages of one part, by calls of the program (`call.ts`). Parts
- *   share no row, so they run in any order and on any seats. Their values combine by union.
- * - *Holders* (`holders.ts`) are the seats that keep a page.
+  * - A *page* holds the rows whose paths share a prefix (`page.ts`). The *root* is the content id of
+  *   the list of all pages.
+  * - A *batch* is a list of messages to rows. A *transition* applies a batch atomically, in *rounds*.
+  *   The first round delivers the batch's messages, and each later round delivers the messages that the
+  *   previous round sent.
+  * - A *gather* (`gather.ts`) sorts the messages of a round by page, and groups the pages into *parts*.
+  * - A *step* (`step.ts`) applies the messages of one part by calling the program (`call.ts`). Parts
+  *   share no rows, so they can run in any order and on any seats. Their values combine by union.
+  * - *Holders* (`holders.ts`) are the seats that store a page.
  *
- * All work is generators, which ask their host for blobs and calls (`host.ts`). This file chains them
- * without a network, for tests and auditors; `../ledger/tables/` chains them as jobs.
+  * All work is written as generators, which ask their host for blobs and calls (`host.ts`). This file
+  * chains them without a network, for tests and auditors; `../ledger/tables/` chains them as jobs.
  *
  * The rules are in spec/protocol/table.md.
  */
@@ -22,20 +24,20 @@ import { type PageLimits, pageLimits } from './page.ts';
 import { type Gathered, type GatherInput, type RoundInput, steppedCodec } from './round.ts';
 import { stepPart } from './step.ts';
 
-/** All that a transition depends on, beside its program. */
+/** Everything that a transition depends on, apart from its program. */
 export type TransitionInput = Pick<GatherInput, 'root' | 'batch'> &
   Omit<RoundInput, 'round'> & {
-    /** The most rounds that it may have. */
+    /** The maximum number of rounds. */
     readonly rounds: number;
   };
 
-/** A complete transition: the table after it, and what all its rounds came to. */
+/** A completed transition: the resulting table, and the totals over all rounds. */
 export type TransitionResult = Omit<
   Extract<Gathered, { kind: 'done' }>,
   'kind' | 'parts' | 'partBytes'
 > & { readonly rounds: number };
 
-/** The same as seats compute in their jobs. */
+/** Runs a whole transition locally, with the same result that seats compute in their jobs. */
 export function* runTransition(
   input: TransitionInput,
   limits: PageLimits = pageLimits,
