@@ -18,10 +18,10 @@ export const keyFile = {
   describe: 'Key of your account. Default on development networks: dev0.',
 } as const;
 
-/** Forms in which a person names an account. */
+/** The ways to specify an account on the command line. */
 export const keyForms = '64 hexadecimal digits, or dev0 to dev9 on development networks';
 
-/** Begins a published address as it is printed, so that it cannot pass for a key. */
+/** The prefix of a printed address, which keeps it from being mistaken for a key. */
 export const addressPrefix = 'address:';
 
 export const accountNew = defineCommand({
@@ -159,7 +159,11 @@ export async function ownKeys(genesis: Genesis, file: string | undefined, contex
   return submitterKeys(genesis, file, context);
 }
 
-/** @throws CliError USAGE, also for a key that nobody can hold: what it got would be lost */
+/**
+ * Parses an account key.
+ * @throws CliError USAGE, including for a key that nobody can own, since tokens sent to it would be
+ * lost
+ */
 export async function accountKey(text: string, genesis: Genesis): Promise<Uint8Array> {
   const [, index] = /^dev(\d)$/.exec(text) ?? [];
   if (index !== undefined) {
@@ -167,7 +171,7 @@ export async function accountKey(text: string, genesis: Genesis): Promise<Uint8A
       import('../../../protocol/receipt/dev.ts'),
       import('../../../protocol/receipt/trust.ts'),
     ]);
-    // Elsewhere everybody could take what it gets: its key is public.
+    // The private key of a dev account is public, so on other networks anyone could take its tokens.
     if (!isDevGenesis(genesis))
       throw usageError(`${text} is an account of development networks`, 'Give a public key.');
     return devAccount(Number(index)).publicKey;
@@ -183,7 +187,7 @@ export async function accountKey(text: string, genesis: Genesis): Promise<Uint8A
   );
 }
 
-/** An invitation is a secret, so it is not repeated. */
+/** Explains why a string is not a key. An invitation is a secret, so it is not echoed. */
 function notAKey(text: string): string {
   if (text.includes('anwansi:')) return 'expected a public key, but this is an invitation';
   if (text.startsWith(addressPrefix))

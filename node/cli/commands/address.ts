@@ -21,7 +21,7 @@ function parseMetadata(given: readonly string[]): Record<string, string> {
 
 const addressText = (address: Uint8Array): string => addressPrefix + hex(address);
 
-/** JSON and earlier releases give an address without its prefix. */
+/** Parses an address. The prefix is optional, because JSON output and earlier releases omit it. */
 function parseAddress(text: string): Uint8Array {
   const digits = text.startsWith(addressPrefix) ? text.slice(addressPrefix.length) : text;
   if (/^[0-9a-f]{64}$/i.test(digits)) return unhex(digits.toLowerCase())!;

@@ -1,11 +1,11 @@
-/** The command `collection demo`: sensors average their readings through a partition, and are paid. */
+/** The command `collection demo`: sensors average their readings despite a partition, and get paid. */
 import { wait } from '../../async.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { nodeFor } from './collection-prove.ts';
 
-/** Whole degrees, one for each sensor. */
+/** One reading per sensor, in whole degrees. */
 const readings = [18, 19, 17, 20, 21, 24, 25, 23, 26, 30, 31, 28];
-/** The first sensor of each side of the partition, and the end. */
+/** The index of the first sensor in each partition, followed by the number of sensors. */
 const sides = [0, 5, 9, 12];
 
 type SensorSum = { readonly S: number; readonly N: number; readonly T: number };
@@ -56,7 +56,7 @@ async function demonstrate(context: Context): Promise<void> {
       if (new Set(states.map(({ root }) => root)).size === 1) return;
     }
   };
-  const tell = async (stage: string, first: number, end: number): Promise<void> => {
+  const printGuess = async (stage: string, first: number, end: number): Promise<void> => {
     await settle(first, end);
     const { facts } = await reactor(sensors[end - 1]!, average).guess();
     const { S, N } = facts[0]!.body as SensorSum;
@@ -70,13 +70,13 @@ async function demonstrate(context: Context): Promise<void> {
     if (!sides.includes(sensor)) link(sensor);
     await reactor(sensors[sensor]!, average).emit('reading', { S, N: 1, T: 0 });
   }
-  for (let side = 0; side < 3; side++) await tell('apart', sides[side]!, sides[side + 1]!);
+  for (let side = 0; side < 3; side++) await printGuess('apart', sides[side]!, sides[side + 1]!);
   output.note('The first two groups meet.');
   link(sides[1]!);
-  await tell('healing', 0, sides[2]!);
+  await printGuess('healing', 0, sides[2]!);
   output.note('All meet. Nobody can know whether a reading is still missing.');
   link(sides[2]!);
-  await tell('healed', 0, readings.length);
+  await printGuess('healed', 0, readings.length);
 
   output.note('Sensor 1 makes a cut, and validators compute its mean.');
   const { node } = await nodeFor({ api: 'embedded', tokenFile: undefined }, false, context);

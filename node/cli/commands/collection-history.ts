@@ -15,10 +15,12 @@ import {
 } from './collection.ts';
 
 const options = { ...local, trust: trustOption } as const;
-/** A value has 32 KiB; the paths of its parts can take more. */
+/**
+ * A value is limited to 32 KiB, but a patch can be larger because it includes the path of each part.
+ */
 const patchBytesMax = 2 ** 24;
 
-/** The front of its digest. */
+/** The short id of an entry: the first digits of its digest. */
 const idOf = (entry: LoggedEntry): string => entry.name.slice(16, 24);
 
 async function logOf(
@@ -53,7 +55,7 @@ const collectionLog = defineCommand({
     const entries = log.map((entry) => {
       const all = (order: string): LoggedEntry[] =>
         log.filter((other) => compareEntries(entry, other) === order);
-      // Only the nearest: what is before these is before it too.
+      // List only direct predecessors; earlier entries follow by transitivity.
       const nearest: LoggedEntry[] = [];
       for (const one of all('after').reverse())
         if (nearest.every((later) => compareEntries(one, later) !== 'before')) nearest.push(one);

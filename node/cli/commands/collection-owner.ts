@@ -1,4 +1,4 @@
-/** The commands of a collection's owner, and `collection writers`. */
+/** The commands for a collection's owner, and `collection writers`. */
 import type { Collection } from '../../replicate/collection.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';

@@ -179,7 +179,7 @@ export const collectionProve = defineCommand({
   },
 });
 
-/** The given node, or that of this machine, or an embedded network. */
+/** Connects to the given node, or else the local node, or else starts an embedded network. */
 export async function nodeFor(
   values: { readonly api: string | undefined; readonly tokenFile: string | undefined },
   needsNode: boolean,
@@ -194,6 +194,6 @@ export async function nodeFor(
     import('../shared/run-job.ts'),
     import('../../embedded/local-node.ts'),
   ]);
-  const wish = { seats: 7, faulty: 0, fault: null, seed: null, looking: true };
-  return localNode(await startNetwork(wish, context));
+  const networkOptions = { seats: 7, faulty: 0, fault: null, seed: null, looking: true };
+  return localNode(await startNetwork(networkOptions, context));
 }

@@ -48,7 +48,7 @@ export async function openNamed(context: Context, values: LocalValues): Promise<
   return (await commandPeer(context, values)).open(values.name);
 }
 
-/** Strangers' text is shown as text. */
+/** Prints lines without control characters, because they may contain untrusted text. */
 export function printLines(
   { output }: Context,
   data: unknown,
@@ -61,7 +61,7 @@ export function printLines(
 export const entriesText = (count: number): string =>
   `${count} ${count === 1 ? 'entry' : 'entries'}`;
 
-/** What Node's types lack. */
+/** Node's type definitions do not include `JSON.rawJSON`. */
 const { rawJSON } = JSON as JSON & { rawJSON(text: string): unknown };
 
 export function asJson(value: unknown): unknown {
@@ -127,7 +127,8 @@ const collectionNew = defineCommand({
     const writers = values.writers.length === 0 ? null : values.writers.map(keyOf);
     const { checkHeldKey, isPublicKey } = await import('../../replicate/collection.ts');
     const ids = (await peer.definitions()).map((one) => hex(collectionId(one)));
-    // The library opens any definition, since one that exists cannot be corrected.
+    // Check the keys here. The library accepts any definition, because an existing one cannot be
+    // corrected.
     for (const one of [...(writers ?? []), order ?? ''].filter(isPublicKey)) checkHeldKey(one, ids);
     const terms = { name: values.name, algebra: values.algebra, writers, order, salt: '' };
     const { id, definition, status } = openDefined(peer, terms);
@@ -188,7 +189,10 @@ const collectionShow = defineCommand({
   },
 });
 
-/** JSON, or else text. What begins like JSON and is none is more likely a mistake than a text. */
+/**
+ * Parses a value as JSON, or else treats it as a string. A value that starts like JSON but is invalid
+ * is rejected, because it is more likely a mistake than a string.
+ */
 export function parseValue(text: string): unknown {
   const bare = (json: string): string => json.replace(/"(?:[^"\\]|\\.)*"/g, '');
   const fieldCountOf = (json: string): number => bare(json).split(':').length - 1;
@@ -213,7 +217,7 @@ export function parseValue(text: string): unknown {
   return value;
 }
 
-/** Whether a number is printed again with the digits that were typed. */
+/** Whether a number keeps all the digits that the user typed. */
 function isKept(source: string, number: number): boolean {
   if (/^-?\d+$/.test(source)) return Number.isSafeInteger(number);
   const digitsOf = (text: string): string => text.replace(/e.*|\D/gi, '').replace(/^0+|0+$/g, '');
@@ -299,7 +303,7 @@ export async function writeBlob(
     import('../../replicate/blobs.ts'),
     import('node:fs/promises'),
   ]);
-  // A missing piece must show before the file is overwritten.
+  // Detect missing pieces before the file is overwritten.
   for await (const _ of streamBlob(collection, blob)) context.signal.throwIfAborted();
   await writeFile(out, streamBlob(collection, blob), { mode }).catch((cause: Error) => {
     throw 'syscall' in cause ? unwritable(out, systemReason(cause), cause) : cause;

@@ -54,10 +54,10 @@ function refused(code: string, message: string, exit: 'notFound' | 'usage' = 'us
   return new CliError({ code, message, hint, exitCode: exitCodes[exit] });
 }
 
-/** Share of a file after which the progress is printed. */
-const saidShare = 0.1;
+/** Progress is printed each time this fraction of the file has been sent. */
+const progressStep = 0.1;
 /** Minimum size of a file for which progress is printed. */
-const saidBytesMin = 64 * 1024 * 1024;
+const progressBytesMin = 64 * 1024 * 1024;
 
 async function* counted(
   pieces: AsyncIterable<Uint8Array>,
@@ -65,12 +65,12 @@ async function* counted(
   { output }: Context,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   let sent = 0;
-  let said = 0;
+  let reported = 0;
   for await (const piece of pieces) {
     yield piece;
     sent += piece.length;
-    if (total < saidBytesMin || sent < said + saidShare * total) continue;
-    said = sent;
+    if (total < progressBytesMin || sent < reported + progressStep * total) continue;
+    reported = sent;
     output.detail(`${Math.floor((100 * sent) / total)} % of ${total} bytes sent`);
   }
 }
@@ -106,7 +106,7 @@ export const dataGet = defineCommand({
     }),
 });
 
-/** Writes a blob to a temporary file, and moves it to its place when it is verified. */
+/** Downloads a blob to a temporary file, and renames the file once the blob is verified. */
 async function getFile(
   client: Client,
   cid: Cid,

@@ -23,7 +23,7 @@ const primesKnown = '1270607';
 const weatherFile = new URL('../../../programs/data/seattle-weather.csv', import.meta.url);
 const rainQuery =
   "select strftime('%Y', date) as year, round(sum(precipitation)) as rain_mm, max(temp_max) as hottest from weather group by 1";
-/** As the sqlite3 shell gives it. */
+/** The expected result, as computed by the sqlite3 shell. */
 const rainKnown = '1226,828,1233,1139';
 
 export const demo = defineCommand({
@@ -38,8 +38,8 @@ export const demo = defineCommand({
     const folder = scratchFolder(context);
     const text = join(folder, 'spec.md');
     const words = await writeSpecification(text);
-    const wish = { seats: 7, faulty: 0, fault: null, seed: null, looking: false };
-    const ground = await embeddedConnection(await startNetwork(wish, context), context);
+    const networkOptions = { seats: 7, faulty: 0, fault: null, seed: null, looking: false };
+    const connection = await embeddedConnection(await startNetwork(networkOptions, context), context);
     const common = {
       subtasks: null,
       lossExponent: defaultLossExponent,
@@ -49,7 +49,7 @@ export const demo = defineCommand({
     output.note(`\n${rainQuery}`);
     const job = { ...common, ...(await rainJob()), isLawful: true };
     const rain = readSqlResult(
-      (await runAndVerify(job, join(folder, 'rain.receipt'), ground, context)).result,
+      (await runAndVerify(job, join(folder, 'rain.receipt'), connection, context)).result,
     );
     expect('the rain of each year', rain.rows.map((row) => row[1]).join(), rainKnown);
     output.note(`\nprimes below ${primesBelow}`);
@@ -61,7 +61,7 @@ export const demo = defineCommand({
         input: null,
       },
       join(folder, 'primes.receipt'),
-      ground,
+      connection,
       context,
     );
     expect('the count of primes', primes.text, primesKnown);
@@ -74,7 +74,7 @@ export const demo = defineCommand({
         input: filesInput(await findFiles([text])),
       },
       join(folder, 'words.receipt'),
-      ground,
+      connection,
       context,
     );
     const found = JSON.parse(counted.text) as Record<string, number>;
@@ -101,20 +101,20 @@ async function rainJob(): Promise<Pick<JobOptions, 'program' | 'parameters' | 'i
 }
 
 async function runAndVerify(
-  wish: JobOptions,
+  options: JobOptions,
   receiptFile: string,
-  ground: JobConnection,
+  connection: JobConnection,
   context: Context,
 ): Promise<{ readonly result: Uint8Array; readonly text: string }> {
   const { finishAndPrint, submitAndPrint } = await import('../shared/run-job.ts');
   const { passLaws } = await import('../shared/law-check.ts');
   const named = {
-    program: wish.program.name,
-    input: wish.input?.files.map(({ path }) => path) ?? [],
+    program: options.program.name,
+    input: options.input?.files.map(({ path }) => path) ?? [],
   };
-  if (wish.isLawful !== true)
-    await passLaws(wish, ground, { ...named, params: wish.parameters }, context);
-  const job = await finishAndPrint(await submitAndPrint(wish, ground, context), ground, context);
+  if (options.isLawful !== true)
+    await passLaws(options, connection, { ...named, params: options.parameters }, context);
+  const job = await finishAndPrint(await submitAndPrint(options, connection, context), connection, context);
   await writeFile(receiptFile, job.receipt);
   const [{ verifyFile }, { commandHost }] = await Promise.all([
     import('../../client/verify/verify.ts'),
@@ -148,7 +148,7 @@ function expect(what: string, found: string, known: string): void {
   });
 }
 
-/** Joins the pages of spec/ into one file, and counts their words independently. */
+/** Concatenates the pages of spec/ into one file, and counts their words independently of the job. */
 export async function writeSpecification(file: string): Promise<number> {
   const names = (await readdir(specFolder, { recursive: true })).filter((n) => n.endsWith('.md'));
   const pages = await Promise.all(names.sort().map((name) => readFile(join(specFolder, name))));

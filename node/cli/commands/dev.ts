@@ -143,7 +143,7 @@ export const dev = defineCommand({
 function sayReady({ output }: Context, layout: DevLayout, api: string): void {
   const { genesis, genesisFile, trustFile, seats } = layout;
   const network = hex(networkId(genesis));
-  // Where seats change, it can ask for one later.
+  // If the network has epochs, the new node can request a seat later.
   const role = hasEpochs({ genesis }) ? '' : '--observer ';
   const join =
     `anwansi node init --data-dir joined && anwansi node start --data-dir joined ${role}` +

@@ -9,7 +9,7 @@ import { table } from '../frame/output.ts';
 import { dataDirectory, dataDirOption } from '../shared/connect.ts';
 import { orphaned } from './node-start.ts';
 
-/** Milliseconds for which tasks go on after SIGTERM: Kubernetes kills a pod after 30 s. */
+/** Milliseconds that tasks may keep running after SIGTERM. Kubernetes kills a pod after 30 s. */
 const drainMs = 20_000;
 
 const defaultFolder = 'fleet';
@@ -20,7 +20,10 @@ const dir = {
   describe: `Folder of the fleet. Default: ${defaultFolder}.`,
 } as const;
 
-/** The usual hint for an unusable folder names --data-dir, which these commands lack. */
+/**
+ * Replaces the default hint for an unusable folder, which mentions --data-dir. These commands do not
+ * have that option.
+ */
 function withHint(hint: string): (error: unknown) => never {
   return (cause) => {
     if (!(cause instanceof OperatorError) || cause.detail.code !== 'DIRECTORY_UNUSABLE')

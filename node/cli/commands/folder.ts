@@ -16,7 +16,7 @@ import { local, peerOption, printLines, writeBlob } from './collection.ts';
 
 const pauseMs = 1_000;
 
-/** False if either does not exist. */
+/** Whether `path` is inside `folder`. False if either does not exist. */
 async function contains(folder: string, path: string): Promise<boolean> {
   const real = await Promise.all([realpath(folder), realpath(path)]).catch(() => null);
   if (real === null) return false;
@@ -37,7 +37,10 @@ type SyncValues = {
   readonly watch: boolean;
 };
 
-/** The collection of a folder, created or joined if it is new, and whether this peer had it. */
+/**
+ * Opens a folder's collection, creating or joining it if it is new. `isKnown` is set if this peer
+ * already had it.
+ */
 async function collectionToSync(
   { peer, paths, open, theirs }: CommandPeer,
   values: SyncValues,
@@ -55,12 +58,12 @@ async function collectionToSync(
   );
   const known = (await peer.definitions()).find((one) => one.name === name);
   if (values.peer === undefined) {
-    // A folder that cannot be made leaves no collection behind.
+    // Create the folder first, so that a failure does not leave a collection behind.
     if (known === undefined) await makeOwnFolder(values.folder);
     return { collection: await open(name, fresh), isKnown: known !== undefined };
   }
   if (known?.algebra === 'files' && values.name !== undefined && !values.watch) {
-    // Two peers have each begun with a folder of this name, and the user says that they are one.
+    // Two peers each created a collection with this name, and the user has asked to merge them.
     const other = await theirs(name);
     if (other !== undefined && differingTerms(known, other).join() === 'salt') {
       if (!(await isBound(values.folder, known)))
@@ -136,7 +139,7 @@ const folderSync = defineCommand({
       );
     const here = await commandPeer(context, values, values.watch);
     const { peer, paths, exchange } = here;
-    // This makes the data directory, if it is new.
+    // This creates the data directory if it does not exist.
     await peer.publicKey();
     if (await contains(folder, paths.data))
       throw usageError(
@@ -150,7 +153,7 @@ const folderSync = defineCommand({
     if (hasPeer && values.watch) noteStatus(collection, context);
     if (isMissing && !isKnown && !hasPeer) output.note(`${folder} did not exist, and is empty`);
     let skipped = new Set<string>();
-    const tell = (events: readonly FolderEvent[]): void => {
+    const printEvents = (events: readonly FolderEvent[]): void => {
       const before = skipped;
       skipped = new Set();
       for (const event of events) {
@@ -161,20 +164,21 @@ const folderSync = defineCommand({
       }
     };
     try {
-      // A newcomer learns the files first, so that equal ones do not become versions of their own.
+      // A new peer downloads the files first, so that identical local files do not become new
+      // versions.
       if (hasPeer && (!values.watch || !isKnown)) await exchange(collection);
-      // Only these tell whether it is the folder that its name suggests.
+      // Only the downloaded files show whether this is really the folder that the name suggests.
       if (hasPeer && !isKnown)
         await chooseCollection({ peer, data: paths.data }, folder, values.name);
       await bindFolder(paths.data, folder, collection);
-      tell(
+      printEvents(
         await syncFolder(collection, folder, { signal, ignore, acceptDisks: values.acceptDisks }),
       );
       while (values.watch) {
         await wait(pauseMs, signal);
-        // A run would make it again, also in place of a disk that is away.
+        // A sync would recreate a missing folder, even if it is missing because its disk is unmounted.
         await checkPresent(folder);
-        tell(await syncFolder(collection, folder, { signal, ignore }));
+        printEvents(await syncFolder(collection, folder, { signal, ignore }));
       }
       if (hasPeer) await exchange(collection);
     } catch (error) {
@@ -193,9 +197,11 @@ type HistoryValues = {
   readonly file: string | undefined;
 };
 type FoundHistory = {
-  /** Whether one file was named, and no folder. */
+  /** Whether the argument names a single file rather than a folder. */
   readonly isOneFile: boolean;
-  /** The folder's collection first, then those that it had before; each with its files at the path. */
+  /**
+   * The folder's current collection, then its earlier ones, each with the files that match the path.
+   */
   readonly sources: readonly { readonly collection: Collection; readonly files: FileHistory[] }[];
 };
 
@@ -220,7 +226,7 @@ async function findHistory(context: Context, values: HistoryValues): Promise<Fou
   const all = [];
   for (const collection of [own, ...earlier])
     all.push({ collection, files: await folderHistory(collection) });
-  // A shell completes the path from the current directory.
+  // Also try the path relative to the current directory, which is what shell completion produces.
   for (const full of [resolve(folder, file), context.resolvePath(file)]) {
     const path = relative(folder, full).replaceAll(sep, '/').normalize();
     const isOneFile = all.some(({ files }) => files.some((one) => one.path === path));
@@ -237,7 +243,7 @@ async function findHistory(context: Context, values: HistoryValues): Promise<Fou
   throw catalogued('FOLDER_NO_VERSION', `${name} has no version of ${file}${guess}`);
 }
 
-/** As in the names of conflicting copies. */
+/** The short id of a version, as used in the names of conflict copies. */
 const versionId = ({ blob }: StoredVersion): string => blob.slice(0, 8);
 const timeOf = ({ storedMs }: StoredVersion): string =>
   new Date(storedMs).toISOString().replace(/\.\d+/, '');

@@ -1,4 +1,4 @@
-/** The command `genesis new`: makes the genesis of a network from its validators' public keys. */
+/** The command `genesis new`: creates the genesis of a network from its validators' public keys. */
 
 import { randomBytes } from 'node:crypto';
 import { basename } from 'node:path';
@@ -17,7 +17,7 @@ import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { checkAbsent, checkTarget, parseEpoch, writeNew, writeTarget } from '../frame/options.ts';
 
-/** The only version that accepts jobs from anybody without a fee. */
+/** The only version of the rules that accepts jobs from anyone without a fee. */
 const freeRules = 1;
 const defaultEpoch = '1d';
 const defaultFiles = { genesis: 'genesis.cbor', trust: 'trust.json' } as const;
@@ -135,7 +135,7 @@ export const genesisNew = defineCommand({
     if (out === trust)
       throw usageError(`--out and --trust name one file, ${out}`, 'Name two: both are written.');
     for (const file of [out, trust]) await checkTarget(file);
-    // Accepts a validator.json file instead of a key of 64 digits.
+    // Accepts a validator.json file in place of a 64-digit key.
     const keyedAccount = async (account: string): Promise<string> => {
       const [, file, tokens] = /^(.+)=(\d{1,20})$/.exec(account) ?? [];
       if (file === undefined || !/\.json$/i.test(file)) return account;
@@ -164,7 +164,7 @@ export const genesisNew = defineCommand({
         'nobody could submit jobs: from --rules 2 on, with --contracts none, only accounts with tokens can',
         'List each submitter with --account KEY=1.',
       );
-    // Checks both before writing one.
+    // Check both files before writing either.
     if (!values.force) for (const file of [out, trust]) await checkAbsent(file);
     const write = values.force ? writeTarget : writeNew;
     await write(out, genesisCodec.encode(genesis));
@@ -241,7 +241,7 @@ type EpochValues = {
   readonly contracts: string;
 };
 
-/** How the seats of a network change; nothing if they do not. @throws CliError USAGE */
+/** Parses the epoch settings; empty if the seats never change. @throws CliError USAGE */
 function readEpochs({ epoch, leastBond, rules, contracts }: EpochValues) {
   const canChange = featuresOf(rules).epochs && contracts !== 'none';
   if (epoch === 'none' || (epoch === undefined && !canChange)) {
@@ -264,7 +264,10 @@ function readEpochs({ epoch, leastBond, rules, contracts }: EpochValues) {
   };
 }
 
-/** Undefined unless it was given. @throws CliError for no number, or rules that know none */
+/**
+ * Parses `--least-fee`; undefined if it was not given.
+ * @throws CliError if it is not a number, or if the rules have no minimum fee
+ */
 function readLeastFee(text: string | undefined, rules: number): bigint | undefined {
   if (text === undefined) return undefined;
   if (!featuresOf(rules).entryFees)

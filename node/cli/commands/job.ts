@@ -59,7 +59,7 @@ export const jobList = defineCommand({
     }),
 });
 
-/** Width of the column with a program and its parameters. */
+/** Width of the column that shows a program and its parameters. */
 const programLengthMax = 48;
 
 function jobTable(jobs: readonly JobView[]): string {
@@ -79,7 +79,7 @@ function jobTable(jobs: readonly JobView[]): string {
   ]);
 }
 
-/** How a command names a job. */
+/** The argument that identifies a job. */
 const jobArgument = {
   kind: 'text',
   describe: 'Id of the job, its first digits, or its name if no other job has it.',
@@ -144,8 +144,8 @@ export const jobWatch = defineCommand({
 });
 
 /**
- * The state of a job and then its changes, also across restarts of its node. Each event stream
- * starts with the present state; duplicates are skipped.
+ * Yields the state of a job and then its changes, even across restarts of the node. Each event stream
+ * starts with the current state; duplicates are skipped.
  */
 async function* sightings(
   client: Client,
@@ -165,9 +165,9 @@ async function* sightings(
     isFirst = true;
     return client.events(first.id, { signal });
   };
-  const patience = { signal, away: toldAway(client.url, context) };
-  for await (const event of retryStreamWhileDown(open, patience)) {
-    const again = isFirst && event.kind === 'seen' && saysTheSame(event.job, last);
+  const retryOptions = { signal, away: toldAway(client.url, context) };
+  for await (const event of retryStreamWhileDown(open, retryOptions)) {
+    const again = isFirst && event.kind === 'seen' && isSameView(event.job, last);
     isFirst = false;
     last = event.job;
     if (!again) yield event;
@@ -175,7 +175,7 @@ async function* sightings(
 }
 
 /** Whether two views are equal except for their height. */
-function saysTheSame(a: JobView, b: JobView): boolean {
+function isSameView(a: JobView, b: JobView): boolean {
   return JSON.stringify({ ...a, at: 0 }) === JSON.stringify({ ...b, at: 0 });
 }
 

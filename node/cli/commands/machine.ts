@@ -64,10 +64,12 @@ type Acting = {
   readonly client: Client;
   readonly genesis: Genesis;
 };
-/** The document for `--json`, and the lines for people; nothing if it was printed already. */
+/**
+ * The document for `--json`, followed by the lines of text; undefined if output was already printed.
+ */
 type Printed = readonly [data: unknown, ...lines: string[]] | undefined;
 
-/** Runs the work of a command with the account that its options name. */
+/** Runs a command's work as the account that its options specify. */
 export function acting(
   context: Context,
   values: AccountValues,
@@ -164,7 +166,7 @@ function entryText({ key, text: held, capabilities, envelope }: EntryView): stri
   ].join(' ');
 }
 
-/** Codes after which a message may have been ordered, or not. */
+/** Error codes that leave it unknown whether the message was ordered. */
 const unknownFate =
   /^(TRANSACTION_FATE_UNKNOWN|MACHINE_NO_ANSWER|CLIENT_(UNREACHABLE|TIMEOUT|BROKEN_OFF))$/;
 
@@ -208,7 +210,7 @@ const create = defineCommand({
     }),
 });
 
-/** What runs a step on this computer. */
+/** The trust and the sandbox for running a step locally. */
 async function askOptions(client: Client, trusted: string | undefined, context: Context) {
   const [{ sandboxFor }, { chosenTrust }] = await Promise.all([
     import('../shared/sandbox.ts'),
@@ -247,7 +249,7 @@ const send = defineCommand({
     acting(context, values, async ({ account, client }) => {
       if (values.trust !== undefined && !values.mayAsk)
         throw usageError('--trust is for an answer without a turn', 'Add --may-ask.');
-      // What is sent to a mistyped address would be lost.
+      // Check that the machine exists, because anything sent to a mistyped address would be lost.
       if (/^[0-9a-f]{64}$/i.test(values.name))
         await client.machine(await account.locate(values.name), context);
       const options = {
@@ -279,15 +281,15 @@ const ask = defineCommand({
   run: (context, values) =>
     acting(context, values, async ({ account, client }) => {
       if (values.proof !== undefined) await checkTarget(values.proof);
-      const { proof: bytes, ...told } = await account.ask(
+      const { proof: bytes, ...response } = await account.ask(
         values.name,
         values.method,
         parseValue(values.value),
         { capabilities: 'any', ...(await askOptions(client, values.trust, context)) },
       );
       if (values.proof !== undefined) await writeTarget(values.proof, bytes);
-      if (told.changes) context.output.warn('nothing was changed: use machine send for that');
-      return [told, sentJson(told.answer)];
+      if (response.changes) context.output.warn('nothing was changed: use machine send for that');
+      return [response, sentJson(response.answer)];
     }),
 });
 
@@ -471,21 +473,21 @@ const accept = defineCommand({
   },
   run: (context, values) =>
     acting(context, values, async ({ account, client, genesis }) => {
-      let { what: key, as: wished } = values;
+      let { what: key, as: requested } = values;
       const pasted = await pastedInvitation(key, context);
       if (pasted !== null) {
-        const [kept] = wished;
+        const [kept] = requested;
         if (kept === undefined) throw usageError('missing --as', 'Add --as NAME.');
         await account.redeem(pasted, kept);
         return [{ names: [kept] }, `you hold ${kept}`];
       }
       if (values.invite !== undefined) {
-        const [kept = key] = wished;
+        const [kept = key] = requested;
         await account.redeem(await ownKeys(genesis, values.invite, context), kept);
         return [{ names: [kept] }, `you hold ${kept}`];
       }
       if (!key.includes('/')) {
-        // Anybody can send something under any name.
+        // Require the sender, because anyone can send a capability under any name.
         const from = hex(await otherAccount(values.from, '--from', genesis));
         const inbox = await all((page) =>
           client.inbox(account.address, { ...page, from, signal: context.signal }),
@@ -493,9 +495,9 @@ const accept = defineCommand({
         const gift = inbox.find(
           (one) => dataOf(one) === key && one.capabilities[0]?.revoked === false,
         );
-        [key, wished] = [gift?.key ?? key, wished.length > 0 ? wished : [key]];
+        [key, requested] = [gift?.key ?? key, requested.length > 0 ? requested : [key]];
       }
-      const names = await account.accept(key, wished);
+      const names = await account.accept(key, requested);
       return [{ names }, names.length === 0 ? `deleted ${key}` : `you hold ${names.join(' and ')}`];
     }),
 });

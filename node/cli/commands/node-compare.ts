@@ -1,4 +1,4 @@
-/** The command `node compare`: asks several nodes, and names those that are wrong or behind. */
+/** The command `node compare`: queries several nodes and reports any that are wrong or behind. */
 import { defineCommand } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import { table } from '../frame/output.ts';

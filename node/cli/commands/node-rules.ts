@@ -1,4 +1,4 @@
-/** The command `node rules`: shows who is ready for other rules, and says that this validator is. */
+/** The command `node rules`: shows which seats are ready for new rules, or marks this validator as ready. */
 import { hex } from '../../../protocol/brand.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { readinessTexts } from '../../api-schema/readiness-text.ts';
@@ -15,8 +15,10 @@ import {
   toldError,
 } from '../shared/connect.ts';
 
-/** How often a running node is asked whether it has read the file, and the milliseconds in between. */
-const looks = { count: 12, ms: 250 };
+/**
+ * How many times to poll a running node until it has read the file, and the interval in milliseconds.
+ */
+const polling = { count: 12, ms: 250 };
 
 export const nodeRules = defineCommand({
   name: 'node rules',
@@ -38,11 +40,11 @@ export const nodeRules = defineCommand({
   run: async (context, values) => {
     const { output, signal, environment } = context;
     const directory = dataDirectory(context, values.dataDir);
-    const wished = values.ready === undefined ? undefined : parseReady(values.ready);
+    const requested = values.ready === undefined ? undefined : parseReady(values.ready);
     const { settledApi } = await import('../shared/own-node.ts');
     const api = values.api ?? (await settledApi(directory, environment)) ?? undefined;
     const client = await openClient({ ...values, api }, context);
-    if (wished === undefined) {
+    if (requested === undefined) {
       const seen = await rulesAt(client, signal).catch(async (error: unknown) => {
         await noteKept(directory, context);
         throw await toldError(error);
@@ -50,15 +52,15 @@ export const nodeRules = defineCommand({
       output.result(rulesData(seen), rulesLines(seen).join('\n'));
       return undefined;
     }
-    const owner = await keepReady(directory, wished);
-    const seen = await takenUp(client, owner, wished, signal);
+    const owner = await keepReady(directory, requested);
+    const seen = await takenUp(client, owner, requested, signal);
     if (seen === null)
       output.note(`the node does not answer at ${client.url}; it acts on this whenever it runs`);
-    if (wished === null)
+    if (requested === null)
       output.note('what this seat has signed already still counts for the next epoch');
-    const kept = [`this node ${ownText(wished)}`];
+    const kept = [`this node ${ownText(requested)}`];
     output.result(
-      { ...(seen === null ? {} : rulesData(seen)), own: wished },
+      { ...(seen === null ? {} : rulesData(seen)), own: requested },
       (seen === null ? kept : rulesLines(seen)).join('\n'),
     );
     return undefined;
@@ -74,10 +76,13 @@ function parseReady(text: string): number | null {
   );
 }
 
-/** The validator of a data directory, in hexadecimal. */
+/** The key and network of a data directory's validator, in hexadecimal. */
 type ReadyOwner = { readonly key: string; readonly network: string };
 
-/** @throws OperatorError unless the directory is that of a validator whose network can change so */
+/**
+ * Saves the version that the validator is ready for.
+ * @throws OperatorError unless the directory belongs to a validator whose network can switch to it
+ */
 async function keepReady(directory: string | null, version: number | null): Promise<ReadyOwner> {
   const [{ operatorPaths, readKey }, { genesisOf }, { checkUpgrade, writeReady }, { nativeKeys }] =
     await Promise.all([
@@ -94,7 +99,7 @@ async function keepReady(directory: string | null, version: number | null): Prom
   return { key: hex(publicKey), network: hex(network) };
 }
 
-/** Says what a node that does not answer will do. */
+/** Prints the saved readiness of a node that is not responding. */
 async function noteKept(directory: string | null, { output }: Context): Promise<void> {
   const [{ operatorPaths }, { readReady }] = await Promise.all([
     import('../../operator/files.ts'),
@@ -115,21 +120,24 @@ async function rulesAt(client: Client, signal: AbortSignal): Promise<SeenRules> 
   return { network: status.network, version, epoch };
 }
 
-/** What the node says once it has read the file; null if it does not run, or another one answers. */
+/**
+ * Waits until the node has read the file, and returns its view of the rules. Returns null if the node
+ * is not running or a different node responds.
+ */
 async function takenUp(
   client: Client,
   { key, network }: ReadyOwner,
-  wished: number | null,
+  requested: number | null,
   signal: AbortSignal,
 ): Promise<SeenRules | null> {
-  for (let look = 1; ; look++) {
+  for (let attempt = 1; ; attempt++) {
     const seen = await rulesAt(client, signal).catch((error: unknown) => {
       if (error instanceof ProtocolError) return null;
       throw error;
     });
     if (seen?.network !== network || seen.epoch.own !== key) return null;
-    if (seen.epoch.rules?.own === wished || look === looks.count) return seen;
-    await wait(looks.ms, signal);
+    if (seen.epoch.rules?.own === requested || attempt === polling.count) return seen;
+    await wait(polling.ms, signal);
   }
 }
 
@@ -150,12 +158,12 @@ function rulesLines({ version, epoch }: SeenRules): readonly string[] {
   const texts = readinessTexts(epoch);
   const nobody = `no seat; ${rules.needed} of ${rules.seats} are needed to change the rules`;
   const isSeated = seats.some(({ key }) => key === own);
-  const wished = rules.own !== null && rules.own > version ? rules.own : null;
+  const requested = rules.own !== null && rules.own > version ? rules.own : null;
   const lacks = rules.ready.some((one) => one.version > rules.latest);
   return [
     `${first}; the software of the node knows 1 to ${rules.latest}`,
     ...(texts.length === 0 ? [nobody] : texts).map((text) => `ready     ${text}`),
-    `this node ${isSeated ? ownText(wished) : 'has no seat, and follows what the seats decide'}`,
+    `this node ${isSeated ? ownText(requested) : 'has no seat, and follows what the seats decide'}`,
     `next      the rules can change ${turnText({ epoch: rules.epoch, time: ends })}`,
     ...(lacks ? ['warning   this node stops when rules come that it lacks: upgrade it'] : []),
   ];

@@ -1,4 +1,4 @@
-/** The commands with which owners change seats: `node offer`, `join`, `leave`, `rekey` and so on. */
+/** The commands that owners use to change seats: `node offer`, `join`, `leave`, `rekey` and others. */
 import { basename } from 'node:path';
 import type { Action } from '../../../protocol/account/transaction.ts';
 import { hex, unhex, utf8 } from '../../../protocol/brand.ts';
@@ -60,7 +60,7 @@ type SeatValues = {
   readonly offer?: string | undefined;
 };
 
-/** What these commands know before they ask for something. */
+/** The state that these commands load before they submit a transaction. */
 type SeatGround = {
   readonly client: Client;
   readonly context: Context;
@@ -80,11 +80,11 @@ async function localKeys(values: SeatValues, context: Context): Promise<SeatKeys
   return nativeKeys(await readKey(paths, paths.seatKey));
 }
 
-/** The same; null on a machine without a validator, such as the owner's. */
+/** Like `localKeys`, but returns null on a machine without a validator, such as the owner's. */
 function localKeysIfAny(values: SeatValues, context: Context): Promise<SeatKeys | null> {
   return localKeys(values, context).catch((error: unknown) => {
     const isAbsent = error instanceof ProtocolError && /^(KEY|HOME)_MISSING$/.test(error.code);
-    // A data directory that was named is meant to have one.
+    // A data directory that was given explicitly is expected to contain a key.
     if (isAbsent && dataDirectory(context, values.dataDir) === null) return null;
     throw error;
   });
@@ -94,7 +94,7 @@ function localKeysIfAny(values: SeatValues, context: Context): Promise<SeatKeys 
 async function withSeats(
   values: SeatValues,
   context: Context,
-  act: (ground: SeatGround) => Promise<void>,
+  act: (session: SeatGround) => Promise<void>,
 ): Promise<undefined> {
   const { keyFile, dataDir } = values;
   const owner =
@@ -124,7 +124,7 @@ async function withSeats(
   });
 }
 
-/** The keys that the owner is to register: those of an offer, or of this machine. */
+/** The keys that the owner will register: from an offer file, or else from this machine. */
 async function offered({ values, context, genesis, owner }: SeatGround): Promise<SeatOffer> {
   const [{ readOffer }, { offerSeat }] = await Promise.all([
     import('../../operator/offer.ts'),
@@ -141,30 +141,30 @@ async function offered({ values, context, genesis, owner }: SeatGround): Promise
   );
 }
 
-/** Milliseconds that a node may take to catch up, and between two looks at it. */
+/** The timeout for a node to catch up, and the polling interval, in milliseconds. */
 const catchUpMsMax = 3_600_000;
-const lookMs = 500;
-/** Milliseconds after its start in which a node may not know yet how far the others are. */
+const pollMs = 500;
+/** Milliseconds after startup during which a node may not yet know how far ahead its peers are. */
 const startingMs = 60_000;
-/** Age of the last final block, in milliseconds, from which on others have probably newer ones. */
+/** If the last final block is older than this many milliseconds, peers probably have newer blocks. */
 const oldMs = 10_000;
 
-/** Waits until a node has the balances and seats of now: one that has just started has old ones. */
+/** Waits until the node has caught up. A node that has just started has stale balances and seats. */
 async function caughtUp(client: Client, { output, signal }: Context): Promise<void> {
   const until = performance.now() + catchUpMsMax;
-  let isTold = false;
+  let isNoted = false;
   while (performance.now() < until) {
     const { sync, final, startedAt } = await client.status({ signal });
     const isOld = Date.now() - final.timeMs > oldMs;
     const isNew = Date.now() - Date.parse(startedAt) < startingMs;
     if (sync !== 'syncing' && !(isOld && isNew)) return;
-    if (!isTold) output.note('the node has not caught up with the network yet: waiting for it');
-    isTold = true;
-    await wait(lookMs, signal);
+    if (!isNoted) output.note('the node has not caught up with the network yet: waiting for it');
+    isNoted = true;
+    await wait(pollMs, signal);
   }
 }
 
-/** Orders an action, and returns the transaction for the document with the epoch after it. */
+/** Submits an action. Returns the transaction's JSON fields, its cost, and the updated epoch. */
 async function order({ client, context, owner }: SeatGround, action: Action, otherwise?: string) {
   const outcome = await orderActions(client, owner, [action], context, otherwise);
   const { id: transaction, height, price } = outcome;
@@ -248,15 +248,15 @@ export const nodeJoin = defineCommand({
         'a newcomer cannot choose its seat',
         'Add --replace-keys, or leave out --seat.',
       );
-    return withSeats(values, context, (ground) =>
-      replaces ? replaceKeys(ground, seat) : askForSeat(ground, bond),
+    return withSeats(values, context, (session) =>
+      replaces ? replaceKeys(session, seat) : askForSeat(session, bond),
     );
   },
 });
 
-async function askForSeat(ground: SeatGround, staked: string | undefined): Promise<void> {
-  const { context, epoch } = ground;
-  const { seat, consent } = await offered(ground);
+async function askForSeat(session: SeatGround, staked: string | undefined): Promise<void> {
+  const { context, epoch } = session;
+  const { seat, consent } = await offered(session);
   const key = hex(seat.publicKey);
   const bond = staked === undefined ? BigInt(epoch.leastBond) : parseTokens(staked, '--bond');
   const known = seatWith(epoch, key);
@@ -274,22 +274,22 @@ async function askForSeat(ground: SeatGround, staked: string | undefined): Promi
     );
   const action = { kind: 'join', seat, consent, bond } as const;
   const otherwise = 'Or let another account own the seat: --key-file FILE.';
-  const { document, cost, epoch: after } = await order(ground, action, otherwise);
+  const { document, cost, epoch: after } = await order(session, action, otherwise);
   const { joins = null } = seatWith(after, key) ?? {};
   const text = `seat ${shortened(key)} votes ${joins === null ? 'now' : turnText(joins)}; ${cost}`;
   context.output.result({ ...document, key, bond: String(bond), joins }, text);
-  tellKey(after, key, ground);
+  warnIfKeyDiffers(after, key, session);
 }
 
-/** What a key has already. */
+/** Describes the seat that a key already holds or is about to hold. */
 function seatedText({ key, seat, joins }: EpochSeat): string {
   const what = joins === null ? `has seat ${seat}` : `votes ${turnText(joins)}`;
   return `the key ${shortened(key)} ${what} already`;
 }
 
-/** A seat whose node runs without its key would be silent. */
-function tellKey({ own }: EpochView, key: string, { context, values }: SeatGround): void {
-  // With an offer the owner may well ask another node.
+/** Warns if the node does not have the seat's key, because the seat would then be silent. */
+function warnIfKeyDiffers({ own }: EpochView, key: string, { context, values }: SeatGround): void {
+  // With an offer, the owner may be connected to a different node.
   if (own === key || values.offer !== undefined) return;
   context.output.warn(
     `the node that was asked ${own === null ? 'runs as an observer, without a key' : 'has another key'}: ` +
@@ -309,11 +309,11 @@ export const nodeAdmit = defineCommand({
   },
   options: seatOptions,
   run: (context, values) =>
-    withSeats(values, context, async (ground) => {
-      const { epoch, owner } = ground;
+    withSeats(values, context, async (session) => {
+      const { epoch, owner } = session;
       if (epoch.admissions === undefined)
         throw catalogued('SEATS_OPEN', 'in this network whoever stakes a bond can join');
-      const bytes = await newcomerKey(values.key, ground);
+      const bytes = await newcomerKey(values.key, session);
       const key = hex(bytes);
       const known = seatWith(epoch, key);
       if (known !== undefined) throw catalogued('SEAT_KEY_USED', seatedText(known));
@@ -323,10 +323,10 @@ export const nodeAdmit = defineCommand({
           `account ${hex(owner.publicKey)} owns no seat`,
           'Only owners admit newcomers: name the key of one with --key-file FILE.',
         );
-      const { document, cost, epoch: after } = await order(ground, { kind: 'admit', key: bytes });
+      const { document, cost, epoch: after } = await order(session, { kind: 'admit', key: bytes });
       const { seats, needed, missing, text } = admissionOf(after, key)!;
       const next = missing === 0 ? ': it can run `anwansi node join`' : '';
-      // A newcomer that has joined at once has used its admission up.
+      // If the newcomer joined immediately, its admissions have already been consumed.
       const now = seatWith(after, key) === undefined ? `is ${text}${next}` : 'has joined';
       context.output.result(
         { ...document, key, seats, needed },
@@ -360,9 +360,9 @@ export const nodeAccuse = defineCommand({
     },
   },
   run: (context, values) =>
-    withSeats(values, context, async (ground) => {
+    withSeats(values, context, async (session) => {
       const { accuseSigners } = await import('../shared/accuse.ts');
-      await accuseSigners(values.file, ground);
+      await accuseSigners(values.file, session);
     }),
 });
 
@@ -381,15 +381,15 @@ export const nodeLeave = defineCommand({
   ],
   options: { ...seatOptions, seat: defaultSeat },
   run: (context, values) =>
-    withSeats(values, context, async (ground) => {
-      const { key } = await meantSeat(values.seat, ground);
+    withSeats(values, context, async (session) => {
+      const { key } = await meantSeat(values.seat, session);
       const { document, cost, epoch } = await order(
-        ground,
+        session,
         { kind: 'leave', key: unhex(key)! },
         'Or only stop its node: a silent seat gives way to the next newcomer, but counts as faulty until then.',
       );
       const { leaves = null } = seatWith(epoch, key) ?? {};
-      const { bonds = [] } = await ground.client.account(ground.owner.publicKey, context);
+      const { bonds = [] } = await session.client.account(session.owner.publicKey, context);
       const bond = bonds.find((one) => one.key === key);
       const when =
         leaves === null ? 'now' : `${turnText(leaves)}: keep its node running until then`;
@@ -417,25 +417,25 @@ export const nodeRekey = defineCommand({
     seat: seatOption('the only one that the account owns'),
   },
   run: (context, values) =>
-    withSeats(values, context, (ground) => replaceKeys(ground, values.seat)),
+    withSeats(values, context, (session) => replaceKeys(session, values.seat)),
 });
 
-/** Gives a seat of the owner other keys. */
-async function replaceKeys(ground: SeatGround, named: string | undefined): Promise<void> {
-  const { context, owner, epoch } = ground;
-  const { seat, consent } = await offered(ground);
+/** Replaces the keys of one of the owner's seats. */
+async function replaceKeys(session: SeatGround, named: string | undefined): Promise<void> {
+  const { context, owner, epoch } = session;
+  const { seat, consent } = await offered(session);
   const key = hex(seat.publicKey);
   const known = seatWith(epoch, key);
   if (known !== undefined) throw catalogued('SEAT_KEY_USED', seatedText(known));
   const old =
     named === undefined ? onlySeat(hex(owner.publicKey), epoch) : await chosenSeat(named, epoch);
   const action = { kind: 'rekey', key: unhex(old.key)!, seat, consent } as const;
-  const { document, cost, epoch: after } = await order(ground, action);
+  const { document, cost, epoch: after } = await order(session, action);
   const { joins = null } = seatWith(after, key) ?? {};
   const when = joins === null ? 'now' : turnText(joins);
   const text = `seat ${shortened(old.key)} has the key ${shortened(key)} ${when}; ${cost}`;
   context.output.result({ ...document, key, replaced: old.key, joins }, text);
-  tellKey(after, key, ground);
+  warnIfKeyDiffers(after, key, session);
 }
 
 export const nodeEntrust = defineCommand({
@@ -453,19 +453,19 @@ export const nodeEntrust = defineCommand({
     to: { kind: 'text', placeholder: 'KEY', describe: 'Public key of the new owner.' },
   },
   run: (context, values) =>
-    withSeats(values, context, async (ground) => {
+    withSeats(values, context, async (session) => {
       if (values.to === undefined) throw usageError('missing --to', 'Add --to KEY, a public key.');
-      const to = await accountKey(values.to, ground.genesis);
-      const { key } = await meantSeat(values.seat, ground);
-      const { document, cost } = await order(ground, { kind: 'entrust', key: unhex(key)!, to });
+      const to = await accountKey(values.to, session.genesis);
+      const { key } = await meantSeat(values.seat, session);
+      const { document, cost } = await order(session, { kind: 'entrust', key: unhex(key)!, to });
       const text = `seat ${shortened(key)} belongs to ${hex(to)}; ${cost}`;
       context.output.result({ ...document, key, to: hex(to) }, text);
     }),
 });
 
-/** The seat that was named, else that of the validator on this machine, else the owner's only one. */
-async function meantSeat(named: string | undefined, ground: SeatGround): Promise<EpochSeat> {
-  const { values, context, owner, epoch } = ground;
+/** Selects the given seat, or else the local validator's seat, or else the owner's only seat. */
+async function meantSeat(named: string | undefined, session: SeatGround): Promise<EpochSeat> {
+  const { values, context, owner, epoch } = session;
   if (named !== undefined) return chosenSeat(named, epoch);
   const local = await localKeysIfAny(values, context);
   return local === null

@@ -8,7 +8,7 @@ import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { dataDirectory, dataDirOption } from '../shared/connect.ts';
 
-/** Timeout for stopping; slightly more than that of the node's parts. */
+/** Timeout for stopping; slightly longer than the timeout of the node's components. */
 const stopMsMax = 22_000;
 
 const port = { kind: 'integer', placeholder: 'PORT', min: 0, max: 65_535 } as const;
@@ -121,7 +121,7 @@ export const nodeStart = defineCommand({
   },
 });
 
-/** Undefined for an option that was not given, so that other sources of the setting count. */
+/** Returns undefined for an omitted option, so that other sources of the setting apply. */
 function given(texts: readonly string[]): readonly string[] | undefined {
   return texts.length === 0 ? undefined : texts;
 }
@@ -133,7 +133,7 @@ export function orphaned(): Promise<void> {
   });
 }
 
-/** Prints how to reach this node: one line for programs, short lines on a terminal. */
+/** Prints how to reach this node: one line for scripts, or several short lines on a terminal. */
 function sayReady({ output }: Context, validator: Validator, genesisFile: string): void {
   const { node, network, genesis, servers } = validator;
   const { seat } = node;
@@ -163,7 +163,7 @@ function sayReady({ output }: Context, validator: Validator, genesisFile: string
   );
 }
 
-/** A multiaddr as `HOST:PORT`, which is short enough for a terminal; others stay as they are. */
+/** Shortens a multiaddr to `HOST:PORT` to fit a terminal. Other kinds of address are left unchanged. */
 function hostAndPort(address: string): string {
   const [, kind, host, port] =
     /^\/(ip4|ip6|dns)\/([^/]+)\/tcp\/(\d+)\/p2p\/\w+$/.exec(address) ?? [];

@@ -96,7 +96,7 @@ export const nodeStatus = defineCommand({
     }),
 });
 
-/** Null for a node that is older than the route. */
+/** Returns null if the node is too old to have the route. */
 async function unlessOlder<T>(answer: Promise<T>): Promise<T | null> {
   try {
     return await answer;
@@ -132,7 +132,7 @@ function statusLines(status: Status, url: string): readonly string[] {
   ];
 }
 
-// List the peers that a node knows, and why some are not connected.
+// Lists the peers that a node knows, and why some are not connected.
 
 /** Maximum number of listed peers. */
 const peerCountMax = 4_096;

@@ -93,7 +93,7 @@ export const programBench = defineCommand({
 /** Milliseconds before progress is shown, and between two updates. */
 const tickMs = 500;
 
-/** Shows progress if running the items takes longer than a moment. */
+/** Shows progress if running the items takes a noticeable time. */
 function showItems({ output, onExit }: Context) {
   const startedAt = performance.now();
   const progress = output.progress();
@@ -121,7 +121,7 @@ function showItems({ output, onExit }: Context) {
   return { told, end };
 }
 
-/** Nanoseconds per unit of fuel after which machines abort a call. */
+/** The time limit per unit of fuel, in nanoseconds, after which a call is aborted. */
 const guardNanoseconds = Number(guardPicosecondsPerFuel) / 1_000;
 
 function lines(bench: Bench): readonly string[] {
@@ -200,10 +200,10 @@ function stoppedLines({ stoppedMs }: Bench): readonly string[] {
 
 function failedItems(bench: Bench): readonly string[] {
   const { benched, unrun } = bench;
-  const [told] = foreseenOf(bench);
-  // The expected failure comes first, with all details.
-  const isTold = (index: number): boolean => told?.what === 'item' && told.item === index;
-  const failed = benched.filter((item) => item.class !== null && !isTold(item.index));
+  const [predicted] = foreseenOf(bench);
+  // The predicted failure is printed first, in full detail, so it is skipped here.
+  const isPredicted = (index: number): boolean => predicted?.what === 'item' && predicted.item === index;
+  const failed = benched.filter((item) => item.class !== null && !isPredicted(item.index));
   const shown = failed.slice(0, failedShownMax).map((item) => {
     const said = item.said === null ? '' : `: ${item.said}`;
     return `${itemText(item)} ${item.class}${said}${linesText(item.lines)}`;

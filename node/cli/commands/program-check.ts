@@ -92,7 +92,7 @@ export const programCheck = defineCommand({
     const drawn = `--seed ${shellWord(seed)} --runs ${runs}`;
     const again = `anwansi program check ${jobWords(job, drawn)}`;
     const taken = check.report.input;
-    // The laws do not cover failures, so the given items themselves are checked for them.
+    // The laws do not cover failures, so also check whether the given items fail.
     const estimate =
       taken.kind === 'none'
         ? null

@@ -67,7 +67,7 @@ export const programNew = defineCommand({
           : unwritable(folder, systemReason(error), error as Error);
       },
     );
-    // A name without a path could be that of an example program.
+    // A bare name could refer to an example program.
     const path = relative(resolvePath('.'), folder);
     const isTaken = path === recipe.name && existsSync(bundledProgram(path));
     const shown = shellWord(isTaken ? `./${path}` : path);
@@ -107,8 +107,7 @@ export const programBuild = defineCommand({
     const { blobCid } = await import('../../../protocol/merkle/blob.ts');
     const project = await openProject(folder);
     const { recipe, target } = project;
-    // Hashes the sources before the compiler reads them, because later changes are not in the
-    // module.
+    // Hash the sources before the compiler reads them, because later changes are not in the module.
     const sources = await sourcesHash(project);
     const options = { environment, signal, tell: output.detail, warn: output.warn };
     const bytes = await buildProgram(recipe, options).catch(async (error: unknown) => {
@@ -165,28 +164,28 @@ export const programTest = defineCommand({
         `tests/${file} belongs to no test: expected NAME.expected, NAME.input or NAME.json`,
       );
     const sandboxed = await sandboxProgram(context, module, '');
-    const told: TestedCase[] = [];
+    const results: TestedCase[] = [];
     if (keep !== null) await makeKeptFolder(keep);
     const kept = new Map<TestedCase, string>();
     const test = project.recipe.isTable ? testTable : project.isMachine ? testMachine : testCase;
     for (const one of cases) {
       const tested = await test(sandboxed, one, seed);
-      told.push(tested);
+      results.push(tested);
       if (keep === null || tested.differing === null) continue;
       const file = join(keep, `${tested.name}.found`);
       await writeTarget(file, tested.differing.found);
       kept.set(tested, file);
     }
     const count = (state: TestedCase['state']): number =>
-      told.filter((one) => one.state === state).length;
+      results.filter((one) => one.state === state).length;
     const passed = count('passed');
     const failed = count('failed');
     const unrun = count('unrun');
     const rest = unrun === 0 ? '' : `${unrun} could not run on this machine, `;
     const sum = `${passed} passed, ${failed} failed, ${rest}seed ${seed}`;
-    const tests = told.map((one) => document(one, kept.get(one) ?? null));
-    const lines = told.map((one) => line(one, kept.get(one) ?? null));
-    const more = keep === null && told.some(isLong) ? [keepLine] : [];
+    const tests = results.map((one) => document(one, kept.get(one) ?? null));
+    const lines = results.map((one) => line(one, kept.get(one) ?? null));
+    const more = keep === null && results.some(isLong) ? [keepLine] : [];
     output.result({ seed, tests, failed, unrun }, [...lines, ...more, sum].join('\n'));
     if (failed > 0) return exitCodes.refuted;
     return unrun > 0 ? exitCodes.inconclusive : exitCodes.done;
@@ -196,7 +195,7 @@ export const programTest = defineCommand({
 const keepLine =
   'To see the full result that differs, use --keep DIR: it is written to DIR/NAME.found.';
 
-/** Maximum length of a result that is printed completely. */
+/** Maximum length of a result that is printed in full. */
 const shownMax = 48;
 
 function isLong({ differing }: TestedCase): boolean {
@@ -209,18 +208,21 @@ async function makeKeptFolder(folder: string): Promise<void> {
   });
 }
 
-/** Results of up to 64 KiB are included; for longer ones, their length and file. */
-function document({ differing, ...told }: TestedCase, kept: string | null) {
-  if (differing === null) return { ...told, expected: null, found: null };
+/**
+ * Formats a test for JSON output. A result of up to 64 KiB is included; for a longer one, only its
+ * length and file are.
+ */
+function document({ differing, ...outcome }: TestedCase, kept: string | null) {
+  if (differing === null) return { ...outcome, expected: null, found: null };
   const [expected, found] = [differing.expected, differing.found].map((bytes) =>
     resultDocument(bytes, null),
   );
-  return { ...told, expected, found: { ...found, file: kept } };
+  return { ...outcome, expected, found: { ...found, file: kept } };
 }
 
 const words = { passed: 'ok', failed: 'FAIL', unrun: '?' } as const;
 
-/** Maximum length of a name, and of a message. */
+/** Maximum length of a name or a message. */
 const lengthMax = 2_000;
 
 function line({ name, state, fault, tried }: TestedCase, kept: string | null): string {

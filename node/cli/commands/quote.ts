@@ -1,4 +1,4 @@
-/** The command `quote`: what a job costs in executions and fuel, and the error bound it gets. */
+/** The command `quote`: estimates a job's cost in executions and fuel, and its error bound. */
 
 import { fuelUnit } from '../../../contracts-sim/contracts.ts';
 import { seatCountMax, seatCountMin } from '../../../protocol/params.ts';
@@ -43,11 +43,11 @@ const seatCounts = [4, 7, 13, 16, 31, 64, 128, 256, 1_024, 4_096];
 type Quote = {
   readonly seats: number;
   readonly adversary: AdversaryDenominator;
-  /** Null if these seats do not tolerate the adversary. */
+  /** Null if a network of this size cannot tolerate the adversary. */
   readonly plan: DrawPlan | null;
 };
 
-/** A network with the cost of a job; null if no job was given or it is refused. */
+/** A quote with the job's price, which is null if no job was given or the job is refused. */
 type PricedQuote = Quote & { readonly price: JobPrice | null };
 
 export const quote = defineCommand({
@@ -137,7 +137,7 @@ type QuoteValues = FuelValues & {
 
 type FoundEstimate = { readonly estimate: Estimate; readonly failures: readonly string[] };
 
-/** Runs a few items of the job; null if none was given. */
+/** Estimates the job by running a few of its items; null if no program was given. */
 async function estimateOf(
   values: QuoteValues,
   plan: DrawPlan | null,
@@ -146,7 +146,7 @@ async function estimateOf(
   const { program, input, params, rules = usualRules } = values;
   if (!isKnownVersion(rules))
     throw usageError(`there are no rules ${rules}`, `Expected ${rulesVersions.join(', ')}.`);
-  const wished = fuelLimitsOf(values);
+  const requested = fuelLimitsOf(values);
   if (program === undefined) {
     const given = jobOnly.filter((name) => [values[name] ?? []].flat().length > 0);
     if (given.length === 0) return null;
@@ -155,11 +155,11 @@ async function estimateOf(
       'Name the program: `anwansi quote PROGRAM`.',
     );
   }
-  // Loaded on demand, so that the table alone is fast.
+  // Loaded on demand, so that printing only the table is fast.
   const { sandboxProgram, estimateJob, underRules } = await import('../../authoring/workspace.ts');
   const sandboxed = await sandboxProgram(context, program, params ?? '');
-  const measured = await estimateJob(sandboxed, input, wished);
-  const estimate = underRules(measured, wished, rules, plan ?? undefined);
+  const measured = await estimateJob(sandboxed, input, requested);
+  const estimate = underRules(measured, requested, rules, plan ?? undefined);
   if (estimate.reading != null) context.output.note(estimate.reading);
   for (const note of estimate.notes) context.output.warn(note);
   const failures = failureLines(estimate, sandboxed.program, { program, input, params });
@@ -220,7 +220,7 @@ function boundText(plan: DrawPlan): string {
   return plan.adversarial === faulty(plan) ? only : `${only}, ${worst}`;
 }
 
-/** What the receipt of a job with this plan states, if it needs one wave and no view is skipped. */
+/** The bound that a receipt would state for this plan, given one wave and no skipped views. */
 function riskOf(plan: DrawPlan, liars: number): Ratio {
   return acceptedRisk({ ...plan, skippedViews: [0] }, liars);
 }
@@ -253,7 +253,7 @@ function legend(asked: string, estimate: Estimate | null): readonly string[] {
 function document({ seats, adversary, plan, price }: PricedQuote) {
   const asked = { seats, adversary: formatAdversary(adversary) };
   if (plan === null) return { ...asked, refused: 'SAMPLING_ADVERSARY_TOO_LARGE' };
-  // Never shows a bound of 0, because beyond the assumption anything can be wrong.
+  // Never show a bound of 0, because any result can be wrong if the assumption does not hold.
   const surelyGood = plan.certain && plan.adversarial === faulty(plan);
   return {
     ...asked,

@@ -31,19 +31,20 @@ export const rulesCheck = defineCommand({
         `${file}: ${error instanceof Error ? error.message : error}`,
       );
     };
-    // Where the command is installed globally, a file finds no such package by itself.
+    // If the CLI is installed globally, the user's file cannot resolve this package on its own.
     const own = import.meta.url.replace(/cli\/commands\/rules(?=\.\w+$)/, 'replicate/react');
     const source = await readFile(file).catch((error: unknown) => invalid(systemReason(error)));
     if (source[0] === 0xff || source[0] === 0xfe) invalid('it is UTF-16, expected UTF-8');
     const hooks = registerHooks({
       resolve: (specifier, given, next) => {
         const found = next(specifier === 'anwansi/react' ? own : specifier, given);
-        // TypeScript has `import` also in a project of the type "commonjs", as `npm init` makes it.
+        // Treat TypeScript as an ES module even in a "commonjs" project, which is what `npm init`
+        // creates.
         return found.url.endsWith('.ts') ? { ...found, format: 'module-typescript' } : found;
       },
     });
     const exported = await new Promise<Record<string, unknown>>((resolve, reject) => {
-      // With nothing left to wait for, Node would exit as if the check had passed.
+      // If the event loop became empty, Node would exit as if the check had passed.
       const stuck = (): void => reject('it awaits something that never happens');
       process.once('beforeExit', stuck);
       context.onExit(() => void process.off('beforeExit', stuck));

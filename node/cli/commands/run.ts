@@ -1,4 +1,4 @@
-/** The command `run`: runs a program as a job on a network and keeps its receipt. */
+/** The command `run`: runs a program as a job on a network and saves its receipt. */
 import { loadProgram } from '../../authoring/load-program.ts';
 import { ClientError } from '../../program/error.ts';
 import { refuseTableProgram } from '../../program/kind.ts';
@@ -14,7 +14,7 @@ import {
   runJobCommand,
 } from '../shared/job-command.ts';
 
-/** The command, on a network from `start` or through a node from `find`. */
+/** Creates the command, which uses a node from `find` or an embedded network from `start`. */
 export function runOn(
   start: JobNetworks['start'],
   find: JobNetworks['find'] = async () => null,

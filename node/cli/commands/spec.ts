@@ -9,9 +9,9 @@ const folder = new URL('../../../spec/desiderata/', import.meta.url);
 
 type SpecPage = {
   readonly word: string;
-  /** Such as `D1`, which its heading begins with. */
+  /** The number at the start of the page's heading, such as `D1`. */
   readonly number: string;
-  /** Its first sentence. */
+  /** The first sentence of the page. */
   readonly summary: string;
   readonly text: string;
 };
@@ -47,7 +47,7 @@ export const spec = defineCommand({
   },
 });
 
-/** All pages, by their numbers. */
+/** Reads all pages, sorted by number. */
 function readPages(): readonly SpecPage[] {
   return readdirSync(folder)
     .filter((file) => file.endsWith('.md'))
@@ -60,7 +60,7 @@ function readPages(): readonly SpecPage[] {
     .sort((a, b) => a.number.localeCompare(b.number, 'en', { numeric: true }));
 }
 
-/** By word, singular or plural, or by number: D6, 6 and D6.2 are one page. */
+/** Finds a page by its word (singular or plural) or its number. D6, 6 and D6.2 are the same page. */
 function findPage(pages: readonly SpecPage[], asked: string): SpecPage | undefined {
   const wanted = asked.toLowerCase();
   const number = /^d?(\d+)(\.\d)?$/.exec(wanted)?.[1];
@@ -69,7 +69,7 @@ function findPage(pages: readonly SpecPage[], asked: string): SpecPage | undefin
   );
 }
 
-/** Where to look instead: the pages that mention the word, such as `paxos`, or a similar name. */
+/** Suggests alternatives: the pages that mention the word, such as `paxos`, or a similar page name. */
 function otherPages(pages: readonly SpecPage[], asked: string): string {
   const wanted = asked.toLowerCase();
   const mention = pages.filter(({ text }) =>

@@ -1,8 +1,8 @@
-/** The command `sql`: runs a query over files as a job, and keeps its receipt. */
+/** The command `sql`: runs a query over files as a job, and saves its receipt. */
 import { defineCommand } from '../frame/command.ts';
 import { defaultNetworks, type JobNetworks, jobOptions } from '../shared/job-command.ts';
 
-// The engine is Anwansi's own: there are no laws to check.
+// The SQL engine ships with Anwansi, so there are no laws to check.
 const { unchecked, ...options } = jobOptions;
 
 export function sqlOn(networks: JobNetworks) {

@@ -1,4 +1,4 @@
-/** The command `state get`: a state entry, with its proof. */
+/** The command `state get`: shows a state entry and saves its proof. */
 import { sameBytes, unhex } from '../../../protocol/brand.ts';
 import { machineKeys } from '../../../protocol/ledger/machines/store.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
@@ -61,7 +61,7 @@ export const stateGet = defineCommand({
     }),
 });
 
-/** Parses the text form of a key; each key has one text form. @throws CliError USAGE */
+/** Parses a state key, which must be in its canonical text form. @throws CliError USAGE */
 export function parseKey(text: string): Uint8Array {
   const key = keyOf(text.split('/'));
   if (key !== null && formatStateKey(key) === text) return key;

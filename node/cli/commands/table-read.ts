@@ -1,4 +1,4 @@
-/** The commands under `table` that read. */
+/** The read-only `table` commands. */
 import { createWriteStream } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
@@ -38,7 +38,7 @@ const get = defineCommand({
     }),
 });
 
-/** Lines that are written at once. */
+/** The number of lines per write. */
 const exportedLineCount = 1_024;
 
 async function* linesOf(rows: AsyncIterable<TableRow>): AsyncGenerator<string> {
@@ -127,7 +127,7 @@ const log = defineCommand({
 
 export function tableLines(view: TableView): readonly string[] {
   const { run, writers } = view;
-  const wished = (one: TableView['queue'][number]): string =>
+  const requestText = (one: TableView['queue'][number]): string =>
     `${batchText(one)} by ${shortened(one.writer)}, tag ${one.tag}`;
   return [
     `table    ${view.name}, ${view.address}`,
@@ -136,9 +136,9 @@ export function tableLines(view: TableView): readonly string[] {
     `program  ${view.program ?? 'none'}, loss ${view.loss}, adversary ${view.adversary}`,
     `state    ${versionText(view)}, ${howMany(view.bytes, 'byte')}, deposit ${view.deposit}`,
     `root     ${view.root}`,
-    ...(run === null ? [] : [`running  ${wished(run)}; ${stageText(run)}`]),
+    ...(run === null ? [] : [`running  ${requestText(run)}; ${stageText(run)}`]),
     ...(run?.job ? [`job      ${run.job}`] : []),
-    ...view.queue.map((one) => `queued   ${wished(one)}`),
+    ...view.queue.map((one) => `queued   ${requestText(one)}`),
   ];
 }
 

@@ -1,4 +1,4 @@
-/** The commands under `table` that change one; `table-read.ts` has the others. */
+/** The `table` commands that modify a table; `table-read.ts` has the others. */
 import { hex, utf8 } from '../../../protocol/brand.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { adversaryDenominator, adversaryWords } from '../../../protocol/job/job.ts';
@@ -32,7 +32,7 @@ import { catalogued } from '../shared/transaction.ts';
 import { accountKey, keyForms, parseTokens } from './account.ts';
 import { tableLines, tableReadCommands } from './table-read.ts';
 
-/** Refusals, and warnings about a file, that are printed. */
+/** Limits how many refusals and warnings about a file are printed. */
 const shownCountMax = 5;
 
 const programText = 'Folder of a built program, .wasm file, or none.';
@@ -57,7 +57,7 @@ async function writersOf(
   return words.join() === 'nobody' ? [] : Promise.all(words.map((one) => accountKey(one, genesis)));
 }
 
-/** The readers of files, with one file and its warnings, each of which is printed once. */
+/** Loads the file readers and finds the input file. Each distinct warning about it is printed once. */
 async function openFile(path: string, { output, signal }: Context) {
   const [{ rowsIn }, { messagesIn }, { findFiles }] = await Promise.all([
     import('../shared/table-file.ts'),
@@ -66,10 +66,10 @@ async function openFile(path: string, { output, signal }: Context) {
   ]);
   const [file, another] = await findFiles([path], { mayBeEmpty: true });
   if (another !== undefined) throw usageError(`${path} is several files`, 'Give one file.');
-  const told = new Set<string>();
+  const warned = new Set<string>();
   const note = (text: string): void => {
-    if (told.size === 4 * shownCountMax || told.has(text)) return;
-    told.add(text);
+    if (warned.size === 4 * shownCountMax || warned.has(text)) return;
+    warned.add(text);
     output.warn(`${path}: ${text}`);
   };
   return { rowsIn, messagesIn, file: file!, reading: { note, signal } };
@@ -119,7 +119,7 @@ const create = defineCommand({
       if (from === undefined && (key ?? text[0] ?? headerLine) !== undefined)
         throw usageError('--key, --text and --header-line are for a file', 'Add --from FILE.');
       const share = values.adversary === undefined ? null : parseAdversary(values.adversary);
-      const wished = {
+      const requested = {
         lossExponent: parseLoss(values.loss),
         adversary: adversaryWords.find((word) => adversaryDenominator(word) === share),
         writers: await writersOf(values.writers, genesis),
@@ -138,7 +138,7 @@ const create = defineCommand({
       });
       const view = await tables
         .create(name, {
-          ...wished,
+          ...requested,
           rows,
           onProgress: (progress, { done, total }) => {
             isLoading = true;
@@ -221,7 +221,7 @@ const apply = defineCommand({
     const { receipt: receiptFile, refusals: refusalsFile } = values;
     if (values.file === undefined && values.each === undefined)
       throw usageError('there is nothing to apply', 'Give a file of messages, or --each JSON.');
-    const wished = {
+    const requested = {
       each: parseEach(values.each),
       isEdit: values.edit,
       expected: values.expect,
@@ -235,9 +235,9 @@ const apply = defineCommand({
       const source = values.file === undefined ? undefined : await openFile(values.file, context);
       const { ticketFolder } = await import('../shared/table-tickets.ts');
       const tickets = await ticketFolder(dataDirectory(context, values.dataDir));
-      let isTold = false;
+      let isReported = false;
       context.onExit(() => {
-        if (isTold || tickets.file() === '') return;
+        if (isReported || tickets.file() === '') return;
         output.warn(
           `run the same command again to learn whether the batch counts: while ${tickets.file()} exists, it is not applied twice`,
         );
@@ -246,11 +246,11 @@ const apply = defineCommand({
         if (receiptFile !== undefined) await writeTarget(receiptFile, receipt);
         print();
         await tickets.forget();
-        isTold = true;
+        isReported = true;
       };
       const applied = await tables
         .apply(table, {
-          ...wished,
+          ...requested,
           tickets,
           messages: source?.messagesIn(
             source.file,
@@ -270,15 +270,15 @@ const apply = defineCommand({
           });
           throw error;
         });
-      const { receipt, ...told } = applied;
-      if (told.resumed)
+      const { receipt, ...outcome } = applied;
+      if (outcome.resumed)
         output.warn('an earlier try has applied this batch; run it again to apply it once more');
-      if (told.refusals === null) output.warn('the batch counts, but no holder gave its refusals');
+      if (outcome.refusals === null) output.warn('the batch counts, but no holder gave its refusals');
       else if (refusalsFile !== undefined) {
-        const lines = told.refusals.map((one) => `${withoutControls(JSON.stringify(one))}\n`);
+        const lines = outcome.refusals.map((one) => `${withoutControls(JSON.stringify(one))}\n`);
         await writeTarget(refusalsFile, utf8(lines.join('')));
       }
-      await finish(receipt, () => printResult(context, told, appliedLines(applied)));
+      await finish(receipt, () => printResult(context, outcome, appliedLines(applied)));
     });
   },
 });
@@ -317,7 +317,7 @@ const cancel = defineCommand({
       const { tag } = values;
       const { run, queue } = await tables.status(table);
       const meant = [...(run === null ? [] : [run]), ...queue].filter((one) => one.tag === tag);
-      // Another writer can take the same tag.
+      // Prefer the user's own batch, because another writer can use the same tag.
       const { writer } = meant.find((one) => one.writer === hex(tables.account)) ?? meant[0] ?? {};
       if (writer === undefined)
         throw catalogued('TABLE_NOT_WAITING', `no batch with the tag ${plainText(tag, 40)} waits`);

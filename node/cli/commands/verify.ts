@@ -159,7 +159,8 @@ export const verify = defineCommand({
       next,
       reexecute: values.reexecute === undefined ? undefined : host.reexecution(values.reexecute),
     };
-    // The original of a command is not what ran: only the saved program says how it was linked.
+    // The original WASI command is not the module that ran. Only the saved program shows how it was
+    // linked.
     const supplied = await savedPrograms(program === undefined ? next : [{ name, bytes }, ...next]);
     const remember = async ({ history }: VerifyReport): Promise<void> => {
       if (renew && history !== null && trust?.kind === 'checkpoint')
@@ -209,7 +210,7 @@ async function renewFile(
   isSecondSource: boolean,
   { output }: Context,
 ): Promise<void> {
-  // Repeating the same command with --confirm must not end the warning.
+  // Repeating the same command with --confirm must not clear the warning.
   const isSameBlock = verified.final.timeMs === trust.renewed?.timeMs;
   const confirmedTrust = isSecondSource && !isSameBlock ? confirmTrust(trust, verified) : trust;
   if (isSecondSource && isSameBlock && trust.renewed?.confirmed !== undefined)

@@ -20,14 +20,14 @@ export type OptionSpec =
       readonly describe: string;
       readonly default?: string;
       readonly choices?: readonly string[];
-      /** It can also be the path of a file, or `-`. */
+      /** The value can also be a file path, or `-` for standard input. */
       readonly orSource?: true;
     }
-  /** May be given several times, each time with several values; none without it. */
+  /** Can be repeated, with several values each time. Defaults to an empty list. */
   | { readonly kind: 'texts' | 'sources'; readonly placeholder: string; readonly describe: string }
   /** May be given several times, each time with one value. */
   | { readonly kind: 'repeated'; readonly placeholder: string; readonly describe: string }
-  /** As `sources`, but an argument of the command may follow its values. */
+  /** Like `sources`, but a positional argument may follow the values. */
   | {
       readonly kind: 'inputs';
       readonly placeholder: string;
@@ -46,18 +46,18 @@ export type OptionSpec =
   | { readonly kind: 'path'; readonly placeholder: string; readonly describe: string }
   /** The path of a file that is read; `-` is standard input. */
   | { readonly kind: 'source'; readonly placeholder: string; readonly describe: string }
-  /** The path of a file that is written; it must differ from all others on the command line. */
+  /** The path of an output file, which must differ from every other file on the command line. */
   | {
       readonly kind: 'target';
       readonly placeholder: string;
       readonly describe: string;
-      /** Without it, or with `-`, the content goes to standard output. */
+      /** If the option is omitted or is `-`, the content goes to standard output. */
       readonly orOutput?: true;
-      /** It may also be a prefix of an object store, `s3://…`. */
+      /** The value can also be an object store prefix, `s3://…`. */
       readonly orStore?: true;
     };
 
-/** One argument; the last may take many. A path is resolved as an option's is. */
+/** A positional argument. The last one may be variadic. Paths are resolved as they are for options. */
 export type ArgumentSpec = {
   readonly kind: 'text' | 'path' | 'source';
   readonly describe: string;
@@ -100,15 +100,15 @@ export type CommandSpec<A extends Arguments, O extends Options> = {
   readonly name: string;
   /** One sentence. */
   readonly summary: string;
-  /** Whole command lines, each with what it does. */
+  /** Complete command lines, each with a description. */
   readonly examples: readonly (readonly [line: string, describe: string])[];
   readonly arguments?: A;
   readonly options?: O;
-  /** Options of other commands that users may try here, as `--name`, each with a hint. */
+  /** Flags of other commands that users may try here by mistake, each mapped to a hint. */
   readonly misnamed?: Readonly<Record<string, string>>;
   /**
-   * For a command that runs until it is stopped: milliseconds that `run` has to end by itself once
-   * its signal fires. Its result then counts as without an interruption.
+   * For a command that runs until it is stopped: how many milliseconds `run` has to shut down after
+   * its signal fires. If it returns in time, its result is used as if it had not been interrupted.
    */
   readonly stopMsMax?: number;
   /** Returns the exit code, 0 by default; throws a CliError or ProtocolError when it fails. */
@@ -119,7 +119,7 @@ export type CommandSpec<A extends Arguments, O extends Options> = {
 export type Command = {
   readonly name: string;
   readonly summary: string;
-  /** Adds it to a program; `invoke` gets what is to be run. */
+  /** Adds the command to a program. `invoke` is called if the command is selected. */
   readonly register: (
     program: CommanderCommand,
     resolvePath: (path: string) => string,
@@ -130,11 +130,11 @@ export type Command = {
 /** The selected command, with its values. */
 export type FoundCommand = {
   readonly run: (context: Context) => Promise<number | undefined>;
-  /** See {@link CommandSpec}; null for a command that is aborted. */
+  /** See {@link CommandSpec}; null for a command that is aborted immediately when interrupted. */
   readonly stopMsMax: number | null;
 };
 
-/** Makes a command from its description. */
+/** Creates a command from its specification. */
 export function defineCommand<const A extends Arguments, const O extends Options>(
   spec: CommandSpec<A, O>,
 ): Command {
@@ -196,7 +196,7 @@ export function defineCommand<const A extends Arguments, const O extends Options
   return { name: spec.name, summary: spec.summary, register };
 }
 
-/** The summaries of groups of commands. */
+/** The summary of each command group. */
 const nounSummaries: Readonly<Record<string, string>> = {
   address: 'Publish and find where the owner of a key can be reached.',
   job: 'List, show, watch and cancel jobs; fetch results and receipts.',
@@ -215,7 +215,7 @@ const nounSummaries: Readonly<Record<string, string>> = {
   program: 'Create, build, check, test and measure your own programs.',
 };
 
-/** The parent of a subcommand, created with its first one. */
+/** Returns the parent of a subcommand, creating it on first use. */
 function nounOf(program: CommanderCommand, nouns: readonly string[]): CommanderCommand {
   let at = program;
   for (const noun of nouns)
@@ -236,7 +236,7 @@ export function flagOf(name: string): string {
 
 type NamedSpec = (ArgumentSpec | OptionSpec) & { readonly name: string; readonly what: string };
 
-/** The values, with a file for each source that can be read again. @throws CliError */
+/** Returns the values with each source replaced by a file that can be reread. @throws CliError */
 async function settleFiles(
   specs: readonly NamedSpec[],
   values: Readonly<Record<string, unknown>>,
@@ -286,13 +286,13 @@ async function settleFiles(
 const isList = (kind: OptionSpec['kind']): boolean =>
   ['texts', 'sources', 'inputs', 'repeated'].includes(kind);
 
-/** In `run --input a.txt wordcount`, Commander would take the program for a second input. */
+/** Fixes `run --input a.txt wordcount`, where Commander would parse the program as a second input. */
 function giveBackArgument(command: CommanderCommand, option: string): void {
   const parse = command.parseOptions.bind(command);
   command.parseOptions = (words) => {
     const parsed = parse(words);
     const values: string[] = command.opts()[option] ?? [];
-    // The parent has taken the command's name, and the arguments before the first option.
+    // The parent has already consumed the command name and the arguments before the first option.
     const before = command.parent!.args.length - 1 - words.length;
     if (before + parsed.operands.length === 0 && values.length > 1)
       parsed.operands.push(values.pop()!);
@@ -300,7 +300,7 @@ function giveBackArgument(command: CommanderCommand, option: string): void {
   };
 }
 
-/** Commander would keep the last value, and drop the others in silence. */
+/** Rejects a repeated option with a different value. Commander would silently keep only the last. */
 function refuseSecondValue(command: CommanderCommand, flag: string, name: string): void {
   let first: string | undefined;
   command.on(`option:${flag.slice(2)}`, (value: string) => {

@@ -1,10 +1,10 @@
-/** The exit codes, and the error that carries one. */
+/** The exit codes, and the error class that carries an exit code. */
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { type ExitCode, exitCodes } from '../../exit-codes.ts';
 
 export { type ExitCode, exitCodes };
 
-/** What each exit code means, as help and documentation show it. */
+/** The meaning of each exit code, as shown in the help and the documentation. */
 export const exitCodeMeanings: readonly (readonly [ExitCode, string])[] = [
   [0, 'done, verified'],
   [1, 'a fault of this machine, or a bug'],

@@ -1,4 +1,4 @@
-/** Resolves the files that a command line names: sources that it reads, targets that it writes. */
+/** Resolves the files on a command line: sources, which are read, and targets, which are written. */
 import { constants, createReadStream, createWriteStream, openSync } from 'node:fs';
 import { readlink, realpath, stat } from 'node:fs/promises';
 import { Socket } from 'node:net';
@@ -19,9 +19,9 @@ export type NamedFile = { readonly what: string; readonly path: string };
 const pipedBytesMax = 16 * 1024 ** 3;
 
 /**
- * For each source, a file that can be read repeatedly: its path, or that of a copy. Missing and
- * unreadable files are left as they are, and reported when they are read.
- * @throws CliError USAGE if two of them are standard input, INPUT_ENDLESS; the signal's reason
+ * Returns a file for each source that can be read repeatedly: the original or a temporary copy.
+ * Missing and unreadable files are returned unchanged, and are reported when they are read.
+ * @throws CliError USAGE if two sources are standard input, INPUT_ENDLESS; the signal's reason
  */
 export async function readableFiles(
   sources: readonly NamedFile[],
@@ -49,22 +49,19 @@ async function readableFile({ what, path }: NamedFile, context: Context): Promis
   if ('isTTY' in source && source.isTTY === true)
     output.note(`${what}: type the input, then press Ctrl+D on an empty line`);
   const file = join(folder, isStandard ? 'standard-input' : basename(path));
-  // In a command to be copied: what was piped in is gone by then.
+  // Suggested commands show a placeholder, because the piped data is gone by the time they are run.
   output.rename(`${what} ${file}`, `${what} FILE`);
   output.rename(file, path);
-  // Readable by this user only, because it may be a key.
+  // Only this user can read the copy, because it may contain a key.
   await pipeline(source, bounded(what), createWriteStream(file, { mode: 0o600 }), { signal });
   return file;
 }
 
-/**
- * A stream from a pipe, a terminal or another device; null for a file, a folder or a missing path.
- */
+/** Opens a pipe, terminal or other device. Returns null for a file, folder or missing path. */
 async function openPipe(path: string): Promise<AsyncIterable<Uint8Array> | null> {
   const found = await stat(path).catch(() => null);
   if (found === null || !(found.isFIFO() || found.isCharacterDevice())) return null;
-  // Opening a pipe normally would block a thread, which cannot be interrupted, until someone writes
-  // to it.
+  // A blocking open of a pipe would hold a thread until a writer appears, and cannot be interrupted.
   const fd = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
   if (found.isFIFO()) return new Socket({ fd, readable: true, writable: false });
   return isatty(fd) ? new ReadStream(fd) : createReadStream('', { fd });
@@ -90,7 +87,7 @@ function bounded(what: string) {
 }
 
 /**
- * Refuses a target that is the same file as another target or source, also through links.
+ * Rejects a target that is the same file as another target or a source, even through links.
  * @throws CliError OUTPUT_SHARED
  */
 export async function checkApart(
@@ -116,7 +113,7 @@ export async function checkApart(
 /** Maximum number of links that are followed to a file that does not exist yet. */
 const linkCountMax = 40;
 
-/** An identifier that is equal for all paths of a file; null for a device. */
+/** Returns an identifier that all paths to the same file share; an empty string for a device. */
 async function identityOf(path: string): Promise<string> {
   const found = await stat(path, { bigint: true }).catch(() => null);
   if (found?.isCharacterDevice() === true) return '';

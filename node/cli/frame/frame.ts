@@ -15,7 +15,7 @@
  * 5. It returns an exit code or throws an error with a stable code. `error.ts` lists the exit codes,
  *    docs/reference/codes.md what each error means and what to do.
  *
- * Interrupting a command (Ctrl+C, a signal, a closed pipe) aborts its signal, runs its clean-ups and
+ * Interrupting a command (Ctrl+C, a signal, a closed pipe) aborts its signal, runs its cleanups and
  * sets its exit code. Commands that run until they are stopped, such as `node start`, get time to
  * end by themselves.
  */
@@ -58,7 +58,7 @@ export type ProcessInterface = {
   readonly stdin?: () => AsyncIterable<Uint8Array>;
   /** How users call `anwansi`, such as `npm run -s anwansi --`. */
   readonly calledAs?: string;
-  /** Calls back on each interruption, until the returned function is called. */
+  /** Calls `callback` on each interruption. Returns a function that unsubscribes. */
   readonly onInterruption: (callback: (what: Interruption) => void) => () => void;
 };
 
@@ -68,10 +68,10 @@ export type CommandLine = {
   readonly commands: readonly Command[];
 };
 
-/** Timeout for all clean-ups together, in milliseconds. */
+/** Timeout for all cleanups together, in milliseconds. */
 const cleanUpMsMax = 5_000;
 
-/** Runs the arguments (without `node` and the script) and returns the exit code. Never throws. */
+/** Runs a command line (without `node` and the script) and returns the exit code. Never throws. */
 export async function runCommandLine(
   words: readonly string[],
   program: CommandLine,
@@ -144,7 +144,7 @@ async function perform(
   };
   const { promise: interrupted, resolve: interrupt } = Promise.withResolvers<Interruption>();
   const unsubscribe = onInterruption((what) => {
-    // A command that runs until it is stopped, such as a node, continues without its output.
+    // A command that runs until it is stopped, such as a node, keeps running if its output is closed.
     if (what === 'EPIPE' && stopMsMax !== null) return;
     abort.abort(what);
     interrupt(what);
@@ -183,7 +183,7 @@ function stoppedBy(stop: Stop, output: OutputFrame): number {
   return report(output, new CliError({ code: 'INTERRUPTED', hint: '', ...stops[stop] }), false);
 }
 
-/** Runs the clean-ups, last one first. One that fails or hangs does not prevent the others. */
+/** Runs the cleanups in reverse order. A failure is only a warning, and all share one timeout. */
 async function cleanUp(
   cleanUps: (() => Promise<void> | void)[],
   output: OutputFrame,
@@ -337,18 +337,18 @@ function afterParsing(
   return report(output, usageError(message, hint), false);
 }
 
-/** The command in the arguments, as far as it exists, followed by a space: `job list `. */
+/** Returns the valid part of the command name in the arguments, with a trailing space: `job list `. */
 function commandWords(words: readonly string[], commander: CommanderCommand): string {
   let at = commander;
-  let told = '';
+  let prefix = '';
   for (const word of words) {
     const next = at.commands.find((one) => one.name() === word);
     if (next === undefined && word.startsWith('-')) continue;
     if (next === undefined) break;
     at = next;
-    told += `${word} `;
+    prefix += `${word} `;
   }
-  return told;
+  return prefix;
 }
 
 function globals(options: Record<string, unknown>) {
@@ -362,7 +362,7 @@ function globals(options: Record<string, unknown>) {
 
 // Runs a command line as this process.
 
-/** Runs the arguments of this process, and ends it with their exit code. */
+/** Runs this process's command line and exits with the resulting code. */
 export async function runProcess(program: CommandLine, packageRoot: string): Promise<never> {
   const surroundings = processSurroundings(packageRoot);
   const exitCode = await runCommandLine(process.argv.slice(2), program, surroundings);
@@ -373,8 +373,7 @@ export async function runProcess(program: CommandLine, packageRoot: string): Pro
 export function processSurroundings(packageRoot: string): ProcessInterface {
   for (const stream of [process.stdout, process.stderr])
     stream.on('error', (error: NodeJS.ErrnoException) => {
-      // The reader may close the pipe early (`anwansi quote
-      // head -1`), which is not an error.
+      // The reader may close the pipe early (`anwansi quote | head -1`), which is not an error.
       if (!isUnread(error)) outputFailure ??= error;
     });
   const root = realpathSync(packageRoot);
@@ -401,7 +400,7 @@ export function processSurroundings(packageRoot: string): ProcessInterface {
 /** The first error when writing to standard output or standard error. */
 let outputFailure: Error | null = null;
 
-/** A closed pipe or terminal. */
+/** Whether the error means that the pipe or terminal was closed. */
 function isUnread({ code = '' }: NodeJS.ErrnoException): boolean {
   return ['EPIPE', 'EIO', 'ECONNRESET', 'ERR_STREAM_DESTROYED'].includes(code);
 }
@@ -417,13 +416,13 @@ function currentDirectory(): string | null {
   }
 }
 
-/** Milliseconds in which a repeated signal counts as the same one. */
+/** A signal that is repeated within this many milliseconds counts as the same signal. */
 const echoMs = 300;
 
 /**
- * A second signal ends the process at once. A repetition within a few milliseconds is ignored: npm
- * forwards the signal that the terminal has already sent, and when a terminal closes, both the
- * system and the shell send one.
+ * A second signal ends the process immediately, unless it arrives within `echoMs` of the first. Such
+ * duplicates are common: npm forwards the signal that the terminal has already sent, and when a
+ * terminal closes, both the system and the shell send a signal.
  */
 function onInterruption(callback: (what: Interruption) => void): () => void {
   let firstAt: number | null = null;
@@ -450,27 +449,28 @@ function onInterruption(callback: (what: Interruption) => void): () => void {
 }
 
 /**
- * Waits until both streams are written. Returns the exit code, or another one if a result could not
- * be written, for example because the disk is full.
+ * Waits until both streams are flushed, and returns the exit code. Success becomes a failure if the
+ * output could not be written, for example because the disk is full.
  */
 async function flushed(exitCode: number): Promise<number> {
   for (const stream of [process.stdout, process.stderr])
     await new Promise<void>((resolve) => stream.write('', () => resolve()));
   if (outputFailure === null) return exitCode;
   const entry = codeEntry('OUTPUT_UNWRITABLE')!;
-  const said =
+  const message =
     `error ${entry.code} the output cannot be written: ${systemReason(outputFailure)}\n` +
     'The result of a finished job is not lost: its receipt contains it, and `anwansi job list` shows the job.\n';
-  await new Promise<void>((resolve) => process.stderr.write(said, () => resolve()));
+  await new Promise<void>((resolve) => process.stderr.write(message, () => resolve()));
   return exitCode === exitCodes.done ? entry.exitCode! : exitCode;
 }
 
-/** Milliseconds to wait for open file operations. */
+/** Milliseconds to wait for pending file operations. */
 const lastReadsMs = 1_000;
 
-/** Ends this process when no file operation is running, or after the time limit. */
+/** Exits once no file operation is pending, or after the timeout. */
 async function endProcess(exitCode: number): Promise<never> {
-  // Else a slow removal looks like a blocked read, and a command that succeeded ends by a signal.
+  // Remove these first. Otherwise a slow removal would look like a blocked read, and a successful
+  // command would be killed by a signal.
   removeTemporaryFolders();
   const until = performance.now() + lastReadsMs;
   while (isReading() && performance.now() < until) await wait(20);
@@ -478,8 +478,8 @@ async function endProcess(exitCode: number): Promise<never> {
 }
 
 /**
- * Ends this process. `process.exit` would wait for threads that are blocked on a pipe without a
- * writer or an unresponsive disk. Only a signal ends such a process.
+ * Exits immediately. `process.exit` would wait for threads that are blocked on a pipe without a writer
+ * or on an unresponsive disk. Only a signal can end the process in that case.
  */
 function endNow(exitCode: number): never {
   if (isReading()) {

@@ -17,7 +17,7 @@ import {
 import { systemCode, systemReason } from '../../system-error.ts';
 import { CliError, exitCodes, usageError } from './error.ts';
 
-/** A loss as jobs state it. `none` asks for no check at all. @throws USAGE for anything else */
+/** Parses `--loss` into job fields. `none` disables checking. @throws USAGE for an invalid value */
 export function parseTier(text: string): {
   readonly lossExponent: number;
   readonly tier: 'none' | 'exact';
@@ -26,7 +26,7 @@ export function parseTier(text: string): {
   return { lossExponent: parseLoss(text), tier: 'exact' };
 }
 
-/** The exponent e of a loss `1e-e`, e from 1 to 15. @throws USAGE for anything else */
+/** Parses a loss `1e-e` and returns e, which is from 1 to 15. @throws USAGE for anything else */
 export function parseLoss(text: string): number {
   const loss = parseDecimal(text);
   for (let exponent = lossExponentMin; loss !== null && exponent <= lossExponentMax; exponent++)
@@ -37,7 +37,7 @@ export function parseLoss(text: string): number {
   );
 }
 
-/** The denominator of 0.05, 0.1 or 0.2; 0 for `max`. @throws USAGE for anything else */
+/** Returns the denominator of 0.05, 0.1 or 0.2, or 0 for `max`. @throws USAGE for anything else */
 export function parseAdversary(text: string): AdversaryDenominator {
   if (text === 'max') return 0;
   const share = parseDecimal(text);
@@ -49,16 +49,16 @@ export function parseAdversary(text: string): AdversaryDenominator {
   );
 }
 
-/** The text form of a share on the command line. */
+/** Formats an adversary share as it is written on the command line. */
 export function formatAdversary(denominator: AdversaryDenominator): string {
   return { 0: 'max', 5: '0.2', 10: '0.1', 20: '0.05' }[denominator];
 }
 
 const unitMs = { s: 1_000, min: 60_000, h: 3_600_000, d: 86_400_000 } as const;
-/** A year, the longest epoch that a genesis can name. */
+/** One year, the longest epoch that a genesis can specify. */
 const epochMsMax = 366 * unitMs.d;
 
-/** Milliseconds of a text like `90s`; NaN for any other. */
+/** Parses a duration such as `90s` into milliseconds. Returns NaN if it is invalid. */
 export function durationMs(text: string): number {
   const [, count, unit] = /^([1-9]\d{0,8})(s|min|h|d)$/.exec(text) ?? [];
   return Number(count) * unitMs[unit as keyof typeof unitMs];
@@ -76,7 +76,7 @@ export function parseEpoch(text: string): number {
 
 // Writes output files, and detects problems before the work starts.
 
-/** Refuses an output file that cannot be written, before the work starts. @throws CliError */
+/** Checks that an output file is writable, before the work starts. @throws CliError */
 export async function checkTarget(file: string): Promise<void> {
   const found = await stat(file).catch((cause: Error) => {
     if (systemCode(cause) === 'ENOENT') return null;
@@ -124,7 +124,7 @@ export async function checkAbsent(file: string): Promise<void> {
 export async function writeNew(file: string, bytes: Uint8Array): Promise<void> {
   await writeFile(file, bytes, { flag: 'wx' }).catch(async (cause: NodeJS.ErrnoException) => {
     if (cause.code === 'EEXIST') throw existing(file);
-    // If the disk was full, a part of the file may exist.
+    // If the disk was full, a partial file may exist.
     if (cause.syscall === 'write') await rm(file, { force: true }).catch(() => undefined);
     throw unwritable(file, systemReason(cause), cause);
   });
@@ -175,7 +175,7 @@ export const fuelOptions = {
 
 export type FuelValues = { readonly [K in keyof typeof fuelOptions]: string | undefined };
 
-/** The given limits. @throws USAGE, ClientError FUEL_OUT_OF_RANGE */
+/** Returns the fuel limits that the user set. @throws USAGE, ClientError FUEL_OUT_OF_RANGE */
 export function fuelLimitsOf(values: FuelValues): Partial<FuelLimits> {
   const texts = {
     item: values.fuel,
@@ -183,7 +183,7 @@ export function fuelLimitsOf(values: FuelValues): Partial<FuelLimits> {
     fold: values.fuelFold,
     render: values.fuelRender,
   };
-  const wished: { -readonly [K in keyof FuelLimits]?: bigint } = {};
+  const requested: { -readonly [K in keyof FuelLimits]?: bigint } = {};
   for (const name of fuelNames) {
     const text = texts[name];
     if (text === undefined) continue;
@@ -193,8 +193,8 @@ export function fuelLimitsOf(values: FuelValues): Partial<FuelLimits> {
         `${fuelFlags[name]} ${text} is not a number of units of fuel`,
         'Write it like 1000000, 64M or 1.5G: k, M, G and T are thousands, millions and so on.',
       );
-    wished[name] = fuel;
+    requested[name] = fuel;
   }
-  checkLimits(wished);
-  return wished;
+  checkLimits(requested);
+  return requested;
 }

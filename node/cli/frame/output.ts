@@ -4,7 +4,7 @@ import type { Blame } from '../../program/machine-error.ts';
 import { spanText } from '../../text.ts';
 import { asCalled } from './command-name.ts';
 
-/** An output stream: `process.stdout`, or one of a test. */
+/** An output stream: `process.stdout`, or a stand-in for tests. */
 export type TextStream = {
   readonly write: (chunk: string | Uint8Array) => unknown;
   readonly isTTY?: boolean | undefined;
@@ -16,32 +16,33 @@ export type Style = 'bold' | 'dim' | 'red' | 'green' | 'yellow' | 'cyan';
 /** The output of a command. */
 export type Output = {
   /**
-   * The result, once: `shown` on standard output (text gets a line end; bytes go out as they are,
-   * with a line end on a terminal only), or with `--json` the `data` of the one document.
-   * @param isVerbatim - The text has users' values, in which no command is to be rewritten.
+   * Prints the result; call it once. `shown` goes to standard output. A string gets a trailing
+   * newline, and bytes get one only on a terminal. With `--json`, `data` goes into the JSON document
+   * instead.
+   * @param isVerbatim - The text contains user data, so commands in it must not be rewritten.
    */
   readonly result: (data: unknown, shown: string | Uint8Array, isVerbatim?: boolean) => void;
   /**
-   * Prints one of several results of a running command immediately: a line, or with `--json` one
-   * JSON value per line. The final document is then one line too. A terminal gets `onTerminal`.
+   * Prints one result of a streaming command immediately, as a line of text or, with `--json`, a line
+   * of JSON. The final document is then printed on one line too. A terminal shows `onTerminal`.
    */
   readonly event: (data: unknown, shown: string, onTerminal?: string) => void;
-  /** One informational line; not with `--quiet`. */
+  /** Prints an informational line, unless `--quiet` is set. */
   readonly note: (line: string) => void;
-  /** One warning; with `--json` also in the document. */
+  /** Prints a warning. With `--json`, the warning is also included in the document. */
   readonly warn: (line: string) => void;
-  /** One line that is only printed with `-v`. */
+  /** Prints a line only if `-v` is set. */
   readonly detail: (line: string) => void;
   /** A progress display; end it before printing the result. */
   readonly progress: () => Progress;
   /**
-   * A command line that begins with `anwansi`, as it has to be typed on this machine. JSON values
-   * keep `anwansi`.
+   * Rewrites a command line that begins with `anwansi` to what the user has to type on this machine.
+   * JSON values keep `anwansi`.
    */
   readonly typed: (command: string) => string;
-  /** Colours a text for standard error, if that supports colours. */
+  /** Colors a string for standard error, if that stream supports colors. */
   readonly style: (style: Style, text: string) => string;
-  /** Replaces a path in all messages by the name that the user gave. */
+  /** Replaces a path in all messages with the name that the user gave. */
   readonly rename: (path: string, name: string) => void;
   /** Whether the result is one JSON document. */
   readonly json: boolean;
@@ -49,7 +50,7 @@ export type Output = {
   readonly answered: () => boolean;
 };
 
-/** One of the document's errors. */
+/** An entry in the `errors` of the JSON document. */
 export type OutputError = Partial<Blame> & {
   readonly code: string;
   readonly message: string;
@@ -69,7 +70,7 @@ export type OutputOptions = {
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly json: boolean;
   readonly quiet: boolean;
-  /** How often `-v` was given. */
+  /** The number of times that `-v` was given. */
   readonly verbosity: number;
   /** False with `--no-color`. */
   readonly color: boolean;
@@ -80,7 +81,7 @@ export type OutputOptions = {
 /** Version of the JSON document. */
 export const documentVersion = 1;
 
-/** The output of one command. */
+/** Creates the output for one command. */
 export function openOutput(options: OutputOptions): OutputFrame {
   const { stdout, stderr, environment, json, quiet, verbosity, calledAs = 'anwansi' } = options;
   const colored = options.color && showsColors(stderr, environment);
@@ -91,7 +92,7 @@ export function openOutput(options: OutputOptions): OutputFrame {
   let streams = false;
   const names = new Map<string, string>();
   const named = (text: string): string =>
-    [...names].reduce((told, [path, name]) => told.replaceAll(path, () => name), text);
+    [...names].reduce((renamed, [path, name]) => renamed.replaceAll(path, () => name), text);
 
   const style = (name: Style, text: string): string =>
     colored ? styleText(name, text, { validateStream: false }) : text;
@@ -151,27 +152,27 @@ export function openOutput(options: OutputOptions): OutputFrame {
       if (json) {
         const errors = error === null ? [] : [error];
         const document = { schema_version: documentVersion, success, data, warnings, errors };
-        const told = (key: string, value: unknown): unknown =>
+        const replacer = (key: string, value: unknown): unknown =>
           typeof value === 'string' ? named(value) : exactly(key, value);
-        stdout.write(`${JSON.stringify(document, told, streams ? 0 : 2)}\n`);
+        stdout.write(`${JSON.stringify(document, replacer, streams ? 0 : 2)}\n`);
       }
     },
   };
 }
 
-/** A text without control characters from file names or untrusted sources. */
+/** Replaces control characters, which may come from file names or untrusted sources. */
 function harmless(text: string): string {
   return text.replace(/[^\P{Cc}\n\t]|[\u202a-\u202e\u2066-\u2069]/gu, '\ufffd');
 }
 
-/** Integers above 2^53 are written as strings in JSON. */
+/** A JSON replacer that writes bigints as strings, because they can exceed 2^53. */
 function exactly(_key: string, value: unknown): unknown {
   return typeof value === 'bigint' ? String(value) : value;
 }
 
 /**
- * Whether a stream supports colours: a terminal that is not dumb, unless NO_COLOR or FORCE_COLOR is
- * set.
+ * Whether to use colors. NO_COLOR and FORCE_COLOR take precedence; otherwise the stream must be a
+ * terminal that is not `dumb`.
  */
 export function showsColors(
   { isTTY }: TextStream,
@@ -182,7 +183,7 @@ export function showsColors(
   return isTTY === true && TERM !== 'dumb';
 }
 
-/** Formats rows as left-aligned columns, two spaces apart. The first row is the heading. */
+/** Formats rows as left-aligned columns, two spaces apart. The first row is the header. */
 export function table(rows: readonly (readonly string[])[]): string {
   const widths = rows.reduce<number[]>(
     (most, row) => row.map((cell, column) => Math.max(most[column] ?? 0, cell.length)),
@@ -198,7 +199,7 @@ export function table(rows: readonly (readonly string[])[]): string {
     .join('\n');
 }
 
-// The progress display: a few updated lines on a terminal, otherwise a line for each change.
+// The progress display: a few lines redrawn in place on a terminal, otherwise one line per change.
 
 /** One lane in the progress display. */
 export type LaneView = {
@@ -208,10 +209,10 @@ export type LaneView = {
   readonly needed: number;
 };
 
-/** So many of a total, which may be unknown. */
+/** The amount done out of a total, which may be unknown. */
 export type WorkCount = { readonly done: number; readonly total: number | null };
 
-/** How far long work on an input is. */
+/** The progress of a long operation on an input. */
 export type WorkView = {
   /** 0 to 1; null if unknown. */
   readonly share: number | null;
@@ -220,23 +221,23 @@ export type WorkView = {
   readonly leftMs: number | null;
 };
 
-/** The state of a running job. Every text is one line. */
+/** The state of a running job. Each string is a single line. */
 export type ProgressView = {
   /** The state in a word or two: `ordered`, `running`, `revealing`. */
   readonly state: string;
   readonly elapsedMs: number;
   readonly lanes: readonly LaneView[];
-  /** The unit of progress; by default `subtasks`. */
+  /** Progress in units of `name`, which defaults to `subtasks`. */
   readonly subtasks: { readonly done: number; readonly total: number; readonly name?: string };
-  /** Number of executed items, if the command itself runs some. */
+  /** The number of executed items, if the command runs items itself. */
   readonly items?: { readonly done: number; readonly total: number };
   /** Shown instead of the subtasks. */
   readonly work?: WorkView | undefined;
-  /** The current and the wished error bound, as text; null before there is one. */
+  /** The current and the requested error bound, as text; null until there is a bound. */
   readonly bound: { readonly soFar: string; readonly asked: string } | null;
   /** How much of the job the provisional result covers; null if unknown. */
   readonly guess: string | null;
-  /** What the job waits for, from which seats, until when; null if nothing. */
+  /** What the job is waiting for, from which seats, and until when; null if it is not waiting. */
   readonly awaited: string | null;
 };
 
@@ -250,7 +251,7 @@ export type Progress = {
 
 /** Milliseconds between two updates. */
 const redrawMs = 100;
-/** Milliseconds between plain lines about the same work: as long as it has taken, within these. */
+/** Bounds on the interval between plain progress lines, which equals the elapsed milliseconds. */
 const lineMsMin = 5_000;
 const lineMsMax = 600_000;
 /** Default width of a terminal. */

@@ -1,4 +1,4 @@
-/** Prints, beside the bound of a job, what it rests on and how often seats have dissented. */
+/** Prints the assumptions behind a job's error bound, and how often seats have dissented. */
 import type { Job } from '../../../protocol/job/job.ts';
 import { type Cid, formatCid } from '../../../protocol/merkle/cid.ts';
 import type { Assurance } from '../../../protocol/receipt/assurance.ts';
@@ -6,12 +6,15 @@ import { type DissentRate, rateText } from '../../api-schema/dissent-view.ts';
 import type { Client } from '../../client/http.ts';
 import type { Context } from '../frame/command.ts';
 
-/** A result is not kept waiting longer for a figure that it does not depend on. */
+/** A short timeout, so that the result is not delayed by a statistic that it does not depend on. */
 const answerMsMax = 2_000;
 
 export type JobDissent = { readonly program: DissentRate; readonly all: DissentRate };
 
-/** The count can only add a warning. Returns it; null if the node has none, as older ones. */
+/**
+ * Prints and returns the dissent rates, which can add a warning but never change the verdict. Returns
+ * null if the node does not provide them, as is the case with older nodes.
+ */
 export async function tellDissent(
   node: Pick<Client, 'dissent'>,
   job: Pick<Job, 'program' | 'lossExponent' | 'adversary'>,

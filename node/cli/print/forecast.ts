@@ -1,4 +1,4 @@
-/** Prints why a job is expected to fail, and how to submit it all the same. */
+/** Prints why a job is expected to fail, and how to submit it anyway. */
 
 import { programsPage } from '../../authoring/load-program.ts';
 import { ClientError } from '../../program/error.ts';
@@ -30,14 +30,14 @@ export type NamedJob = {
   readonly params: string | undefined;
 };
 
-/** The command line for a job. @param more - Options after the program. */
+/** Formats a job's command-line arguments. @param more - Options to put after the program. */
 export function jobWords({ program, input, params }: NamedJob, more = ''): string {
   const options = [
     ...(input.length === 0 ? [] : ['--input', ...input]),
     ...(params === undefined ? [] : ['--params', params]),
   ];
-  const behind = more === '' ? [] : [more];
-  return [shellWord(program), ...behind, ...options.map(shellWord)].join(' ');
+  const extra = more === '' ? [] : [more];
+  return [shellWord(program), ...extra, ...options.map(shellWord)].join(' ');
 }
 
 /**
@@ -60,21 +60,22 @@ export function refusedJob(error: unknown, job: NamedJob, program: Program): unk
   );
 }
 
-/** How to inspect a failure. */
+/** Suggests a command for inspecting a failure. */
 export function closerLine(failure: PredictedFailure, job: NamedJob): string {
   if (failure.what === 'item') return `Look closer: ${itemCommand(failure.item, job)}`;
   const command = failure.what === 'combine' ? 'check' : 'bench';
   return `Look closer: anwansi program ${command} ${jobWords(job)}`;
 }
 
-/** The command that runs one item of a job alone. */
+/** Returns the command that runs a single item of a job. */
 export function itemCommand(index: number, job: NamedJob): string {
   return `anwansi program bench ${jobWords(job, `--item ${index}`)}`;
 }
 
 /**
- * The possible cause of a failure, and what to check.
- * @param isChosen - Whether the user selected a single item, which says nothing about the others.
+ * Describes the possible cause of a failure, and what to check.
+ * @param isChosen - Whether the user selected a single item, whose failure says nothing about the
+ * other items.
  */
 export function failureHints(
   failure: PredictedFailure,
@@ -146,8 +147,8 @@ export function raiseText(
 }
 
 /**
- * What already failed here, and what could not be measured completely.
- * @param limits - Those of the job.
+ * Returns warnings about calls that failed locally or could not be measured completely.
+ * @param limits - The job's fuel limits.
  */
 export function measureWarnings(measured: Measured, limits: FuelLimits): readonly string[] {
   const { unrun } = measured;
@@ -160,7 +161,7 @@ export function measureWarnings(measured: Measured, limits: FuelLimits): readonl
   ];
 }
 
-/** The forecast, for JSON. */
+/** Formats a predicted failure for JSON output. */
 export function foreseenDocument(failure: PredictedFailure) {
   const { what, class: failureClass, said, limit } = failure;
   const common = { what, class: failureClass, said, limit };
@@ -171,7 +172,7 @@ export function foreseenDocument(failure: PredictedFailure) {
   return { ...common, item, where, lines: linesDocument(lines), tried, failed };
 }
 
-/** The failing lines, for JSON. */
+/** Formats the failing lines for JSON output. */
 export function linesDocument(lines: FailingLines | null) {
   if (lines === null) return null;
   const { first, last, of, least } = lines;

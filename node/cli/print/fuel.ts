@@ -1,4 +1,4 @@
-/** Prints the fuel of a job: what it used, what it cost, and which limit was exceeded. */
+/** Prints a job's fuel usage: how much it used, what it cost, and which limit was exceeded. */
 
 import { fees } from '../../../contracts-sim/fees.ts';
 import { prices } from '../../../contracts-sim/prices.ts';
@@ -89,7 +89,7 @@ function moreHint(hint: string, code: string): { readonly hint: string } {
 }
 
 /**
- * @param measured - What this machine measured before; null if it did not.
+ * @param measured - The measurements taken locally before submission; null if there are none.
  * @param named - The job as given on the command line; null if it is unknown.
  */
 export function failureWords(
@@ -105,7 +105,7 @@ export function failureWords(
     case 'out-of-fuel':
       return {
         message: `${sentence}: it used up its ${limitText(limits.item)}${measuredText(measured)}`,
-        hint: `${raiseText('item', limits.item, dearestOf(measured))}\n${closer}`,
+        hint: `${raiseText('item', limits.item, highestFuelOf(measured))}\n${closer}`,
       };
     case 'too-deep':
       return {
@@ -137,7 +137,7 @@ function closerText(failure: JobFailure, job: Job, named: NamedJob | null): stri
   return `Look closer, without a network${theirs}: ${command}`;
 }
 
-/** A job whose original command line is unknown. */
+/** Describes a job whose original command line is unknown, using placeholders. */
 function submittedJob({ input, parameters }: Job): NamedJob {
   const params = new TextDecoder().decode(parameters);
   // Untrusted text, which may contain control characters.
@@ -149,7 +149,7 @@ function submittedJob({ input, parameters }: Job): NamedJob {
   };
 }
 
-/** Maximum length of parameters in a command to copy. */
+/** Maximum length of the parameters in a suggested command. */
 const paramsLengthMax = 200;
 
 /** Why a settled job has no result, and what can be done about it. */
@@ -209,39 +209,40 @@ function limitText(limit: bigint): string {
   return `limit of ${formatFuel(limit)} units of fuel`;
 }
 
-/** The maximum known fuel of an item; at least that of a call. */
-function dearestOf(measured: Measured | null): bigint {
+/** The highest fuel usage measured for an item, and at least the minimum cost of a call. */
+function highestFuelOf(measured: Measured | null): bigint {
   const used = (measured?.items ?? []).flatMap((item) => (item.class === null ? [item.fuel] : []));
   return used.reduce((most, fuel) => (fuel > most ? fuel : most), leastCallFuel(0));
 }
 
 function measuredText(measured: Measured | null): string {
   if (measured === null || measured.items.length === 0) return '';
-  const dearest = measured.items.reduce((a, b) => (b.fuel > a.fuel ? b : a));
-  if (dearest.class !== null) return '';
+  const costliest = measured.items.reduce((a, b) => (b.fuel > a.fuel ? b : a));
+  if (costliest.class !== null) return '';
   const count = measured.items.length;
-  const used = formatFuel(dearest.fuel);
-  return `; of ${count} measured before, item ${dearest.index} used the most, ${used}`;
+  const used = formatFuel(costliest.fuel);
+  return `; of ${count} measured before, item ${costliest.index} used the most, ${used}`;
 }
 
-/** The bill of a job's accepted lanes: fuel of one execution of all items, and paid tokens. */
+/** The bill for a job's accepted lanes: the fuel of one execution of all items, and the tokens paid. */
 export type Bill = {
   readonly mapFuel: bigint;
-  /** If the job pays for its combines: all fuel that one execution is paid for. Else absent. */
+  /** The total fuel billed for one execution. Present only if the job pays for its combines. */
   readonly paidFuel?: bigint;
   /** Tokens paid to all seats together. */
   readonly paid: bigint;
-  /** What it cost to have the job ordered; see {@link entryFeeOf}. */
+  /** The cost of having the job ordered; see {@link entryFeeOf}. */
   readonly entryFee: bigint;
-  /** What the account lost. */
+  /** The total charged to the account. */
   readonly total: bigint;
   /** False if the network was so busy that the entry fee may have been lower. */
   readonly isExact: boolean;
 };
 
 /**
- * The entry fee at the highest price that a job's fee allows. The price depends on the jobs that were
- * open, which no receipt tells; but a client offers more than the least fee only when it is asked to.
+ * The entry fee at the highest price that a job's fee allows. The actual price depends on how many
+ * jobs were open, which the receipt does not record. However, a client offers more than the minimum
+ * fee only when the network asks for more.
  */
 export function entryFeeOf(items: number, fee: bigint, leastFee: bigint): bigint {
   let price = leastFee;
@@ -249,7 +250,7 @@ export function entryFeeOf(items: number, fee: bigint, leastFee: bigint): bigint
   return prices.entryFee(BigInt(items) * instanceFuel, price);
 }
 
-/** Null if an audit did not reach the lanes. */
+/** Computes the bill. Returns null if the audit stopped before checking the lanes. */
 export function billOf(
   { lanes, record }: Pick<Audit, 'lanes' | 'record'>,
   { contracts, parameters, leastFee = 0n }: Genesis,
@@ -274,7 +275,7 @@ function lanePrice({ seats }: LaneReport, fuel: bigint, { fee }: JobRecord): big
   return BigInt(paid.size) * priceOf(fuel, fee);
 }
 
-/** A bill in one line. */
+/** Formats a bill as one line. */
 export function billText({ mapFuel, paidFuel, paid, entryFee, total, isExact }: Bill): string {
   const what = paidFuel === undefined ? 'all items' : 'all items and folds';
   const more = (paidFuel ?? mapFuel) > mapFuel ? `, and is paid for ${formatFuel(paidFuel!)}` : '';
@@ -285,15 +286,15 @@ export function billText({ mapFuel, paidFuel, paid, entryFee, total, isExact }: 
 }
 
 /**
- * The deposit for a job, in tokens, until it has ended.
- * @param seats - The number of seats when it was ordered.
+ * The tokens held in escrow until the job ends.
+ * @param seats - The number of seats when the job was ordered.
  */
 export function escrowOf(job: Job, genesis: Genesis, seats = genesis.seats.length): bigint {
   const [fuelItem, { fee }] = [escrowFuel(job, seats), job];
   return contractsOf(genesis).escrow({ items: itemCount(job), fuelItem, fee, seats });
 }
 
-/** A job's limits in a line. */
+/** Formats a job's limits as one line. */
 export function limitsText(job: Job, genesis: Genesis, seats: number): string {
   const held = `${escrowOf(job, genesis, seats)} tokens are held until it has ended`;
   return `limits: ${limitWords(limitsOf(job))}; ${held}`;
@@ -310,7 +311,7 @@ export function limitWords({ item, combine, fold, render }: FuelLimits): string 
   return `${each}, a fold ${formatFuel(fold)}, the rendering ${formatFuel(render)} units of fuel`;
 }
 
-/** The measurement, for JSON: minimum and maximum of the successful items. */
+/** Formats measurements for JSON output. The minimum and maximum cover only successful items. */
 export function measuredDocument({ items, combine, render, unrun }: Measured) {
   const sorted = items
     .filter((item) => item.class === null)
@@ -338,15 +339,15 @@ export function measuredDocument({ items, combine, render, unrun }: Measured) {
 
 // The expected fuel and cost of a measured job.
 
-/** Tokens of a job on one network. */
+/** The cost of a job on one network, in tokens. */
 export type JobPrice = {
   /** Estimated payment to all seats; null for a job that would fail. */
   readonly price: bigint | null;
-  /** The deposit until it has ended. */
+  /** The tokens held in escrow until the job ends. */
   readonly escrow: bigint;
 };
 
-/** The price on a network whose plan this is. */
+/** Computes the price of a job on a network with the given draw plan. */
 export function jobPrice(estimate: Estimate, plan: DrawPlan): JobPrice {
   const { items, limits, fuel } = estimate;
   const { seats, perLane } = plan;
@@ -362,12 +363,12 @@ export function jobPrice(estimate: Estimate, plan: DrawPlan): JobPrice {
   };
 }
 
-/** Why the job would fail, the decisive reason first. */
+/** Lists the reasons why the job would fail, with the decisive one first. */
 export function foreseenOf({ measured, limits }: Estimate): readonly PredictedFailure[] {
   return foreseenFailures(measured, limits);
 }
 
-/** The exit code of an informational command: that of `run` if the job would fail. */
+/** The exit code for a command that only estimates. If the job would fail, it matches that of `run`. */
 export function estimateExit(estimate: Estimate): ExitCode {
   if (foreseenOf(estimate).length > 0) return exitCodes.jobFailed;
   return estimate.measured.unrun === null ? exitCodes.done : exitCodes.inconclusive;
@@ -379,8 +380,8 @@ export function labelled(label: string, text: string): string {
 }
 
 /**
- * Why a job would fail; empty if it would not.
- * @param closer - How to inspect the failure; null if there is nothing more to see.
+ * Explains why a job would fail; empty if it would not.
+ * @param closer - The job to use in the suggested command; null if that would show nothing new.
  * @param isAlone - Whether the user selected a single item, which `run` may not test.
  */
 export function failureLines(
@@ -413,7 +414,7 @@ export function estimateWarnings({ measured, limits }: Estimate): readonly strin
   return [...openEnds(measured, limits), ...here];
 }
 
-/** The measurement as text. */
+/** Formats an estimate as lines of text. */
 export function jobLines(estimate: Estimate): readonly string[] {
   const { items, measured, limits, fuel, paid } = estimate;
   const sizes = items.bytes === null ? '' : `, ${items.bytes} bytes`;
@@ -448,7 +449,7 @@ function paidText({ subtasks, combineFuel }: PaidTerms, items: number): string {
   return `about ${formatFuel(combineFuel)} units of fuel are paid in one execution: ${how}`;
 }
 
-/** The same as a document. */
+/** Formats an estimate for JSON output. */
 export function measuredJob(estimate: Estimate) {
   const { items, measured, limits, fuel } = estimate;
   return {

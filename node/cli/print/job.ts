@@ -11,11 +11,11 @@ import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 import type { ProgressView } from '../frame/output.ts';
 
-/** The wished assurance; null if unknown. */
+/** The requested size and assurance of a job. Each field is null if it is unknown. */
 export type JobTerms = {
   readonly items: number | null;
   readonly subtasks: number | null;
-  /** The wished loss, as text. */
+  /** The requested loss, as text. */
   readonly loss: string | null;
 };
 
@@ -69,19 +69,19 @@ export function badEnd(id: string, state: string, code: string): CliError {
   });
 }
 
-/** The command that follows a job again. */
+/** Returns the command that resumes watching a job. */
 export function attachLine(id: string, url: string): string {
   return `anwansi job watch ${id} --api ${url}`;
 }
 
-/** Reports that a node is unavailable and that the command waits for it. */
+/** Returns a callback that reports that the node is unavailable and that the command is waiting. */
 export function toldAway(url: string, { output }: Context): () => void {
   return () => output.note(`the node at ${url} does not answer: waiting for it`);
 }
 
 /**
- * After an interruption or a lost connection, reports that the job continues, and how to follow it
- * again. An embedded network has no URL and ends with the command.
+ * After an interruption or a lost connection, reports that the job continues, and how to resume
+ * watching it. An embedded network has no URL and stops when the command exits.
  */
 export function leaving(url: string | null, { output, signal, onExit }: Context) {
   let job: string | null = null;
@@ -96,7 +96,10 @@ export function leaving(url: string | null, { output, signal, onExit }: Context)
     following: (id: string): void => {
       job = id;
     },
-    /** Runs an action on a job; errors of the command line already describe the job's state. */
+    /**
+     * Awaits an operation on the job. A CliError already describes the job's state, so it suppresses
+     * the warning.
+     */
     during: async <T>(work: Promise<T>): Promise<T> => {
       try {
         return await work;
@@ -112,7 +115,7 @@ export function leaving(url: string | null, { output, signal, onExit }: Context)
   };
 }
 
-/** How much of a job has a provisional result, as text; null if nothing. */
+/** Describes how much of a job has a provisional result; null if none of it does. */
 export function guessText({ provisional }: Pick<JobView, 'provisional'>): string | null {
   if (provisional === null) return null;
   const { lanes, lanesAll, items, itemsAll } = provisional.coverage;
@@ -125,7 +128,7 @@ function line(label: string, value: string | number | null, lengthMax = 200): re
   return value === null ? [] : [`${label.padEnd(10)}${plainText(String(value), lengthMax)}`];
 }
 
-/** Always provisional: only the result and its receipt are final. */
+/** Formats the provisional state and labels it as such. Only the result and its receipt are final. */
 function provisionalLines(job: JobView, provisional: Provisional, url: string): readonly string[] {
   const { bound, lanes } = provisional;
   const value = lanes.find(({ leading }) => leading?.claim === 'value')?.leading?.cid ?? null;
@@ -148,12 +151,12 @@ function leadingText({ leading }: Provisional['lanes'][number]): string {
   return leading.claim === 'failed' ? 'leads: an item failed' : `leads: ${leading.cid}`;
 }
 
-/** The command that gets a lane's value, which is not rendered yet. */
+/** Returns the command that downloads a lane's raw, unrendered value. */
 function getLine(cid: string, url: string): string {
   return `anwansi data get ${cid} --out lane.value --api ${url}`;
 }
 
-/** The fuel that all items used, or otherwise the limit of each. */
+/** Describes the fuel that all items used or, if that is unknown, the limit per item. */
 function fuelText({ fuelItem, mapFuel, fuelCombine, items, subtasks }: JobView): string | null {
   if (mapFuel !== null && fuelCombine !== undefined) {
     const count = items! - subtasks!;
@@ -164,13 +167,13 @@ function fuelText({ fuelItem, mapFuel, fuelCombine, items, subtasks }: JobView):
   return fuelItem === null ? null : `at most ${formatFuel(BigInt(fuelItem))} units an item`;
 }
 
-/** A program's own name, or its content id; empty from an older node. */
+/** The program's name or else its content id. Empty if an older node does not report the program. */
 export function programText({ program }: JobView): string {
   return program?.name ?? program?.cid ?? '';
 }
 
 /**
- * A job according to a node, one fact per line. Nothing of it is proved.
+ * Formats a job as reported by a node, one field per line. None of this is verified.
  * @param url - The URL of the node.
  */
 export function jobLines(job: JobView, url: string): readonly string[] {

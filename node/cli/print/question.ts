@@ -1,4 +1,4 @@
-/** Says how sure the result of a job is, for the commands that run jobs. */
+/** Prints the assurance of a job's result, for the commands that run jobs. */
 import { assuranceSentence } from '../../../protocol/receipt/assurance.ts';
 import type { Audit } from '../../../protocol/receipt/audit.ts';
 import { signerWarnings } from '../../../protocol/receipt/signers.ts';
@@ -7,7 +7,7 @@ import type { Output } from '../frame/output.ts';
 
 type SignedAssurance = Pick<Audit, 'assurance' | 'signers' | 'segments'>;
 
-/** The error bound with its assumptions, then the warnings about the signers of any part. */
+/** The error bound and its assumptions, followed by warnings about the signers of any segment. */
 export function certaintySentences(audit: SignedAssurance): readonly string[] {
   const { assurance, segments = [audit] } = audit;
   if (assurance === null) return [];

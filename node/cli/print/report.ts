@@ -1,4 +1,4 @@
-/** Prints the report of the verifier: what was asked, the result, how sure it is, and the verdict. */
+/** Prints the verifier's report: what was computed, the result, its assurance, and the verdict. */
 import { hex } from '../../../protocol/brand.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import type { AuditVerdict } from '../../../protocol/receipt/finding.ts';
@@ -48,7 +48,7 @@ function chainLines(
     row(`step ${at + 1}`, oneLine(step.name)),
     ...bodyLines(step, at === 0 ? out : null, output),
     ...step.assumptions,
-    // A verified chain has the warnings of all its steps at its end.
+    // For a verified chain, the warnings of all steps are printed at the end instead.
     ...(verdict === 'verified' ? [] : step.warnings),
     row('job', step.audit.jobId === null ? 'unknown' : hex(step.audit.jobId)),
     '',
@@ -69,7 +69,10 @@ function bodyLines(report: VerifyReport, out: string | null, output: Output): re
 
 const row = (name: string, text: string): string => `${name.padEnd(12)}${text}`;
 
-/** Scripts look for the word, so a stranger's names or parameters must not bring it in. */
+/**
+ * Escapes the word VERIFIED. Scripts search for it, so untrusted names and parameters must not inject
+ * it.
+ */
 const withoutVerdict = (line: string): string => line.replaceAll('VERIFIED', '\\u{56}ERIFIED');
 
 function factLines({ name, text, details = [], give }: Fact): readonly string[] {
@@ -86,7 +89,7 @@ function hashesHint(
   return outputs.length > 0 ? [] : [output.typed('`anwansi verify --output FOLDER` checks yours.')];
 }
 
-/** Paths of each kind that are printed; the JSON document has all. */
+/** Maximum number of paths printed for each kind. The JSON document lists all of them. */
 const shownPathCountMax = 10;
 
 function outputLines({
@@ -114,7 +117,7 @@ function outputLines({
   ];
 }
 
-/** The other findings are details, which only `-v` prints. */
+/** Whether a finding affects the verdict. Other findings are printed only with `-v`. */
 function decides({ status, code }: ReportFinding): boolean {
   return status !== 'ok' && code !== 'AUDIT_NOT_REACHED';
 }
@@ -126,7 +129,7 @@ function findingLine({ check, lane = null, status, code, because }: ReportFindin
   return `${marks[status]}  ${name}: ${withoutVerdict(oneLine(because))}${code === null ? '' : ` (${code})`}`;
 }
 
-/** What to type next, where an option can bring a verdict. */
+/** Hints for the cases in which adding an option lets the verifier reach a verdict. */
 const remedies: Readonly<Record<string, string>> = {
   AUDIT_NO_TRUST: 'To verify it, add --trust FILE, or --trust dev for a development network.',
   AUDIT_PROGRAM_NEEDED:
@@ -140,20 +143,20 @@ function remedyLines({ code }: VerifyReport): readonly string[] {
   return remedy === undefined ? [] : [`      ${remedy}`];
 }
 
-/** A report that is not verified never has the word VERIFIED. */
+/** Formats the verdict. The word VERIFIED appears only if the report is verified. */
 function verdictLine({ verdict, code, title, hasFailed }: VerifyReport): string {
   const about = title === '' ? '' : ` ${withoutVerdict(title)}`;
   if (verdict === 'verified') return `VERIFIED${hasFailed ? ': failed' : ''}${about}`;
   return `${verdict === 'refuted' ? 'REFUTED' : 'CANNOT TELL'}${about}: ${code}`;
 }
 
-/** Maximum length, and number of lines, of a printed text. */
+/** Limits on the length and line count of a result that is printed as text. */
 const shownBytesMax = 2_048;
 const shownLinesMax = 24;
 
 /**
- * Its hash as printed by `sha256sum`, then its text, each line with a bar, so that none can look
- * like a verdict.
+ * Formats a result: its hash, as printed by `sha256sum`, and then its text. Each line of the text is
+ * prefixed with a bar, so that it cannot be mistaken for a verdict.
  */
 export function resultLines(
   result: Uint8Array,
@@ -166,7 +169,7 @@ export function resultLines(
   return [first, ...shown.map((line) => row('', `| ${line}`).trimEnd())];
 }
 
-/** The lines of a short text without control characters; null for other bytes. */
+/** Returns the lines of a result that is short text without control characters; otherwise null. */
 function shownText(result: Uint8Array): readonly string[] | null {
   if (result.length === 0 || result.length > shownBytesMax) return null;
   const text = Buffer.from(result).toString('utf8');
@@ -175,7 +178,7 @@ function shownText(result: Uint8Array): readonly string[] | null {
   return lines.length > shownLinesMax ? null : lines;
 }
 
-/** The first rows of the result of a query. */
+/** Formats the first rows of a query result. */
 function shownTable(table: SqlResult): readonly string[] {
   const more = table.rows.length - shownLinesMax;
   const lines = tableLines({ ...table, rows: table.rows.slice(0, shownLinesMax) });

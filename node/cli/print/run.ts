@@ -20,7 +20,7 @@ import {
 } from './fuel.ts';
 import { tellCertainty } from './question.ts';
 
-/** What is shown of a result, and what `--json` says of it beside the usual fields. */
+/** Converts a result into the output to show, plus any extra fields for the `--json` document. */
 export type Present = (
   result: Uint8Array,
   job: Pick<FinishedJob, 'audit' | 'node' | 'url'> | null,
@@ -112,7 +112,7 @@ export async function tellRun(
 
 const elsewhere = 'The result is on standard output instead.';
 
-/** The error of writing a file, with the given hint; null if it succeeded. */
+/** Awaits a file write. Returns its error with the given hint, or null if it succeeded. */
 export function failureOf(writing: Promise<void>, hint: string): Promise<CliError | null> {
   return writing.then(
     () => null,

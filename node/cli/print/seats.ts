@@ -1,4 +1,4 @@
-/** Says when seats come and go: in `node status`, and after what their owners ask for. */
+/** Prints when seats join and leave, for `node status` and the commands that change seats. */
 
 import { readinessTexts } from '../../api-schema/readiness-text.ts';
 import type { BondView } from '../../api-schema/schemas.ts';
@@ -9,10 +9,13 @@ import { shortened } from '../shared/connect.ts';
 
 type Turn = NonNullable<EpochSeat['joins']>;
 
-/** Seats that are listed one by one; of more, only those that come, go or are this node's. */
+/**
+ * Maximum number of seats listed in full. Above it, only this node's seat and those that are joining
+ * or leaving are listed.
+ */
 const listedCountMax = 32;
 
-/** `with epoch 14, in about 3 min (12:30:05Z)`. */
+/** Formats the time of a change: `with epoch 14, in about 3 min (12:30:05Z)`. */
 export function turnText({ epoch, time }: Turn, now = Date.now()): string {
   if (epoch === null || time === null) return 'once another seat joins';
   const ms = Date.parse(time) - now;
@@ -21,14 +24,14 @@ export function turnText({ epoch, time }: Turn, now = Date.now()): string {
   return `with epoch ${epoch}, ${inText}(${day}${time.slice(11, 19)}Z)`;
 }
 
-/** When a bond comes back; null while its seat stays. */
+/** Describes when a bond is returned; null if its seat is not leaving. */
 export function returnText({ returns }: BondView): string | null {
   if (returns === null) return null;
   if (returns.epoch !== null) return `back ${turnText(returns)}`;
   return 'back two epochs after the seat ends, which waits for another one to join';
 }
 
-/** `1000 for seat 2f…, which has left: back with epoch 14, …`. */
+/** Formats a bond: `1000 for seat 2f…, which has left: back with epoch 14, …`. */
 export function bondText(bond: BondView): string {
   const states = {
     joining: ', which joins',
@@ -40,7 +43,7 @@ export function bondText(bond: BondView): string {
   return `${bond.tokens} for seat ${shortened(bond.key)}${states[bond.state]}: ${back}`;
 }
 
-/** The lines of an epoch in the status of a node; none where seats never change. */
+/** Formats the epoch section of a node's status. Empty if the network's seats never change. */
 export function epochLines(view: EpochView): readonly string[] {
   const { number, ends, seats, stake, own } = view;
   if (ends === null) return [];
@@ -72,7 +75,7 @@ export function epochLines(view: EpochView): readonly string[] {
   ];
 }
 
-/** How many seats admit a key, and how many more have to; null where anybody may join. */
+/** Counts the seats that have admitted a key, and how many more must. Null if anyone can join. */
 export function admissionOf({ admissions }: EpochView, key: string) {
   if (admissions === undefined) return null;
   const { needed, keys } = admissions;
@@ -91,7 +94,7 @@ function admissionLines(view: EpochView): readonly string[] {
   ];
 }
 
-/** What the key of a node has now, and will have. */
+/** Describes the current role of the node's key, and any upcoming change. */
 export function ownState(view: EpochView): {
   readonly state: 'observer' | 'unseated' | 'joining' | 'voting' | 'leaving';
   readonly text: string;

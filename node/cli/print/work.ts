@@ -1,17 +1,17 @@
-/** The progress of long work on an input: its bytes, its items, and the time that is left. */
+/** Shows the progress of a long operation on an input: bytes, items, and time remaining. */
 import type { JobInput } from '../../program/input.ts';
 import type { Output, WorkView } from '../frame/output.ts';
 
-/** Milliseconds of work after which it is shown. */
+/** Progress is shown only after this many milliseconds. */
 export const shortWorkMs = 2_000;
 const tickMs = 250;
 
-/** Null while too little is done to tell, and once all is. */
+/** Estimates the time remaining. Null if too little is done for an estimate, or if all is done. */
 function leftMs(share: number, elapsedMs: number): number | null {
   return share < 0.01 || share >= 1 ? null : (elapsedMs * (1 - share)) / share;
 }
 
-/** The same input. While it is read and uploaded, that is shown. */
+/** Wraps an input so that progress is shown while it is read and uploaded. */
 export function shownInput(input: JobInput, output: Pick<Output, 'progress'>): JobInput {
   const read: JobInput['read'] = (job, keep) =>
     shownReading(input.files, output, (onRead, onItem) =>
@@ -23,7 +23,7 @@ export function shownInput(input: JobInput, output: Pick<Output, 'progress'>): J
   return { ...input, read };
 }
 
-/** Shows how far files are read, while `read` runs and tells of it. */
+/** Runs `read` and shows the progress that it reports through its callbacks. */
 export async function shownReading<T>(
   files: JobInput['files'],
   output: Pick<Output, 'progress'>,
@@ -67,7 +67,7 @@ export async function shownReading<T>(
   }
 }
 
-/** Shows how many of some files are done, once that takes long. */
+/** Shows how many files are done, if the operation takes a long time. */
 export function shownCount(
   state: string,
   total: number,
@@ -93,15 +93,18 @@ export type Execution = {
   readonly items: number;
   /** 0 for generated items. */
   readonly inputBytes: number;
-  /** Share that is done, 0 to 1. */
+  /** The fraction that is done, from 0 to 1. */
   readonly share: number;
-  /** Whether that share grows item by item. Lanes run side by side, so their count tells no time. */
+  /**
+   * Whether `share` grows item by item. Lanes run in parallel, so the number of finished lanes cannot
+   * predict the time remaining.
+   */
   readonly isSteady: boolean;
-  /** Since seats were drawn. */
+  /** The time since the seats were drawn. */
   readonly elapsedMs: number;
 };
 
-/** How far the execution of a job is; undefined while it is short. */
+/** The progress of a job's execution; undefined until it has run for `shortWorkMs`. */
 export function executionWork(execution: Execution): WorkView | undefined {
   const { items, inputBytes, share, isSteady, elapsedMs } = execution;
   if (elapsedMs < shortWorkMs) return undefined;

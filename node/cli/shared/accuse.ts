@@ -1,4 +1,4 @@
-/** Brings the votes of a file for an epoch that has not begun before the ledger. */
+/** Submits the votes in a receipt or proof as evidence, if they are for an epoch that has not begun. */
 import { hex, sameBytes, unhex } from '../../../protocol/brand.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
@@ -26,7 +26,10 @@ type Accuser = {
   readonly epoch: EpochView;
 };
 
-/** @throws CliError TRANSACTION_UNSUPPORTED, EVIDENCE_INVALID, EVIDENCE_KNOWN; those of the file */
+/**
+ * @throws CliError TRANSACTION_UNSUPPORTED, EVIDENCE_INVALID, EVIDENCE_KNOWN; errors from reading the
+ * file
+ */
 export async function accuseSigners(file: string, accuser: Accuser): Promise<void> {
   const { client, context, genesis, owner } = accuser;
   const rules = rulesOf(await client.status({ signal: context.signal }), genesis);
@@ -37,7 +40,8 @@ export async function accuseSigners(file: string, accuser: Accuser): Promise<voi
       'Keep the file, and show it to the owners of the other seats.',
     );
   const actions = accusations(file, await readProof(file), accuser);
-  // One transaction for each: a seat that is convicted already would void them all.
+  // Send one transaction per seat. In a single transaction, one seat that was already slashed would
+  // invalidate all the accusations.
   const outcomes = await Promise.allSettled(
     actions.map((action) => orderActions(client, owner, [action], context)),
   );

@@ -1,4 +1,4 @@
-/** The adapter that the options of `machine listen` name. */
+/** Selects the adapter from the options of `machine listen`. */
 import type { Client } from '../../client/http.ts';
 import type { ListenOptions } from '../../client/listen.ts';
 import type { Adapter } from '../../program/machine.ts';

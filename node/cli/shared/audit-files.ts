@@ -1,4 +1,4 @@
-/** Reads receipts, proofs and trust files from the disk. */
+/** Reads receipts, proofs and trust files from disk. */
 
 import { createReadStream } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
@@ -18,7 +18,7 @@ const proofFileBytesMax = 512 * 1024 * 1024;
 const hint = 'Name a file that `anwansi run --receipt` or `anwansi state get --proof` wrote.';
 
 /**
- * The bytes of a receipt or a state proof.
+ * Reads a receipt or a state proof.
  * @throws CliError RECEIPT_NOT_FOUND, RECEIPT_NOT_A_RECEIPT
  */
 export async function readProof(file: string): Promise<Uint8Array> {
@@ -42,7 +42,7 @@ export async function readProof(file: string): Promise<Uint8Array> {
   return bytes;
 }
 
-/** The trust of an auditor: a trust file, or `dev`. @throws CliError TRUST_NOT_FOUND; TrustError */
+/** Loads a trust file, or the built-in trust for `dev`. @throws CliError TRUST_NOT_FOUND; TrustError */
 export async function readTrust(
   name: string | null,
   context: Pick<Context, 'resolvePath'>,
@@ -51,7 +51,7 @@ export async function readTrust(
   if (name === 'dev') return devTrust;
   const file = context.resolvePath(name);
   const text = await readTrustText(file).catch((cause: unknown) => {
-    // Opening a folder succeeds; reading it fails with an error that lacks its name.
+    // Opening a folder succeeds, but reading it fails with an error that does not include the path.
     if (!isMissing(cause)) throw Object.assign(cause as Error, { path: file });
     throw new CliError(
       {
@@ -66,17 +66,17 @@ export async function readTrust(
   return parseTrust(text);
 }
 
-/** Reads little more than a trust file may have, because a device may be endless. */
+/** Reads only slightly more than the maximum size of a trust file, because a device may never end. */
 async function readTrustText(file: string): Promise<string> {
   const pieces: Uint8Array[] = [];
-  // In UTF-16, and with its mark.
+  // Leave room for UTF-16 with a byte-order mark.
   const end = 2 * trustTextLengthMax + 3;
   for await (const piece of createReadStream(file, { end })) pieces.push(piece);
   const bytes = Buffer.concat(pieces);
   return savedText(bytes) ?? bytes.toString();
 }
 
-/** Where the program of a receipt is saved, if the receipt only names it. */
+/** The path at which a program is saved if the receipt refers to it without including it. */
 export function programBeside(receiptFile: string): string {
   return `${receiptFile}.wasm`;
 }

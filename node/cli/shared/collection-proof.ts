@@ -1,4 +1,4 @@
-/** What commands say about programs over a collection: guesses, cuts and proved results. */
+/** Formats the output of programs that run over a collection: guesses, cuts and proved results. */
 import { plainAssurance } from '../../../protocol/receipt/assurance.ts';
 import { bundledProgram, exampleNames, loadProgram } from '../../authoring/load-program.ts';
 import type { Collection } from '../../replicate/collection.ts';
@@ -48,21 +48,21 @@ export function provedLines(one: ReturnType<typeof provedDocument>): string[] {
   ];
 }
 
-/** The cuts of a collection, and the results that verify. */
+/** Summarizes the cuts of a collection and the results whose receipts verify. */
 export async function provedSummary(
   collection: Collection,
   values: { readonly trust: string | undefined; readonly program: readonly string[] },
   context: Context,
 ): Promise<{ readonly document: object; readonly lines: readonly string[] }> {
   const trust = await readTrust(values.trust ?? null, context);
-  const untold = 'proved   cannot tell without --trust';
+  const needsTrustLine = 'proved   cannot tell without --trust';
   if (trust === null && collection.definition.order?.startsWith('machine:'))
-    return { document: { cuts: null, proved: null }, lines: [untold] };
+    return { document: { cuts: null, proved: null }, lines: [needsTrustLine] };
   const sequencer = trust === null ? undefined : machineOrder(trust);
   const cuts = (await readCuts(collection, sequencer)).length;
   const lines = [`cuts     ${cuts}`];
   if (cuts === 0) return { document: { cuts, proved: [] }, lines };
-  if (trust === null) return { document: { cuts, proved: null }, lines: [...lines, untold] };
+  if (trust === null) return { document: { cuts, proved: null }, lines: [...lines, needsTrustLine] };
   const names = values.program.length > 0 ? values.program : await exampleNames();
   const programs = await Promise.all(
     names.map(

@@ -34,7 +34,7 @@ export type NodeValues = {
   readonly dataDir?: string | undefined;
 };
 
-/** A client for the node in the options; it sends nothing yet. @throws CliError, others */
+/** Creates a client for the node in the options, without sending a request. @throws CliError, others */
 export async function openClient(
   values: NodeValues,
   context: Context,
@@ -60,7 +60,7 @@ export function isThisMachine(hostname: string): boolean {
   return hostname === 'localhost' || hostname === '[::1]' || /^127(\.\d{1,3}){3}$/.test(hostname);
 }
 
-/** The token from the options or the environment, else that of this user's node at the URL. */
+/** The token from the options or the environment, or else from the user's own node at that URL. */
 async function tokenFor(
   url: string,
   { tokenFile, dataDir }: NodeValues,
@@ -92,7 +92,7 @@ export async function askNode<T>(
   });
 }
 
-/** A node's refusal as an error of the command line; other errors as they are. */
+/** Converts a node's API error to a CliError. Other errors are returned unchanged. */
 export async function toldError(error: unknown): Promise<unknown> {
   const { ApiError } = await import('../../program/error.ts');
   if (!(error instanceof ApiError)) return error;
@@ -117,14 +117,14 @@ function byStatus(status: number): ExitCode {
   return status === 408 || status === 429 || status >= 500 ? exitCodes.network : exitCodes.usage;
 }
 
-/** Limits of a search by id prefix: number of pages, and entries of a page. */
+/** Limits for a search by id prefix: the number of pages, and the entries per page. */
 const pageCountMax = 100;
 const pageLength = 200;
 const shownCountMax = 5;
 
 /**
- * The complete id of a job, from its first digits or its name. First digits take precedence over a
- * name. @throws CliError JOB_NOT_FOUND, USAGE
+ * Resolves an id prefix or a job name to the full job id. A prefix takes precedence over a name.
+ * @throws CliError JOB_NOT_FOUND, USAGE
  */
 export async function findJob(client: Client, text: string, signal: AbortSignal): Promise<string> {
   const prefix = text.toLowerCase();
@@ -187,7 +187,7 @@ export async function* everyPage<T>(
   }
 }
 
-/** A temporary folder of this command, removed at its end. */
+/** Creates a temporary folder that is removed when the command ends. */
 export function scratchFolder({ onExit }: Pick<Context, 'onExit'>): string {
   const folder = temporaryFolder('scratch');
   onExit(() => removeTemporaryFolder(folder));
@@ -210,37 +210,37 @@ export function agoText(timeMs: number, now = Date.now()): string {
 /** Where to look for a node, and for how long in milliseconds. */
 export type NodeSearch = {
   readonly url: string;
-  /** Time within which an idle node responds. */
+  /** The time within which an idle node responds. */
   readonly probeMs: number;
-  /** Total time for a node that exists but may be busy. */
+  /** The total time to wait for a node that exists but may be busy. */
   readonly patientMs: number;
 };
 
 const defaultNodeSearch: NodeSearch = { url: defaultApi, probeMs: 300, patientMs: 10_000 };
-/** Milliseconds between two requests after a broken connection. */
+/** Milliseconds to wait before retrying after a broken connection. */
 const pauseMs = 200;
 /** Milliseconds within which a local connection is accepted, even on a busy machine. */
 const connectMs = 1_000;
 
 /**
- * The node at the default address of this machine, if it responds with our protocol and a network;
- * null if nothing listens there, or something else does.
- * @param patient - Whether the user needs a node; then nothing is printed while waiting for it.
- * @throws CliError NODE_SILENT if something listens but does not respond: then the user has to
- * decide where the job runs
+ * Returns a client for the node at the default local address, if it speaks our protocol and reports a
+ * network. Returns null if nothing is listening, or if the listener is not a node.
+ * @param needsNode - Whether the command requires a node. If so, nothing is printed while waiting.
+ * @throws CliError NODE_SILENT if something is listening but does not respond. The user then has to
+ * decide where the job runs.
  */
 export async function findNode(
   values: NodeValues,
   context: Context,
-  patient = false,
+  needsNode = false,
   { url, probeMs, patientMs }: NodeSearch = defaultNodeSearch,
 ): Promise<Client | null> {
   const { output, signal } = context;
   const token = await tokenFor(url, values, context);
   const ask = (answerMs: number): Promise<Probed> => probe({ url, token, answerMs, signal });
   const until = performance.now() + patientMs;
-  let found = await ask(patient ? patientMs : probeMs);
-  if (found.kind === 'silent' && !patient)
+  let found = await ask(needsNode ? patientMs : probeMs);
+  if (found.kind === 'silent' && !needsNode)
     output.note(
       `something listens at ${url} and has not answered in ${probeMs} ms: ` +
         `waiting for it, at most ${patientMs / 1_000} s (--api embedded does without)`,
@@ -265,7 +265,10 @@ export async function findNode(
 
 type Probed =
   | { readonly kind: 'node' }
-  /** Nothing listens; something else listens; something listens but does not respond. */
+  /**
+   * `none`: nothing is listening. `other`: the listener is not a usable node. `silent`: the listener
+   * does not respond.
+   */
   | { readonly kind: 'none' | 'other' | 'silent'; readonly reason: string };
 
 type Probe = {
@@ -300,7 +303,10 @@ async function probe({ url, token, answerMs, signal }: Probe): Promise<Probed> {
 
 const muteCodes: readonly string[] = ['CLIENT_TIMEOUT', 'CLIENT_UNREACHABLE', 'CLIENT_BROKEN_OFF'];
 
-/** Whether anything accepts connections there; the kernel does that even for a busy process. */
+/**
+ * Whether anything accepts connections at the URL. The kernel accepts them even if the process is
+ * busy.
+ */
 async function listens(url: string): Promise<boolean> {
   const { hostname, port } = new URL(url);
   const socket = connect({ host: hostname, port: Number(port), timeout: connectMs });

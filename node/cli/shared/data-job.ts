@@ -1,4 +1,4 @@
-/** A job over a data set: opens the set, and brings its items within reach of the seats. */
+/** Prepares a job over a data set: opens the set and makes its items available to the seats. */
 import { join } from 'node:path';
 import type { JobOptions, SuppliedInput } from '../../client/job.ts';
 import { changedError, changesOf, inputFiles, listFiles, openStores } from '../../data/data-set.ts';
@@ -15,7 +15,7 @@ import type { JobConnection } from './run-job.ts';
 
 /** The data set of a job. */
 export type JobData = OpenDataSet & {
-  /** Reads an item of the job that was prepared last, without reading all before it. */
+  /** Reads one item of the most recently prepared job, without reading the items before it. */
   itemOf?: (index: number) => Promise<{ item: ReadItem | null; parameters: Uint8Array }>;
 };
 
@@ -24,7 +24,7 @@ export async function setsFolder(context: Context): Promise<string> {
   return join((await operatorPaths(dataDirectory(context, undefined))).data, 'data-sets');
 }
 
-/** A data set as it was listed, whatever has become of its files. */
+/** Opens a data set as it was last listed, without checking whether its files have changed. */
 export async function openListed(name: string, context: Context): Promise<OpenDataSet> {
   const root = await setsFolder(context);
   const set = await readSet(root, name);
@@ -33,7 +33,11 @@ export async function openListed(name: string, context: Context): Promise<OpenDa
   return { set, stores, files, folder: setFolder(root, name) };
 }
 
-/** Seats would not find the items of a file that has changed. @throws DataError DATA_SET_CHANGED */
+/**
+ * Opens a data set and checks that its files are unchanged. Seats could not find the items of a
+ * changed file.
+ * @throws DataError DATA_SET_CHANGED
+ */
 export async function openData(name: string, context: Context): Promise<JobData> {
   const data = await openListed(name, context);
   const { set, stores } = data;
@@ -54,7 +58,7 @@ function someOf([first, ...others]: readonly string[], one: string, many: string
   return others.length === 0 ? `${first} ${one}` : `${first} and ${others.length} more ${many}`;
 }
 
-/** The one data set of `run`, `exec` or `verify`, which then has no other input. */
+/** Opens the data set of `run`, `exec` or `verify`, which must be the command's only input. */
 export function onlyData(
   [name, other]: readonly string[],
   paths: readonly string[],
@@ -66,12 +70,12 @@ export function onlyData(
 
 export type DataInput = {
   readonly all: DataItems;
-  /** Copies those of the items that must be copied. */
+  /** Copies any of the given items that need a copy. */
   readonly complete: (items: readonly DataItem[]) => ReturnType<DataSupply['complete']>;
   readonly inputOf: (items: readonly DataItem[]) => Promise<SuppliedInput>;
 };
 
-/** Null if the job needs its files read together, as any other input. */
+/** Returns null if the job has to read its files together, like an ordinary input. */
 export async function dataInput(
   { program, parameters, input }: JobOptions,
   data: JobData,

@@ -1,4 +1,4 @@
-/** What the commands for data sets do and print. */
+/** The implementation and output of the data set commands. */
 import { checkItems, formsOf } from '../../data/check.ts';
 import {
   changesOf,
@@ -32,7 +32,7 @@ type StoreValues = Readonly<Record<'to' | 'endpoint' | 'credentialsFile', string
 const counted = (count: number, word: string): string =>
   `${count.toLocaleString('en')} ${word}${count === 1 ? '' : 's'}`;
 
-/** A web address may hold a secret. */
+/** Formats a URL for display, because the full URL may contain a secret. */
 const shown = (url: string): string => oneLine(isStoreUrl(url) ? shownUrl(url) : url);
 
 function summary({ name, source, to, files, listed }: DataSet) {
@@ -141,7 +141,7 @@ export async function show({ name }: Named, context: Context) {
   return exitCodes.done;
 }
 
-/** Files of each kind that are named in a text. */
+/** Maximum number of files of each kind that are listed in the text output. */
 const namedCountMax = 20;
 
 export async function check({ name }: Named, context: Context) {

@@ -1,4 +1,4 @@
-/** Diagnoses a node from outside: its answers, its ports, its disk, the lock of its key. */
+/** Diagnoses a node from the outside: its API, ports, disk and key lock. */
 import { access, constants, statfs } from 'node:fs/promises';
 import { BlockList, connect, isIP, isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
@@ -26,13 +26,13 @@ import { ownHosts, settingsOf, settledTokenFile } from './own-node.ts';
 export type DoctorOptions = {
   /** Data directory of the node; null to skip its disk and key. */
   readonly directory: string | null;
-  /** Port for peers; null to use that of the node or its settings. */
+  /** The peer port; null to take it from the running node or its settings. */
   readonly port: number | null;
   /** Environment variables with settings of the node. */
   readonly environment: Readonly<Record<string, string | undefined>>;
 };
 
-/** Milliseconds that this clock may be behind the last block, as for voters. */
+/** Milliseconds by which this clock may lag the last block. Voters use the same tolerance. */
 const aheadMsMax = 1_000;
 /** Milliseconds after which the last block counts as old. */
 const oldMs = 60_000;
@@ -41,7 +41,7 @@ const portMs = 2_000;
 const diskWarningBytes = 5 * 1024 ** 3;
 const diskFailedBytes = 256 * 1024 ** 2;
 
-/** All findings, in a useful order. Never throws. */
+/** Runs all checks and returns their findings in display order. Never throws. */
 export async function diagnose(
   client: Client,
   options: DoctorOptions,
@@ -110,7 +110,7 @@ function silent({ url }: Client, reason: unknown, lock: Lock | null): Finding {
   };
 }
 
-/** Whether a node whose settings let other machines in asks for its token; nothing for others. */
+/** If the settings open the API to other machines, checks that the node requires its token. */
 async function token(
   { url }: Client,
   { directory, environment }: DoctorOptions,
@@ -135,7 +135,7 @@ async function token(
   ];
 }
 
-/** @param local - Whether the node runs on this machine, and has its clock. */
+/** @param local - Whether the node runs on this machine and so shares its clock. */
 function clock(status: Status, now: number, local: boolean): Finding {
   const aheadMs = status.final.timeMs - now;
   if (aheadMs > aheadMsMax)
@@ -170,7 +170,7 @@ function clock(status: Status, now: number, local: boolean): Finding {
 }
 
 /**
- * Whether old blocks are no fault: after an outage their time stays behind while jobs are open.
+ * Whether old block times are expected. After an outage, block time lags while jobs are open.
  * @see spec/protocol/replica.md R72
  */
 function isCatchingUp({ sync, openJobs, clock: seen }: Status): boolean {
@@ -212,9 +212,9 @@ function peers({ peers: connected, seats }: Status): Finding {
   };
 }
 
-/** Who can dial the node, as far as its addresses tell; nothing if they are all on loopback. */
+/** Reports who can dial the node, judging by its addresses. Empty if they are all loopback. */
 function reach({ addresses }: Status): readonly Finding[] {
-  const outer = addresses.flatMap(doorOf).filter(({ host }) => !isLoopback(host));
+  const outer = addresses.flatMap(endpointOf).filter(({ host }) => !isLoopback(host));
   if (outer.length === 0) return [];
   const open = outer.find(({ host }) => !privateRanges.check(host, isIPv6(host) ? 'ipv6' : 'ipv4'));
   const { host, port } = open ?? outer[0]!;
@@ -226,7 +226,7 @@ function reach({ addresses }: Status): readonly Finding[] {
   return [ok('address', cause)];
 }
 
-/** Addresses that the internet does not route, with those of providers' own routers. */
+/** Address ranges that are not routed on the internet, including carrier-grade NAT. */
 const privateRanges = new BlockList();
 for (const range of [
   '10.0.0.0/8',
@@ -241,7 +241,7 @@ for (const range of [
   privateRanges.addSubnet(front, Number(bits), isIPv6(front) ? 'ipv6' : 'ipv4');
 }
 
-/** Whether a sandbox starts on this machine, and its engine passes the test. */
+/** Checks that a sandbox starts on this machine and that its engine passes the self-test. */
 async function engine(): Promise<Finding> {
   try {
     const executor = await createExecutor({ children: 1, readable: [] });
@@ -264,19 +264,19 @@ async function engine(): Promise<Finding> {
   }
 }
 
-/** Which addresses accept connections, as far as this machine can test. */
+/** An address on which the node may accept connections. */
 type Door = { readonly host: string; readonly port: number };
 
-/** Whether the port for peers accepts connections if, and only if, a node runs. */
+/** Checks that the peer port accepts connections if, and only if, a node is running. */
 async function ports(
   { directory, port, environment }: DoctorOptions,
   status: Status | null,
 ): Promise<readonly Finding[]> {
   if (port !== null) return [await listening({ host: '127.0.0.1', port }, status !== null)];
   if (status === null) return settledPorts(directory, environment);
-  // Many routers do not forward what comes from inside, so an announced address is not tried.
-  const doors = doorsOf(status.addresses.filter(isOfThisMachine));
-  if (doors.length > 0) return Promise.all(doors.map((door) => listening(door, true)));
+  // Announced addresses are not tested, because many routers do not forward connections from inside.
+  const endpoints = endpointsOf(status.addresses.filter(isOfThisMachine));
+  if (endpoints.length > 0) return Promise.all(endpoints.map((endpoint) => listening(endpoint, true)));
   return [
     {
       name: 'ports',
@@ -288,14 +288,14 @@ async function ports(
   ];
 }
 
-/** The configured ports of a node that is not running, which should be free. */
+/** Checks that the configured ports of a stopped node are free. */
 async function settledPorts(
   directory: string | null,
   environment: DoctorOptions['environment'],
 ): Promise<readonly Finding[]> {
   try {
     const config = await settingsOf(directory, environment);
-    return await Promise.all(doorsOf(config.network.listen).map((door) => listening(door, false)));
+    return await Promise.all(endpointsOf(config.network.listen).map((endpoint) => listening(endpoint, false)));
   } catch (error) {
     const entry = error instanceof ProtocolError ? codeEntry(error.code) : undefined;
     return [
@@ -311,17 +311,17 @@ async function settledPorts(
 }
 
 /** Maximum number of tested ports. */
-const doorCountMax = 16;
+const endpointCountMax = 16;
 
 /** One address for each port, preferably on loopback; port 0 is skipped. */
-function doorsOf(addresses: readonly string[]): readonly Door[] {
-  const doors = new Map<number, Door>();
-  for (const door of addresses.flatMap(doorOf))
-    if (isLoopback(door.host) || !doors.has(door.port)) doors.set(door.port, door);
-  return [...doors.values()].slice(0, doorCountMax);
+function endpointsOf(addresses: readonly string[]): readonly Door[] {
+  const endpoints = new Map<number, Door>();
+  for (const endpoint of addresses.flatMap(endpointOf))
+    if (isLoopback(endpoint.host) || !endpoints.has(endpoint.port)) endpoints.set(endpoint.port, endpoint);
+  return [...endpoints.values()].slice(0, endpointCountMax);
 }
 
-function doorOf(address: string): readonly Door[] {
+function endpointOf(address: string): readonly Door[] {
   const [, text = '', digits] = /^\/ip[46]\/([^/]+)\/tcp\/(\d{1,5})(?:\/|$)/.exec(address) ?? [];
   const port = Number(digits);
   return isIP(text) !== 0 && port > 0 ? [{ host: ownHosts[text] ?? text, port }] : [];
@@ -331,12 +331,12 @@ const isLoopback = (host: string): boolean => host === '::1' || host.startsWith(
 
 function isOfThisMachine(address: string): boolean {
   const own = Object.values(networkInterfaces()).flatMap((all) => all ?? []);
-  return doorOf(address).some(
+  return endpointOf(address).some(
     ({ host }) => isLoopback(host) || own.some((one) => one.address === host),
   );
 }
 
-/** Whether an address accepts connections, and whether it should. */
+/** Checks that an address accepts connections if the node is running, and is free otherwise. */
 async function listening({ host, port }: Door, alive: boolean): Promise<Finding> {
   const taken = await takesConnections({ host, port });
   const where = host === '127.0.0.1' ? `port ${port}` : `port ${port} of ${host}`;
@@ -359,9 +359,9 @@ async function listening({ host, port }: Door, alive: boolean): Promise<Finding>
   return ok('ports', alive ? `${where} takes connections` : `${where} is free`);
 }
 
-function takesConnections(door: Door): Promise<boolean> {
+function takesConnections(endpoint: Door): Promise<boolean> {
   return new Promise((resolve) => {
-    const socket = connect(door);
+    const socket = connect(endpoint);
     const end = (taken: boolean): void => {
       socket.destroy();
       resolve(taken);
@@ -399,10 +399,10 @@ async function disk(directory: string): Promise<Finding> {
   }
 }
 
-/** What the lock of a key says, and whether a node of the same directory holds it. */
+/** The finding about a key lock, and whether a node with the same data directory holds the lock. */
 type Lock = { readonly finding: Finding; readonly isOwn: boolean };
 
-/** Whether exactly one process signs with the key of this directory. */
+/** Checks whether exactly one process signs with the key of this directory. */
 async function keyLock(directory: string, status: Status | null): Promise<Lock> {
   try {
     return { finding: await freeLock(directory, status), isOwn: false };
@@ -416,7 +416,7 @@ async function keyLock(directory: string, status: Status | null): Promise<Lock> 
   }
 }
 
-/** What it means that nobody holds the lock. @throws OperatorError `KEY_LOCKED` if somebody does */
+/** Returns the finding for a lock that is not held. @throws OperatorError `KEY_LOCKED` if it is held */
 async function freeLock(directory: string, status: Status | null): Promise<Finding> {
   const paths = await operatorPaths(directory);
   const seed = await readKey(paths, paths.seatKey);
@@ -457,7 +457,7 @@ async function networkOf(paths: OperatorPaths, status: Status | null): Promise<U
   }
 }
 
-/** @param holder - The data directory of the process, if it is another one. */
+/** @param holder - The data directory of the locking process, if it differs from this one. */
 function heldLock(pid: number | null, holder: string | null): Finding {
   const who = pid === null ? 'a process' : `process ${pid}`;
   if (holder === null)

@@ -1,4 +1,4 @@
-/** Makes the options of `exec` into a job, and tells why a command failed. */
+/** Builds a job from the options of `exec`, and explains why a command failed. */
 
 import { readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
@@ -65,11 +65,14 @@ export async function runCommandJob(
     return { parameters, input, data, isLawful: true, named, ...made };
   };
   return runJobCommand(context, { ...values, ...outputs }, work, networks).catch(async (error) => {
-    throw await toldFailure(error, { program: made.program, parameters, input, data }, context);
+    throw await explainFailure(error, { program: made.program, parameters, input, data }, context);
   });
 }
 
-/** In `exec --input a tool.wasm -- -x`, the parser takes the module for an input, and -x for it. */
+/**
+ * Fixes `exec --input a tool.wasm -- -x`, where the parser treats the module as an input and `-x` as
+ * the module.
+ */
 function withModuleFirst(values: ExecValues): ExecValues {
   if (values.module.endsWith('.wasm')) return values;
   for (const name of ['input', 'each', 'file', 'env'] as const) {
@@ -168,8 +171,11 @@ function checkNamesDiffer(files: readonly InputFile[], option: string): void {
   }
 }
 
-/** The hints of a program's failure speak of parameters and `program bench`; a command has neither. */
-async function toldFailure(error: unknown, job: ReadJob, context: Context): Promise<unknown> {
+/**
+ * Rewrites the hints of a failure. The default hints mention parameters and `program bench`, which do
+ * not apply to a WASI command.
+ */
+async function explainFailure(error: unknown, job: ReadJob, context: Context): Promise<unknown> {
   if (!(error instanceof CliError)) return error;
   const { cause, code, detail } = error;
   const isForeseen = cause instanceof ClientError && 'failure' in cause.detail;

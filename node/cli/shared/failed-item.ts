@@ -1,4 +1,4 @@
-/** Finds out why an item of a job failed: validators report only that it did. */
+/** Finds out why an item of a job failed, since validators report only that it failed. */
 import { sandboxLoaded } from '../../authoring/workspace.ts';
 import type { JobOptions } from '../../client/job.ts';
 import type { JobInput, ReadItem } from '../../program/input.ts';
@@ -11,7 +11,10 @@ export type ReadJob = Pick<JobOptions, 'program' | 'parameters'> & {
   readonly data?: JobData | undefined;
 };
 
-/** Runs the item here. `said` is the message that the program left; null for no item of that index. */
+/**
+ * Runs an item locally. `said` is the program's error message. Returns null if there is no item with
+ * that index.
+ */
 export async function runAgain(
   index: number,
   job: ReadJob,
@@ -25,7 +28,7 @@ export async function runAgain(
   const readAll = async () => {
     let count = 0;
     let item = null as ReadItem | null;
-    // To its end, since the parameters of the job may depend on all of it.
+    // Read the whole input, because the job's parameters may depend on all of it.
     const { parameters } = await job.input.read(
       { program: program.bytes, parameters: given.parameters, signal },
       async (one) => {

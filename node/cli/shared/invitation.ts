@@ -1,4 +1,4 @@
-/** Invitations as text on the command line: making, reading and showing them. */
+/** Creates, reads and displays invitations in their text form on the command line. */
 import { hex } from '../../../protocol/brand.ts';
 import { capabilityText } from '../../client/capability-text.ts';
 import type { Client } from '../../client/http.ts';
@@ -6,7 +6,7 @@ import type { GiveOptions, MachineAccount } from '../../client/machines.ts';
 import type { Context } from '../frame/command.ts';
 import { standardInput } from '../frame/files.ts';
 
-/** Of standard input; an invitation has at most 152. */
+/** Limit on the bytes read from standard input. An invitation has at most 152. */
 const readBytesMax = 1_024;
 
 async function opened(text: string) {
@@ -36,7 +36,10 @@ export async function invited(
   return [{ name, to: hex(key), text }, text];
 }
 
-/** The text that an argument is, or that `-` reads; null for a name. No name has a colon. */
+/**
+ * Returns the invitation in an argument, or from standard input for `-`. Returns null if the argument
+ * is a name; names never contain a colon.
+ */
 export async function pastedInvitation(given: string, { stdin }: Context): Promise<string | null> {
   if (given !== standardInput) return /:|\/.*\./.test(given) ? given.trim() : null;
   let bytes = Buffer.alloc(0);

@@ -1,4 +1,4 @@
-/** What `run`, `sql` and `exec` have in common: options, the network, the job and its receipt. */
+/** The code shared by `run`, `sql` and `exec`: options, choice of network, the job and its receipt. */
 
 import { rm } from 'node:fs/promises';
 import { hex } from '../../../protocol/brand.ts';
@@ -189,24 +189,24 @@ export const jobOptions = {
 type Start = (request: EmbeddedJobOptions, context: Context) => Promise<Embedded>;
 
 /** Finds a running node; null if there is none. */
-type Find = (values: NodeValues, context: Context, patient: boolean) => Promise<Client | null>;
+type Find = (values: NodeValues, context: Context, needsNode: boolean) => Promise<Client | null>;
 
-/** What a command has computed, and how its result is shown. */
+/** The job that a command has prepared, and how to show its result. */
 export type JobWork = Pick<
   JobOptions,
   'program' | 'parameters' | 'input' | 'isLawful' | 'freeFuel' | 'defaultSubtasks'
 > & {
-  /** The job as `program check` and `program bench` would be given it, for hints. */
+  /** The job's arguments for `program check` and `program bench`, which are used in hints. */
   readonly named: NamedJob;
-  /** Makes the verified result into what is printed, or written to `--out`. */
+  /** Converts the verified result to the output that is printed or written to `--out`. */
   readonly present?: Present;
   /** The data set that `input` reads. */
   readonly data?: JobData | undefined;
-  /** The proof of the versions of tables that `input` reads. It is saved beside the receipt. */
+  /** The proof of the table versions that `input` reads. It is saved next to the receipt. */
   readonly tables?: Uint8Array | undefined;
 };
 
-/** Where jobs run. Tests have their own. */
+/** The ways to get a network for a job. Tests substitute their own. */
 export type JobNetworks = { readonly start: Start; readonly find: Find };
 
 export const defaultNetworks: JobNetworks = {
@@ -322,17 +322,17 @@ async function chosenNode(
     );
   if (remote) return openClient(values, context);
   // These options need a node.
-  const needless = [
+  const nodeOnlyFlags = [
     ...(values.detach ? ['--detach'] : []),
     ...(values.keyFile === undefined ? [] : ['--key-file']),
     ...(values.trust === undefined ? [] : ['--trust']),
   ];
-  const patient = needless.length > 0;
-  const client = api === 'embedded' || own.length > 0 ? null : await find(values, context, patient);
+  const needsNode = nodeOnlyFlags.length > 0;
+  const client = api === 'embedded' || own.length > 0 ? null : await find(values, context, needsNode);
   if (client !== null) return client;
-  if (patient)
+  if (needsNode)
     throw usageError(
-      `${needless.join(', ')}: not possible with an embedded network, which ends with this command`,
+      `${nodeOnlyFlags.join(', ')}: not possible with an embedded network, which ends with this command`,
       `Give a node with --api URL; none was found at ${defaultApi}, or an embedded network was chosen.`,
     );
   return null;
@@ -362,7 +362,7 @@ async function requestOf(
   };
   checkParameters(request.parameters);
   isGenerated(request);
-  // A job costs tokens, so its output files are checked before it runs.
+  // A job costs tokens, so check its output files before it runs.
   const named = values.receipt ?? values.since;
   if (named === undefined) await checkReceiptFolder(resolvePath('.'));
   for (const file of [named, values.out]) if (file !== undefined) await checkTarget(file);
@@ -372,7 +372,11 @@ async function requestOf(
   return request;
 }
 
-/** Permissions do not tell whether a file system takes new files: /proc does not. @throws CliError */
+/**
+ * Creates and removes a file, because permissions do not show whether a file system accepts new files
+ * (/proc does not).
+ * @throws CliError
+ */
 async function tryCreating(file: string): Promise<void> {
   try {
     await writeNew(file, new Uint8Array(0));
@@ -419,8 +423,8 @@ async function runRemote(
     `node ${url}, network ${shortened(status.network)} of ${status.seats} validators`,
   );
   const request = await requestOf(values, status.seats, context);
-  const patient = await openClient({ ...values, api: url }, context, retriesOf.upload);
-  const connection = await remoteConnection(patient, values, context);
+  const uploadClient = await openClient({ ...values, api: url }, context, retriesOf.upload);
+  const connection = await remoteConnection(uploadClient, values, context);
   return runThrough(connection, { request, networkMs: Date.now() - started }, values, context);
 }
 
@@ -442,13 +446,13 @@ async function runThrough(
       ? [unlookedLine]
       : await passLaws(request, connection, request.named, context);
   const trust = trustWord(connection.trust, values.trust);
-  let unsaid = doubts;
+  let pendingNotes = doubts;
   const submit = async (part: Partial<JobOptions>) => {
     const leave = leaving(url, context);
     const following = (id: Uint8Array): void => leave.following(hex(id));
     const submitting = submitAndPrint({ ...request, ...part }, connection, context, (id) => {
-      unsaid.forEach(output.note);
-      unsaid = [];
+      pendingNotes.forEach(output.note);
+      pendingNotes = [];
       following(id);
     }).catch(async (error: unknown) => {
       throw await toldError(error);
@@ -461,12 +465,12 @@ async function runThrough(
     };
     return { id: submitted.prepared.id, finish, leave: leave.over };
   };
-  const tell = (job: FinishedJob, files: JobValues): Promise<number> => {
+  const report = (job: FinishedJob, files: JobValues): Promise<number> => {
     const again =
       url === null
         ? 'Its network ended with this command: run the job again for a receipt.'
         : `The node has it: anwansi job receipt ${hex(job.prepared.id)} --out FILE --api ${url}`;
-    return keepAndTell(job, { networkMs, trust, work: request, again }, files, context);
+    return saveAndPrint(job, { networkMs, trust, work: request, again }, files, context);
   };
   const { data } = request;
   const input =
@@ -478,8 +482,8 @@ async function runThrough(
   if (since !== undefined) {
     const run = async (part: Partial<JobOptions>): Promise<FinishedJob> => {
       const job = await (await submit(part)).finish();
-      // It ends the command, and its receipt must not replace the earlier ones.
-      if (job.conclusion.result === null) await tell(job, { ...values, receipt: undefined });
+      // A job without a result ends the command. Its receipt must not overwrite the earlier receipts.
+      if (job.conclusion.result === null) await report(job, { ...values, receipt: undefined });
       return job;
     };
     const files = { since, receipt: values.receipt ?? since, out };
@@ -487,7 +491,7 @@ async function runThrough(
     return runSince({ request, input: input ?? null, ...files, trust, run }, connection, context);
   }
   const job = await submit({ supplied: await input?.inputOf(input.all.items) });
-  if (!values.detach || url === null) return tell(await job.finish(), values);
+  if (!values.detach || url === null) return report(await job.finish(), values);
   job.leave();
   const tables = await saveTables(request, await receiptFileOf(request, job.id, values, context));
   if (tables !== null) context.output.note(`its input is proved by: verify --table ${tables}`);
@@ -521,7 +525,7 @@ type Ended = {
   readonly networkMs: number;
   readonly trust: string;
   readonly work: JobWork;
-  /** How to get the receipt if its file cannot be written. */
+  /** A hint on how to get the receipt if its file cannot be written. */
   readonly again: string;
 };
 
@@ -535,7 +539,7 @@ async function receiptFileOf(
   return receipt ?? resolvePath(`${program.name}-${shortId(id)}.receipt`);
 }
 
-/** Returns the file; null for a job that reads no table. */
+/** Saves the proof of the input tables and returns its path; null if the job reads no table. */
 async function saveTables({ tables }: JobWork, receiptFile: string): Promise<string | null> {
   if (tables === undefined) return null;
   await writeTarget(`${receiptFile}.table`, tables);
@@ -543,7 +547,7 @@ async function saveTables({ tables }: JobWork, receiptFile: string): Promise<str
 }
 
 /** Saves the receipt and prints the outcome. */
-async function keepAndTell(
+async function saveAndPrint(
   job: FinishedJob,
   { networkMs, trust, work, again }: Ended,
   values: JobValues,

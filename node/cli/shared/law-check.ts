@@ -1,4 +1,4 @@
-/** Refuses a program that breaks its laws before its job is submitted, unless told otherwise. */
+/** Rejects a program that breaks the laws before its job is submitted, unless the check is disabled. */
 import { join } from 'node:path';
 import type { Cid } from '../../../protocol/merkle/cid.ts';
 import type { JobOptions } from '../../client/job.ts';
@@ -30,7 +30,7 @@ import type { JobConnection } from './run-job.ts';
  * @throws CliError with the code of the law that is refuted
  */
 export async function passLaws(
-  wish: JobOptions,
+  options: JobOptions,
   { executor, scratch }: Pick<JobConnection, 'executor' | 'scratch'>,
   job: NamedJob,
   context: Context,
@@ -42,16 +42,17 @@ export async function passLaws(
     output.note(
       `a law is broken; making the example small, at most ${shrinkMsMax / 1_000} s and what runs then`,
     );
-  const word = await lawsBefore(wish, { executor, scratch, remembered, signal, broke });
-  if (word === null) return [];
-  const { report, check } = word;
+  const status = await lawsBefore(options, { executor, scratch, remembered, signal, broke });
+  if (status === null) return [];
+  const { report, check } = status;
   const ms = Math.round(performance.now() - startedAt);
   switch (report.verdict) {
     case 'refuted':
-      throw refusal(wish, report, job);
+      throw refusal(options, report, job);
     case 'untested':
-      // Their own tests show that the order of values does not matter.
-      return wish.program.bundled ? [] : untestedLines(word, job);
+      // The bundled programs have their own tests, which show that the order of values does not
+      // matter.
+      return options.program.bundled ? [] : untestedLines(status, job);
     case 'none-found': {
       const when = check === null ? 'checked before' : `${ms} ms`;
       output.detail(`laws: no counterexample in ${report.runs} statements (${when})`);
@@ -60,7 +61,7 @@ export async function passLaws(
   }
 }
 
-/** Stores the result of `program check`, if it refutes or makes the check before a job unnecessary. */
+/** Caches the result of `program check` if it refutes a law or can replace the check before a job. */
 export async function rememberCheck(
   { report, blob }: Check,
   parameters: Uint8Array,
@@ -74,7 +75,7 @@ export async function rememberCheck(
 /** Environment variables that determine a user's folders. */
 const homeNames = ['HOME', 'USERPROFILE', 'LOCALAPPDATA'];
 
-/** Earlier results from the user's cache folder; empty if there is none. */
+/** Opens the cache of earlier results in the user's cache folder, or a no-op cache if there is none. */
 async function rememberedBy(
   context: Pick<Context, 'environment' | 'resolvePath'>,
 ): Promise<ReportCache> {
@@ -82,8 +83,8 @@ async function rememberedBy(
   if (data !== null) return rememberedIn(join(data, 'cache', 'laws'));
   // Without a home folder in the environment, nothing is cached.
   if (homeNames.every((name) => context.environment[name] === undefined)) return forgetful;
-  const usual = await cacheFolder().catch(() => null);
-  return usual === null ? forgetful : rememberedIn(join(usual, 'laws'));
+  const folder = await cacheFolder().catch(() => null);
+  return folder === null ? forgetful : rememberedIn(join(folder, 'laws'));
 }
 
 /** The warning for submitting without the check. */
@@ -91,10 +92,10 @@ export const unlookedLine =
   'laws not checked (--unchecked): the order in which values are combined may change the result';
 
 /** What could not be tested, why, and what to do about it. */
-export function untestedLines(word: LawStatus, job: NamedJob): readonly string[] {
+export function untestedLines(status: LawStatus, job: NamedJob): readonly string[] {
   return [
     'not tested: whether the order in which values are combined changes the result ' +
-      `(${untestedWhy(word)}).`,
+      `(${untestedWhy(status)}).`,
     'The job is submitted all the same. Should order matter, its result is that of this cut and ' +
       'its order alone: validators try other orders only within subtasks of several items. ' +
       `To test it with more time and fuel: anwansi program check ${jobWords(job)}`,
@@ -133,7 +134,7 @@ function refusal(
   });
 }
 
-// The progress display of a law check, if it takes longer than a moment.
+// The progress display for a law check that takes a noticeable time.
 
 /** Milliseconds before progress is shown, and between two updates. */
 const quietMs = 2_000;
@@ -147,7 +148,7 @@ export type CheckProgress = {
   readonly end: () => void;
 };
 
-/** Starts the display: a few updated lines on a terminal, otherwise a line for each stage. */
+/** Starts the display: a few lines redrawn in place on a terminal, otherwise one line per stage. */
 export function checkProgress(output: Pick<Output, 'progress'>, runs: number): CheckProgress {
   const startedAt = performance.now();
   const shown = output.progress();

@@ -1,4 +1,4 @@
-/** What the settings of a node on this machine tell its clients: where its API is, and its token. */
+/** Reads the API address and token of a local node from its settings. */
 
 import { readTokenFile } from '../../api/app.ts';
 import { isLoopback } from '../../loopback.ts';
@@ -10,7 +10,10 @@ type Variables = Readonly<Record<string, string | undefined>>;
 /** The wildcard addresses, each with the loopback address to use instead. */
 export const ownHosts: Readonly<Record<string, string>> = { '0.0.0.0': '127.0.0.1', '::': '::1' };
 
-/** The settings of a node without the options of its command. @throws OperatorError */
+/**
+ * Loads a node's settings from its config file and the environment, without flags. @throws
+ * OperatorError
+ */
 export async function settingsOf(
   directory: string | null,
   environment: Variables,
@@ -19,7 +22,7 @@ export async function settingsOf(
   return (await settleConfig({ flags: {}, environment, file, fileGiven: false })).config;
 }
 
-/** The URL of the API in the settings of a data directory; null if they name none. */
+/** The API URL in the settings of a data directory; null if they do not specify one. */
 export async function settledApi(
   directory: string | null,
   environment: Variables,
@@ -29,12 +32,12 @@ export async function settledApi(
     const own = ownHosts[host] ?? host;
     return port === 0 ? null : `http://${own.includes(':') ? `[${own}]` : own}:${port}`;
   } catch {
-    // `node doctor` tells why.
+    // `node doctor` reports the cause.
     return null;
   }
 }
 
-/** The token file of the node of a data directory, if a URL leads to that node and it has one. */
+/** The token file of a data directory's node, if the URL points to that node and it has a token. */
 export async function settledTokenFile(
   url: string,
   directory: string | null,
@@ -47,7 +50,7 @@ export async function settledTokenFile(
   return isOwn ? tokenFileOf(api, await operatorPaths(directory)) : null;
 }
 
-/** The token in that file; undefined without one, and for a user who may not read it. */
+/** Reads the token file of a local node; undefined if there is none or the user cannot read it. */
 export function settledToken(
   ...place: Parameters<typeof settledTokenFile>
 ): Promise<string | undefined> {

@@ -1,4 +1,4 @@
-/** The peer of a command: the collections of its data directory, and its connection to another one. */
+/** The local peer of a command: the collections in its data directory, and its connection to another peer. */
 import { existsSync } from 'node:fs';
 import { realpath, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -36,20 +36,21 @@ export type CommandPeer = {
   readonly peer: LocalPeer;
   readonly paths: OperatorPaths;
   /**
-   * That of the store, or else `known`, or else that of the connected peer.
+   * Opens a collection. Its definition comes from the local store, or else `known`, or else the
+   * connected peer.
    * @throws CollectionError COLLECTION_UNKNOWN
    */
   readonly open: (name: string, known?: Definition) => Promise<Collection>;
-  /** What the connected peer has under a name. @throws CollectionError COLLECTION_UNREACHABLE */
+  /** Looks up a definition on the connected peer. @throws CollectionError COLLECTION_UNREACHABLE */
   readonly theirs: (name: string) => Promise<Definition | undefined>;
-  /** Waits until the other peer holds the same. @throws CollectionError, CliError */
+  /** Waits until both peers have the same entries. @throws CollectionError, CliError */
   readonly exchange: (collection: Collection) => Promise<void>;
 };
 
 const unreachable = (reason: string): CollectionError =>
   new CollectionError('COLLECTION_UNREACHABLE', reason);
 
-/** @param isLasting - Whether to dial again when the connection ends, and to go on without one. */
+/** @param isLasting - Whether to reconnect when the connection ends, and keep working while offline. */
 export async function commandPeer(
   context: Context,
   values: { readonly dataDir: string | undefined; readonly peer?: string | undefined },
@@ -58,7 +59,7 @@ export async function commandPeer(
   const paths = await operatorPaths(dataDirectory(context, values.dataDir));
   const peer = peerOn(paths, context);
   const to = values.peer;
-  // The query may hold a token.
+  // The query string may contain a token.
   const shown = to?.split('?')[0];
   const ended = new AbortController();
   const signal = AbortSignal.any([context.signal, ended.signal]);
@@ -96,14 +97,14 @@ export async function commandPeer(
       throw new CollectionError('COLLECTION_UNKNOWN', `${lack} collection ${name}${guess}`);
     }
     if (directory?.definitions.every((one) => one.name !== name)) {
-      // What keeps it from being written is told here, and not as a peer that does not answer.
+      // Report any write error here. Otherwise it would look like an unresponsive peer.
       await directory.peer.publicKey();
       openDefined(directory.peer, definition);
-      // A mount point without its disk looks the same as a new stick.
+      // Tell the user, because an empty mount point looks the same as a new USB drive.
       context.output.note(`${to} had no collection ${name}, and gets a copy`);
     }
     const collection = openDefined(peer, definition);
-    // An earlier process may have ended in the middle.
+    // An earlier process may have exited in the middle of a sweep.
     await swept(collection.replicator);
     return collection;
   };
@@ -122,7 +123,7 @@ export async function commandPeer(
   return { peer, paths, open, theirs, exchange };
 }
 
-/** The terms in which two definitions differ. */
+/** Lists the fields in which two definitions differ. */
 export function differingTerms(a: Definition, b: Definition): string[] {
   return (['algebra', 'writers', 'order', 'salt'] as const).filter(
     (term) => JSON.stringify(a[term]) !== JSON.stringify(b[term]),
@@ -143,7 +144,10 @@ function namesakes(own: Definition, other: Definition, where: string): CliError 
 
 type DirectoryPeer = { readonly peer: LocalPeer; readonly definitions: readonly Definition[] };
 
-/** A peer on another data directory, with its collections open. Nothing is written to one that has none. */
+/**
+ * Opens a peer on another data directory, with all its collections. If the directory has no
+ * collections, nothing is written to it.
+ */
 async function directoryPeer(
   to: string,
   own: OperatorPaths,
@@ -159,22 +163,22 @@ async function directoryPeer(
   const hasStore = existsSync(join(data, 'collections', 'store'));
   if (!hasStore && existsSync(join(data, ownFolder)))
     throw unreachable(`${to} is a synchronized folder; name the data directory of its peer`);
-  // It only passes entries on, so no key has to lie on a stick.
+  // This peer only relays entries, so no key has to be stored on a USB drive.
   const peer = peerOn({ data, keys: own.keys }, context);
   const definitions = hasStore ? await peer.definitions() : [];
   for (const definition of definitions) openDefined(peer, definition);
   return { peer, definitions };
 }
 
-/** Notes each change in how a collection stands with the one other peer. */
+/** Prints a note whenever the collection's sync status with the other peer changes. */
 export function noteStatus(collection: Collection, { output }: Context): void {
-  let told = '';
+  let lastState = '';
   collection.watchStatus(({ root, peers: [other] }) => {
     const state =
       other?.refusal?.reason ??
       (other === undefined ? 'offline' : other.root === root ? 'in sync' : 'synchronizing');
-    if (state !== told) output.note(withoutControls(state));
-    told = state;
+    if (state !== lastState) output.note(withoutControls(state));
+    lastState = state;
   });
 }
 

@@ -1,4 +1,4 @@
-/** Finds the program that `verify --program` names: an example, a module, a command, or the source in a folder. */
+/** Resolves `verify --program` to an example, a module, a WASI command, or a source folder. */
 import { existsSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { sameBytes } from '../../../protocol/brand.ts';
@@ -14,10 +14,11 @@ import { programOrigin } from '../../wasi/origin.ts';
 import type { Context } from '../frame/command.ts';
 
 /**
- * A folder is built again, since the module in it need not be what its source says. That module counts
- * only where the source does not contradict it, and with a warning.
- * @param ran - The program of the receipt.
- * @param asRun - Links a module like that program.
+ * Loads the user's copy of a program. A project folder is rebuilt, because its existing module may not
+ * match its source. That module is accepted only if the source does not contradict it, and with a
+ * warning.
+ * @param ran - The program in the receipt.
+ * @param asRun - Links a module the same way that `ran` was linked.
  */
 export async function programCopy(
   name: string,

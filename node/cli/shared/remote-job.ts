@@ -1,4 +1,4 @@
-/** Runs a job through a node: with which key and trust, and audited on this machine. */
+/** Runs a job through a node: selects the key and the trust file, and audits the receipt locally. */
 
 import { hex } from '../../../protocol/brand.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
@@ -30,17 +30,19 @@ import { readTrust } from './audit-files.ts';
 import { scratchFolder } from './connect.ts';
 import type { JobConnection } from './run-job.ts';
 
-/** What the person says about accounts and belief. */
+/** The user's options for a job that runs through a node. */
 export type RemoteValues = {
   readonly keyFile: string | undefined;
   readonly trust: string | undefined;
-  /** What the job is to be called in lists. */
+  /** The name of the job in job lists. */
   readonly name: string | undefined;
-  /** Whether the person goes before there is anything to audit. */
+  /** Whether the command exits before there is a receipt to audit. */
   readonly detach: boolean;
 };
 
-/** The network of a node as the ground of jobs. @throws by what is missing */
+/**
+ * Connects to a node's network for running jobs. @throws if the key, trust file or node is unavailable
+ */
 export async function remoteConnection(
   client: Client,
   values: RemoteValues,
@@ -57,8 +59,8 @@ export async function remoteConnection(
     jobName: values.name,
   });
   const keys = await submitterKeys(gateway.genesis, values.keyFile, context);
-  const tell = values.detach ? () => undefined : context.output.note;
-  const trust = await chosenTrust(client, values.trust, context, tell);
+  const note = values.detach ? () => undefined : context.output.note;
+  const trust = await chosenTrust(client, values.trust, context, note);
   const executor = await createExecutor({ readable: [scratch], children: 1 });
   context.onExit(() => executor.close());
   return {
@@ -76,7 +78,7 @@ export async function remoteConnection(
   };
 }
 
-/** Keys of the account that pays: of a file, or on a development network the public dev0. */
+/** The keys of the paying account: from a file, or the public dev0 on a development network. */
 export async function submitterKeys(
   genesis: Genesis,
   file: string | undefined,
@@ -95,40 +97,40 @@ export async function submitterKeys(
   });
 }
 
-/** What the person trusts, or what the node says of itself; `tell` is told which of them. */
+/** Loads the user's trust file, or else the node's own. `note` reports which one is used. */
 export async function chosenTrust(
   client: Client,
   name: string | undefined,
   context: Context,
-  tell: (note: string) => void = context.output.note,
+  note: (note: string) => void = context.output.note,
 ): Promise<Trust> {
   const { signal } = context;
   if (name !== undefined) {
     const trust = (await readTrust(name, context))!;
-    if (name !== 'dev') tell(`audited by the trust file ${context.resolvePath(name)}`);
+    if (name !== 'dev') note(`audited by the trust file ${context.resolvePath(name)}`);
     return trust;
   }
   const trust = parseTrust(await client.trust({ signal }));
-  tell(
+  note(
     `audited by the trust file of the node itself, network ${hex(trust.network).slice(0, 12)}: ` +
       'to depend on nobody, give your own with --trust',
   );
   return trust;
 }
 
-/** How a person verifies again what was audited by a trust. */
+/** The value of `--trust` with which the user can repeat the audit. */
 export function trustWord(trust: Trust, name: string | undefined): string {
   if (name !== undefined) return name;
   return trust.kind === 'dev' || isDevGenesis(trust) ? 'dev' : 'TRUST.json';
 }
 
-/** A receipt from a node, and what this machine's audit makes of it. */
+/** A receipt from a node, with the outcome of its local audit. */
 export type AuditedReceipt = SettledReceipt & {
   readonly receipt: Uint8Array;
   readonly trust: Trust;
 };
 
-/** Gets a job's receipt, audits it, folds and renders its result in this machine's sandbox. */
+/** Fetches and audits a job's receipt, then folds and renders the result in a local sandbox. */
 export async function auditRemote(
   client: Client,
   job: string,
@@ -157,8 +159,8 @@ export async function auditRemote(
 }
 
 /**
- * Why a job failed, by a receipt that is audited as the node itself would trust it; null where it
- * did not, or the receipt does not prove it.
+ * Explains why a job failed, from its receipt, which is audited with the node's own trust file.
+ * Returns null if the job did not fail or the receipt does not prove the failure.
  */
 export async function receiptFailure(
   client: Client,
@@ -175,13 +177,16 @@ export async function receiptFailure(
   return { ...failure, ...failureWords(failure, terms, null) };
 }
 
-/** What was paid by a receipt that was audited; null where its lanes could not be looked at. */
+/** The bill according to an audited receipt; null if its lanes could not be checked. */
 export function receiptBill({ receipt, ...audit }: Audit): Bill | null {
   const genesis = receipt === null ? null : tryDecode(genesisCodec, receipt.genesis);
   return genesis === null ? null : billOf(audit, genesis);
 }
 
-/** @throws CliError where a receipt does not verify; `file` is where it is kept, if it is */
+/**
+ * @param file - The path of the saved receipt; null if it was not saved.
+ * @throws CliError if the receipt does not verify
+ */
 export function checkVerified({ conclusion }: AuditedReceipt, file: string | null): void {
   const { verdict, code, findings } = conclusion;
   if (verdict === 'verified') return;
@@ -197,7 +202,7 @@ export function checkVerified({ conclusion }: AuditedReceipt, file: string | nul
   });
 }
 
-/** The rendered result of a verified receipt. @throws CliError where there is none */
+/** The rendered result of a verified receipt. @throws CliError if there is no result */
 export function resultOf(audited: AuditedReceipt): Uint8Array {
   checkVerified(audited, null);
   const { audit, fold } = audited;

@@ -1,4 +1,4 @@
-/** Writes the files of a job's result to the folder or the prefix that `--out` names. */
+/** Writes the files of a job's result to the folder or object store prefix given by `--out`. */
 import { hex, utf8 } from '../../../protocol/brand.ts';
 import { largeRewriterVersion, rewriterVersion } from '../../../protocol/params.ts';
 import type { Audit } from '../../../protocol/receipt/audit.ts';
@@ -28,15 +28,17 @@ type PreparedOutputs = {
   readonly present?: Present;
 };
 
-/** @throws CliError USAGE if a result that is not files is to go to a store */
+/**
+ * Rejects an object store prefix as the target of a result that is not files. @throws CliError USAGE
+ */
 export function refusePrefix(out: string | undefined): void {
   if (isPrefix(out))
     throw usageError(`--out ${out}: only files go to a store`, 'Name a file for this result.');
 }
 
 /**
- * The options of a job whose result may be files. If they go to `--out`, now or after `--detach`,
- * seats keep those that do not fit into the result.
+ * Prepares the options of a job whose result may consist of files. If the files go to `--out`, now or
+ * after `--detach`, the seats store any that do not fit into the result.
  * @throws CliError OUTPUT_UNWRITABLE; StoreError
  */
 export async function outputOptions(
@@ -44,7 +46,7 @@ export async function outputOptions(
   { out, detach, since }: OutValues & { detach: boolean; since: string | undefined },
   context: Context,
 ): Promise<PreparedOutputs> {
-  // Seats keep files for days, and a bundle is used for longer: it must hold them itself.
+  // Seats keep files only for days. A bundle is used for longer, so it must contain the files itself.
   const isKept = since === undefined && (out !== undefined || detach);
   const program = isKept ? await keeping(given) : given;
   const kind = programOutput(program.bytes);
@@ -59,9 +61,12 @@ export async function outputOptions(
   return { values: { out: undefined }, ...made, present };
 }
 
-/** A program that has no room for the keeper stays as it is, and its files must fit into the result. */
+/**
+ * Links the keeper into a program. If the program has no room for it, the program is returned
+ * unchanged, and its files must fit into the result.
+ */
 async function keeping(program: Program): Promise<Program> {
-  // The keeper wraps `anw_map`, so `anw_decode` would get other values than it expects.
+  // The keeper wraps `anw_map`, so `anw_decode` would receive values that it does not expect.
   if (programOutput(program.bytes) !== 'files' || program.exports.encodes) return program;
   const bytes = withKeeper(program.bytes, await readKeeper());
   const rewriter = program.firstRefusal === undefined ? rewriterVersion : largeRewriterVersion;
@@ -82,8 +87,8 @@ export type FilesOfJob = {
 };
 
 /**
- * Writes the files that `out` lacks.
- * @param of - Null for the result of a bundle, which has its files.
+ * Writes the files that are missing from `out`.
+ * @param of - Null for the result of a bundle, which contains its files.
  * @throws CliError OUTPUT_UNWRITABLE, OUTPUTS_MISSING; StoreError
  */
 export async function writeFiles(

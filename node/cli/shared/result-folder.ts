@@ -1,4 +1,4 @@
-/** Writes the files of a result below a folder, and nowhere else: their paths are a stranger's. */
+/** Writes the files of a result inside a folder and nowhere else, because their paths are untrusted. */
 import { constants, lstatSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { access, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -12,10 +12,10 @@ import { withoutControls } from '../../text.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 import { unwritable } from '../frame/options.ts';
 
-/** Whether a path is in a store. */
+/** Whether a path refers to an object store. */
 export const isPrefix = (path: string | undefined): boolean => path?.startsWith('s3://') === true;
 
-/** Refuses a folder that cannot be written to or made, before the work starts. @throws CliError */
+/** Checks that a folder is writable or can be created, before the work starts. @throws CliError */
 export async function checkFolder(folder: string): Promise<void> {
   const refuse = (cause: Error): never => {
     throw unwritable(folder, systemReason(cause), cause);
@@ -31,7 +31,7 @@ export async function checkFolder(folder: string): Promise<void> {
   }
 }
 
-/** @param reasons - One for each file that is not written. */
+/** @param reasons - One reason for each file that was not written. */
 export function unwritten(folder: string, reasons: readonly string[], cause?: unknown): CliError {
   const more = reasons.length > 1 ? `; nor can ${reasons.length - 1} more of its files` : '';
   const message = `the result cannot be written to ${folder}: ${withoutControls(reasons[0]!)}${more}`;
@@ -50,8 +50,9 @@ export function filesFor(folder: string, result: Uint8Array): readonly OutputFil
 }
 
 /**
- * No link below the folder is followed, and a file is replaced, not written through.
- * @param replaces - Whether a file with other content may be replaced.
+ * Creates a sink that writes into a folder. It never follows links inside the folder, and it replaces
+ * an existing file instead of writing into it.
+ * @param replaces - Whether a file with different content may be replaced.
  * @throws CliError OUTPUT_UNWRITABLE
  */
 export async function folderSink(folder: string, replaces: boolean): Promise<FileSink> {
@@ -59,7 +60,7 @@ export async function folderSink(folder: string, replaces: boolean): Promise<Fil
   const written = new Set<string>();
   const found = (path: string) => lstatSync(path, { bigint: true, throwIfNoEntry: false });
   const identity = (path: string): string => `${found(path)?.dev}:${found(path)?.ino}`;
-  /** Makes the folders of a file. @returns Why it cannot lie there; null if it can. */
+  /** Creates a file's parent folders. @returns Why the file cannot be written there; null if it can. */
   const enter = (place: string): string | null => {
     if (!isPlainPath(place)) return `it has the path ${JSON.stringify(place)}`;
     let at = folder;
@@ -88,7 +89,7 @@ export async function folderSink(folder: string, replaces: boolean): Promise<Fil
     const there = found(file);
     if (there !== undefined) {
       if (!there.isFile()) return `${file} is a folder or a link`;
-      // Some file systems take two spellings for one name.
+      // Some file systems treat two different spellings as the same name.
       if (written.has(identity(file))) return `two of its files are ${file} here`;
       if (!replaces) return `${file} is there with other content, and is kept`;
       rmSync(file);
@@ -100,7 +101,7 @@ export async function folderSink(folder: string, replaces: boolean): Promise<Fil
   const fail = (cause: unknown): never => {
     throw unwritten(folder, [(cause as Error).message], cause);
   };
-  /** A full disk ends the work; one name that is refused does not. */
+  /** An error such as a full disk aborts the operation; an error about a single file name does not. */
   const tried = <T>(work: () => T, refused: (reason: string) => T): T => {
     try {
       return work();
@@ -121,12 +122,12 @@ export async function folderSink(folder: string, replaces: boolean): Promise<Fil
   };
 }
 
-/** The file that gets a result which has only the hashes of its files. */
+/** The file that is written when a result contains only the hashes of its files. */
 const sumsName = 'SHA256SUMS';
 
 /**
- * Writes what a receipt holds: the files of a listing, or else their hashes.
- * @returns The number of files that are written.
+ * Writes the files contained in a receipt or, if it has only their hashes, a checksum file.
+ * @returns The number of files written.
  * @throws CliError OUTPUT_UNWRITABLE
  */
 export async function writeFolder(

@@ -31,21 +31,21 @@ import { limitsText } from '../print/fuel.ts';
 import { acceptedShare, badEnd, type JobTerms, progressView } from '../print/job.ts';
 import { executionWork, shownInput } from '../print/work.ts';
 
-/** A network to run on, and what is wrong with it on purpose. */
+/** The settings of an embedded network, including any injected faults. */
 export type EmbeddedJobOptions = {
   readonly seats: number;
   readonly faulty: number;
   readonly fault: FaultName | null;
   readonly seed: string | null;
-  /** Whether its seats check the laws of programs; unnecessary if this process checks them first. */
+  /** Whether the seats check the laws of programs; unnecessary if this process checks them first. */
   readonly looking: boolean;
-  /** Version of the network's rules; 2 if it is left out. */
+  /** The version of the network's rules. Defaults to `usualRules`. */
   readonly rules?: number | undefined;
-  /** What its seats may read. */
+  /** The object stores that the seats may read. */
   readonly stores?: readonly StoreAccess[];
 };
 
-/** A job that came to an end with a receipt. */
+/** A job that ended with a receipt. */
 export type FinishedJob = SettledReceipt &
   Pick<JobConnection, 'node' | 'url'> & {
     readonly prepared: PreparedJob;
@@ -62,13 +62,13 @@ export type FinishedJob = SettledReceipt &
   };
 
 /** Starts the embedded network; it is stopped and removed when the command ends. */
-export async function startNetwork(wish: EmbeddedJobOptions, context: Context): Promise<Embedded> {
+export async function startNetwork(options: EmbeddedJobOptions, context: Context): Promise<Embedded> {
   const { output, onExit } = context;
-  const nonce = wish.seed === null ? randomBytes(32) : sha256(utf8(wish.seed));
-  const { seats, faulty, fault, looking, rules = usualRules, stores = [] } = wish;
+  const nonce = options.seed === null ? randomBytes(32) : sha256(utf8(options.seed));
+  const { seats, faulty, fault, looking, rules = usualRules, stores = [] } = options;
   const common = { nonce, readable: [], unchecked: !looking, rules, sharesItems: true, stores };
   const starting = startEmbedded({ seats, faulty, fault, ...common });
-  // Also one that is still starting when somebody has enough; one that fails stops itself.
+  // Also stop a network that is still starting at Ctrl+C. A network that fails to start stops itself.
   onExit(async () => (await starting.catch(() => null))?.stop());
   const network = await starting;
   const last = Array.from({ length: faulty }, (_, place) => seats - faulty + place);
@@ -95,7 +95,7 @@ export type JobConnection = Submitter &
     readonly executed: ((job: Uint8Array) => Executed) | null;
   };
 
-/** An embedded network, used by its first dev account. */
+/** Connects to an embedded network as its first dev account. */
 export async function embeddedConnection(
   network: Embedded,
   context: Context,
@@ -134,31 +134,31 @@ export type SubmittedJob = { readonly prepared: PreparedJob; readonly prepareMs:
  * @throws like {@link submitJob}; CliError if the network or the program refuses it
  */
 export async function submitAndPrint(
-  wish: JobOptions,
-  ground: JobConnection,
+  options: JobOptions,
+  connection: JobConnection,
   { output }: Context,
   submitting: (id: Uint8Array) => void = () => {},
 ): Promise<SubmittedJob> {
   const startedAt = Date.now();
   let prepareMs = 0;
-  const submitter = { ...ground, executor: refusing(ground.executor, wish) };
-  const input = wish.input && shownInput(wish.input, output);
-  const keepsOutputs = () => ground.node.keepsOutputs({ signal: ground.signal });
-  const asked = { ...wish, input, keepsOutputs };
-  const prepared = await submitJob(asked, submitter, ground.signal, (step) => {
+  const submitter = { ...connection, executor: refusing(connection.executor, options) };
+  const input = options.input && shownInput(options.input, output);
+  const keepsOutputs = () => connection.node.keepsOutputs({ signal: connection.signal });
+  const asked = { ...options, input, keepsOutputs };
+  const prepared = await submitJob(asked, submitter, connection.signal, (step) => {
     if (step.kind !== 'prepared' && step.kind !== 'submitting') return;
     const { id, items, signed, notes, reading, cutFault, measured } = step.prepared;
     if (step.kind === 'prepared') {
       prepareMs = Date.now() - startedAt;
       output.detail(`job ${hex(id)}: ${items} items`);
-      output.detail(limitsText(signed.job, ground.gateway.genesis, ground.gateway.seats));
+      output.detail(limitsText(signed.job, connection.gateway.genesis, connection.gateway.seats));
       if (signed.job.tier === 'none')
         output.warn('nothing is checked (--loss none): one validator runs each share of the job');
       if (reading != null) output.note(reading);
       for (const note of notes) output.warn(note);
       return;
     }
-    if (cutFault != null && (items > 1 || wish.supplied?.isPart))
+    if (cutFault != null && (items > 1 || options.supplied?.isPart))
       throw cutDependent(cutFault, items);
     if (cutFault != null)
       output.warn(`${cutFault}. This input is one item, but a larger one is cut. ${cutRemedy}`);
@@ -179,12 +179,12 @@ export async function submitAndPrint(
  */
 export async function finishAndPrint(
   { prepared: first, prepareMs }: SubmittedJob,
-  ground: JobConnection,
+  connection: JobConnection,
   context: Context,
   following: (id: Uint8Array) => void = () => {},
 ): Promise<FinishedJob> {
   const { output } = context;
-  const { executed, signal } = ground;
+  const { executed, signal } = connection;
   const progress = output.progress();
   let latest = first;
   let followedAt = 0;
@@ -201,7 +201,7 @@ export async function finishAndPrint(
     drawnMs = null;
     following(next.id);
   };
-  const ended = await finishJob(first, ground, signal, (step) => {
+  const ended = await finishJob(first, connection, signal, (step) => {
     if (step.kind === 'renewed') renewed(step.renewal);
     if (step.kind === 'seen') {
       const { prepared: seen, sighting } = step;
@@ -220,16 +220,16 @@ export async function finishAndPrint(
     followedAt = Date.now();
   })
     .catch((error: unknown) => {
-      throw lostSightOf(error, latest.id, ground, context);
+      throw lostSightOf(error, latest.id, connection, context);
     })
     .finally(() => progress.end());
   const { prepared, record, settleMs, audited } = ended;
   if (audited === null) throw endedBadly(record, prepared.id, context);
   const receiptMs = Date.now() - followedAt;
   const timings = { networkMs: 0, prepareMs, settleMs, receiptMs };
-  const { genesis } = ground.gateway;
+  const { genesis } = connection.gateway;
   const executedItems = executed?.(prepared.id).items ?? null;
-  const { node, url } = ground;
+  const { node, url } = connection;
   return { ...audited, prepared, record, genesis, executedItems, timings, node, url };
 }
 
@@ -247,7 +247,7 @@ function cutDependent(fault: string, items: number): CliError {
   });
 }
 
-/** An embedded network ends with its command: nothing of it goes on, whoever may come back. */
+/** The error for a stalled embedded network. It stops with the command, so the job cannot resume. */
 function stalledHere(error: ClientError, seats: number): CliError {
   const most = Math.floor((seats - 1) / 3);
   return new CliError(
@@ -264,13 +264,14 @@ function stalledHere(error: ClientError, seats: number): CliError {
   );
 }
 
-/** Tells parameters that the program refuses from a program that is at fault. */
+/** Wraps an executor to distinguish rejected parameters from a bug in the program. */
 function refusing(executor: Executor, { program, parameters }: JobOptions): Executor {
   return {
     ...executor,
     count: async (...asked) => {
       const counted = await executor.count(...asked);
-      // A trap or an endless loop is the program's own; this is its answer.
+      // A trap or an infinite loop is a bug in the program; `bad-value` means it rejected the
+      // parameters.
       if (counted.kind !== 'failed' || counted.class !== 'bad-value') return counted;
       throw new CliError({
         code: 'PARAMETERS_REFUSED',
@@ -282,7 +283,7 @@ function refusing(executor: Executor, { program, parameters }: JobOptions): Exec
   };
 }
 
-/** Where it stands what parameters a program expects. */
+/** Tells the user where to find the parameters that a program expects. */
 function expectedText({ name, bundled }: Program): string {
   return bundled
     ? `Check --params: docs/programs.md says what ${name} expects.`
@@ -300,7 +301,7 @@ function refused(refusal: string): CliError {
 }
 
 function endedBadly({ state, reason }: JobRecord, id: Uint8Array, { output }: Context): CliError {
-  tellState(output, id, state);
+  printState(output, id, state);
   return badEnd(hex(id), state, reason);
 }
 
@@ -314,18 +315,18 @@ function lostSightOf(
   if (!(error instanceof ClientError)) return error;
   const { code } = error;
   if (code === 'NETWORK_NO_QUORUM') {
-    tellState(output, id, 'stalled');
+    printState(output, id, 'stalled');
     return url === null ? stalledHere(error, gateway.genesis.seats.length) : error;
   }
   if (code !== 'NOT_INCLUDED') return error;
-  tellState(output, id, 'expired');
+  printState(output, id, 'expired');
   const message = `job ${hex(id)} is expired: ${error.message}`;
   const hint = `${codeEntry(code)!.remedy}\nMore: anwansi explain ${code}`;
   return new CliError({ code, message, hint, exitCode: exitCodes.jobExpired }, { cause: error });
 }
 
-/** A machine that reads the document learns of a job also when there is no result. */
-function tellState(output: Context['output'], id: Uint8Array, state: string): void {
+/** Includes the job's id and state in the JSON document, so scripts get them even without a result. */
+function printState(output: Context['output'], id: Uint8Array, state: string): void {
   if (output.json) output.result({ job: hex(id), state, result: null }, '');
 }
 
@@ -334,7 +335,7 @@ function jobTerms({ signed, items }: PreparedJob): JobTerms {
   return { items, subtasks, loss: tier === 'none' ? 'none' : `1e-${lossExponent}` };
 }
 
-/** The short name of a job's files. */
+/** The short job id that is used in file names. */
 export function shortId(id: Uint8Array): Hex {
   return hex(id.subarray(0, 4));
 }

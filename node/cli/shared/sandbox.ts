@@ -5,7 +5,7 @@ import { folderFiles } from '../../program/files.ts';
 import type { Context } from '../frame/command.ts';
 import { scratchFolder } from './connect.ts';
 
-/** A sandbox process that ends with the command. */
+/** Starts a sandbox process that is closed when the command ends. */
 export async function sandboxFor(context: Context): Promise<FiledExecutor> {
   const folder = scratchFolder(context);
   const executor = await createExecutor({ readable: [folder], children: 1 });

@@ -1,4 +1,4 @@
-/** Saves a program beside the receipt that only names it. */
+/** Saves a program next to a receipt that refers to it without including it. */
 import type { Audit } from '../../../protocol/receipt/audit.ts';
 import { omitsProgram } from '../../../protocol/receipt/named-program.ts';
 import { writeTarget } from '../frame/options.ts';
@@ -9,7 +9,7 @@ type AuditedProgram = Pick<Audit, 'job' | 'question' | 'receipt'>;
 const isApart = ({ job, question }: AuditedProgram): boolean =>
   question !== null && omitsProgram(job!);
 
-/** What ran may have been linked for this job, so nobody else has these bytes. */
+/** The program may have been linked for this job alone, in which case no other copy exists. */
 export async function saveProgram(receiptFile: string, audit: AuditedProgram): Promise<void> {
   if (isApart(audit)) await writeTarget(programBeside(receiptFile), audit.receipt!.program);
 }

@@ -1,4 +1,4 @@
-/** The end of `collection demo`: the machine of programs/sensors has the mean of a cut computed, and pays. */
+/** The last step of `collection demo`: the programs/sensors machine gets a cut's mean and pays the sensors. */
 import { hex, unhex } from '../../../protocol/brand.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
 import { devAccount } from '../../../protocol/receipt/dev.ts';
@@ -13,8 +13,8 @@ import type { Context } from '../frame/command.ts';
 const pay = 100;
 
 /**
- * @param keys - Of the sensors. Each is also the account that is paid.
- * @param copies - The collection on three peers, which are the witnesses.
+ * @param keys - The public keys of the sensors, which are also the accounts that are paid.
+ * @param copies - The collection's replicas on the three peers that act as witnesses.
  */
 export async function paySensors(
   node: Client,

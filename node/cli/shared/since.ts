@@ -1,4 +1,4 @@
-/** The option `--since`: runs the items that earlier receipts lack, and folds all their values. */
+/** The option `--since`: runs the items that earlier receipts do not cover, then folds all the values. */
 
 import { rm } from 'node:fs/promises';
 import { hex, sameBytes } from '../../../protocol/brand.ts';
@@ -42,16 +42,16 @@ export type SinceRun = {
   readonly request: JobOptions & { readonly present?: Present };
   readonly input: DataInput | null;
   readonly since: string;
-  /** Where the new bundle goes, and the result. */
+  /** The output paths for the new bundle and for the result. */
   readonly receipt: string;
   readonly out: string | undefined;
   /** The value for --trust. */
   readonly trust: string;
-  /** Runs one job. @throws CliError unless its receipt is verified, and has a value */
+  /** Runs one job. @throws CliError unless its receipt is verified and has a value */
   readonly run: (options: Partial<JobOptions>) => Promise<FinishedJob>;
 };
 
-/** Refuses what cannot run in segments, before anything is read. @throws CliError USAGE */
+/** Rejects a job that cannot run in segments, before its input is read. @throws CliError USAGE */
 export async function checkSinceJob(
   { tier, lossExponent, data, program }: JobOptions & { readonly data?: unknown },
   { since, out }: { readonly since: string | undefined; readonly out: string | undefined },
@@ -68,7 +68,7 @@ export async function checkSinceJob(
   await segmentsIn(since!, program.bytes);
 }
 
-/** Returns the exit code. */
+/** Runs the missing segments, saves the bundle and prints the result. Returns the exit code. */
 export async function runSince(
   run: SinceRun,
   connection: JobConnection,
@@ -83,7 +83,7 @@ export async function runSince(
   const trust = trustFor(request, connection.trust);
   const terms = { ...request, parameters: all.parameters, lossExponent };
   const earlier = await usableSegments(since, terms, { ...connection, trust }, context);
-  // What a run that was broken off has paid for. It is a bundle, but not of all the items.
+  // A partial bundle with the jobs that an interrupted run has already paid for.
   const unfinished = `${file}.part`;
   const begun = await usableSegments(unfinished, terms, { ...connection, trust }, context).catch(
     () => null,
@@ -120,7 +120,7 @@ export async function runSince(
   const cids = all.items.map(({ cid }) => Buffer.from(cid, 'hex'));
   const audit = auditBundle(bundle, trust, { ...options, input: { cids } });
   let reason: string | null = null;
-  const fold = await foldWork(audit, connection, (said) => void (reason = said));
+  const fold = await foldWork(audit, connection, (message) => void (reason = message));
   const { verdict, code, findings, result } = concludeAudit(audit, { fold });
   if (verdict !== 'verified') {
     const { because } = findings.find((one) => one.code === code)!;
@@ -172,7 +172,7 @@ function refuse(file: string, reason: string): never {
   throw new DataError('SINCE_OTHER_JOB', `${file} cannot be continued: ${reason}`);
 }
 
-/** Not yet audited; null if there is no such file. */
+/** Reads the segments in a file without auditing them; null if the file does not exist. */
 async function segmentsIn(file: string, program: Uint8Array): Promise<readonly Segment[] | null> {
   const bytes = await readBounded(file, bundleBytesMax);
   if (bytes === null) return null;
@@ -189,8 +189,9 @@ type Terms = Pick<JobOptions, 'program' | 'lossExponent' | 'tier' | 'adversary'>
 };
 
 /**
- * The segments of a file that are as sure as is asked now; null if there is no such file.
- * @throws DataError SINCE_OTHER_JOB for any other content, which would be lost, and paid for again
+ * Returns the segments in a file that meet the requested assurance; null if the file does not exist.
+ * @throws DataError SINCE_OTHER_JOB if the file has unrelated content, which would otherwise be
+ * overwritten and have to be paid for again
  */
 async function usableSegments(
   file: string,

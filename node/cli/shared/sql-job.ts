@@ -1,4 +1,4 @@
-/** The job of the command `sql`: finds the files of a query, and shows its result or its split. */
+/** The job behind `sql`: finds the files of a query, and shows its result or how it is split. */
 
 import { utf8 } from '../../../protocol/brand.ts';
 import type { JobFailure } from '../../../protocol/receipt/audit.ts';
@@ -34,7 +34,7 @@ export type SqlValues = TableInputValues & {
   readonly receipt: string | undefined;
 };
 
-/** Runs the job, and tells a failure of the engine as one of the query. */
+/** Runs the job, and reports a failure of the SQL engine as a failure of the query. */
 export async function runQuery(
   values: SqlValues & Parameters<typeof runJobCommand>[1],
   context: Context,
@@ -71,7 +71,7 @@ async function sqlWork(values: SqlValues, context: Context): Promise<SqlWork> {
   const { program, input, data, tables } = await jobOf(values, context);
   const { out } = values;
   const named = { program: 'sql', input: [], params: undefined };
-  const usual =
+  const defaultFormat =
     out === undefined
       ? context.isTerminal
         ? 'table'
@@ -81,12 +81,12 @@ async function sqlWork(values: SqlValues, context: Context): Promise<SqlWork> {
         : 'csv';
   const present: Present = async (bytes) => {
     const result = readSqlResult(bytes);
-    // JSON has no integers of 64 bits.
+    // JSON has no 64-bit integers.
     const exact = (cell: unknown) =>
       typeof cell === 'bigint' && Number.isSafeInteger(Number(cell)) ? Number(cell) : cell;
     const rows = context.output.json ? result.rows.map((row) => row.map(exact)) : [];
     const fields = { query: values.query, columns: result.columns, rows };
-    return { shown: utf8(formatResult(result, values.format ?? usual)), fields };
+    return { shown: utf8(formatResult(result, values.format ?? defaultFormat)), fields };
   };
   return {
     program: admittedProgram(program),
@@ -155,7 +155,7 @@ async function jobOf(
 
 const isSame = (a: string, b: string): boolean => a.toLowerCase() === b.toLowerCase();
 
-/** A data set is the table of its name. */
+/** Opens the data sets. Each one provides the table with the same name. */
 async function dataSources(tables: readonly string[], names: readonly string[], context: Context) {
   const unused = names.find((name) => !tables.some((table) => isSame(table, name)));
   if (unused !== undefined)
@@ -172,7 +172,7 @@ async function dataSources(tables: readonly string[], names: readonly string[], 
   return sources;
 }
 
-/** A table of the network has the same name in the query. */
+/** Opens tables that are stored on the network. The query refers to each one by its name. */
 async function keptSources(
   tables: readonly string[],
   names: readonly string[],
@@ -237,13 +237,13 @@ async function sourcesOf(
   return sources;
 }
 
-/** No shell expands a `~` within a query. */
+/** Resolves a path and expands `~`, because the shell does not expand it inside a query. */
 function pathOf(path: string, { environment, resolvePath }: Context): string {
   if (path === standardInput) return path;
   return resolvePath(path.replace(/^~(?=\/)/, () => environment.HOME ?? '~'));
 }
 
-/** @param sign - Which `=` divides a pair: the titles of columns and paths may have some. */
+/** @param sign - Which `=` separates the pair, since column names and paths may contain `=` too. */
 function pairsOf(option: string, texts: readonly string[], form: string, sign: 'first' | 'last') {
   return texts.map((text) => {
     const at = sign === 'first' ? text.indexOf('=') : text.lastIndexOf('=');

@@ -1,4 +1,4 @@
-/** The command `program check` for the program of a table. */
+/** The command `program check` for a table's program. */
 import { readFile } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { openProject, readCases } from '../../authoring/project.ts';
@@ -11,7 +11,7 @@ import { plainText } from '../../text.ts';
 import type { Context } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 
-/** Of a line that shows rows. */
+/** Maximum length of an output line that shows rows. */
 const lengthMax = 1_000;
 
 type TableCheckValues = {
@@ -21,7 +21,7 @@ type TableCheckValues = {
   readonly seed: string;
 };
 
-/** Those that are named, else the tests of its project. */
+/** Returns the files given with `--input`, or else the inputs of the project's tests. */
 async function batchFiles({ program, input }: TableCheckValues, { resolvePath }: Context) {
   if (input.length > 0) return (await findFiles(input, {})).map(({ path }) => path);
   const folder = resolvePath(program);

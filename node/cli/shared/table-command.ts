@@ -1,4 +1,4 @@
-/** What the commands under `table` share: options, the account, and how they print. */
+/** The code shared by the `table` commands: options, account and output. */
 import { hex } from '../../../protocol/brand.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { TableError } from '../../client/tables/error.ts';
@@ -24,7 +24,7 @@ export const tableOptions = {
   account: textOption('devN', 'Act as dev0 to dev9 of a development network.'),
   dataDir: dataDirOption,
 };
-/** For the commands that audit what the node says. */
+/** Options for the commands that verify the node's responses. */
 export const provingOptions = {
   ...tableOptions,
   trust: {
@@ -41,10 +41,10 @@ type TableValues = Values<unknown, typeof tableOptions> & {
   readonly table?: string;
   readonly trust?: string | undefined;
 };
-/** `table` is the argument as the client library takes it. */
+/** `table` is the table argument in the form that the client library expects. */
 type Opened = { readonly tables: TableAccount; readonly table: string; readonly genesis: Genesis };
 
-/** @param isReading - Then a table of another owner needs no key. */
+/** @param isReading - Whether the command only reads. Reading another owner's table needs no key. */
 export function withTables(
   context: Context,
   values: TableValues,
@@ -83,14 +83,17 @@ export function withTables(
   });
 }
 
-/** As the library names it; `isOwn` if that takes the user's account. */
+/**
+ * Converts a table argument to the library's form. `isOwn` is set if it is relative to the user's
+ * account.
+ */
 export async function tableOfWord(given: string, genesis: Genesis) {
   const [, owner, name] = /^([^/]+)\/(.+)$/s.exec(given) ?? [];
   const table = owner === undefined ? given : `${hex(await accountKey(owner, genesis))}/${name}`;
   return { table, isOwn: given !== '' && !/^[0-9a-f]{64}(\/|$)/i.test(table) };
 }
 
-/** Keys, values, names and reasons are strangers' texts. */
+/** Prints a result without control characters, since keys, values, names and reasons are untrusted. */
 export function printResult({ output }: Context, data: unknown, lines: readonly string[]): void {
   output.result(data, lines.map(withoutControls).join('\n'), true);
 }

@@ -17,18 +17,18 @@ import type { InputFile } from '../../program/input.ts';
 import { peeked } from '../../program/unpack.ts';
 
 export type RowFileOptions = ReadingOptions & {
-  /** The column, or the field of JSON objects, that has the keys. */
+  /** The column or JSON field that contains the keys. */
   readonly key?: string | undefined;
-  /** Columns that stay text. */
+  /** Columns that are kept as strings. */
   readonly text?: readonly string[];
   readonly headerLine?: number | undefined;
 };
 
-/** Totals are found in spreadsheets, which are small. */
+/** Only small files are checked for totals rows, because those occur in spreadsheets. */
 const totalsBytesMax = 2 * 1024 * 1024;
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
-/** Reads a table once to learn the types of its columns. Returns what reads its rows. */
+/** Reads a table once to infer its column types, and returns a function that reads its rows. */
 export async function rowsIn(
   file: InputFile,
   options: RowFileOptions,
@@ -61,7 +61,7 @@ const cellsOf = (record: string): string[] =>
     ? record.split('\t').map((cell) => cell.replace(/\\(.)/g, (_, sign) => escaped[sign] ?? sign))
     : record.split('\t');
 
-/** The records of data, some at a time, each with the line in which it begins. */
+/** Yields the data records in batches, each record with the number of its first line. */
 async function* recordsOf(file: InputFile, options: RowFileOptions): AsyncGenerator<DataRecords> {
   const { key = 'key', headerLine = null, note } = options;
   const reader = new TableReader(() => ({ columns: [], dataFrom: 0 }));
@@ -120,15 +120,18 @@ async function* recordsOf(file: InputFile, options: RowFileOptions): AsyncGenera
   for await (const text of textOf(file, options)) yield take(reader.push(text));
   yield take(reader.finish());
   totals?.finish();
-  for (const said of totals?.notes() ?? []) note(said);
+  for (const message of totals?.notes() ?? []) note(message);
 }
 
-/** Files that were joined have a byte-order mark before each line of titles. */
+/** Strips a byte-order mark. Concatenated files have one before each header row. */
 function unmarked(cell = ''): string {
   return cell[0] === '\ufeff' ? cell.replace(/^\ufeff(?:"([^"]*)")?/, '$1') : cell;
 }
 
-/** What the cells of a column hold. A *code* has only digits, and would change as a number. */
+/**
+ * What a column's cells contain. A *code* is a string of digits, such as `007`, that would change if
+ * it were converted to a number.
+ */
 type CellKinds = {
   wholes: number;
   others: number;
@@ -145,7 +148,7 @@ async function delimitedRows(file: InputFile, options: RowFileOptions) {
       tallies.push({ wholes: 0, others: 0, code: null, other: null });
     for (const [cells, line] of some.rows)
       for (const [at, tally] of tallies.entries()) {
-        // Where a column has gaps, pandas writes 5 as 5.0.
+        // In a column with missing values, pandas writes 5 as 5.0.
         const cell = cells[at]?.trim().replace(/(?<=\d)\.0$/, '') ?? '';
         if (cell === '') continue;
         if (!/^-?\d+$/.test(cell)) {
@@ -159,13 +162,13 @@ async function delimitedRows(file: InputFile, options: RowFileOptions) {
   const names = titles.map((title, at) => title.trim().normalize('NFC') || `column${at + 1}`);
   const twice = names.find((name, at) => names.indexOf(name) < at);
   if (twice !== undefined) refuse(file, null, `has two columns ${quoted(twice)}: rename one`);
-  const placeOf = (wished: string, option: string): number => {
+  const placeOf = (requested: string, option: string): number => {
     const loose = (name: string): string => name.trim().normalize('NFC').toLowerCase();
-    const exact = names.indexOf(wished);
-    const at = exact >= 0 ? exact : names.findIndex((name) => loose(name) === loose(wished));
+    const exact = names.indexOf(requested);
+    const at = exact >= 0 ? exact : names.findIndex((name) => loose(name) === loose(requested));
     const all = names.slice(0, 20).map(quoted).join(', ');
     if (at < 0)
-      refuse(file, null, `has no column ${quoted(wished)}: ${option} takes one of ${all}`);
+      refuse(file, null, `has no column ${quoted(requested)}: ${option} takes one of ${all}`);
     return at;
   };
   const key = placeOf(options.key ?? 'key', '--key');
@@ -189,7 +192,10 @@ async function delimitedRows(file: InputFile, options: RowFileOptions) {
   };
 }
 
-/** One slip must not quietly turn all amounts into texts, which a program would join and not add. */
+/**
+ * Whether a column contains integers. A single typo must not silently turn all amounts into strings,
+ * which a program would concatenate instead of adding.
+ */
 function isWhole(
   file: InputFile,
   name: string,
@@ -198,18 +204,18 @@ function isWhole(
 ): boolean {
   const odd = other ?? code;
   if (odd === null) return wholes > 0;
-  const said = `has ${quoted(odd[0])} in the column ${quoted(name)}`;
+  const message = `has ${quoted(odd[0])} in the column ${quoted(name)}`;
   if (other !== null && wholes >= others)
     refuse(
       file,
       odd[1],
-      `${said}, where others have whole numbers: correct it, or keep the column as text with --text`,
+      `${message}, where others have whole numbers: correct it, or keep the column as text with --text`,
     );
   if (
     other === null ||
     wholes > 0 ||
     /^[-+(\p{Sc}\s]*\d[\d.,' \u00a0eE+-]*[)%\p{Sc}\s]*$/u.test(odd[0])
   )
-    note(`line ${odd[1]} ${said}, so all of it stays text`);
+    note(`line ${odd[1]} ${message}, so all of it stays text`);
   return false;
 }

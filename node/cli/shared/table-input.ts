@@ -1,4 +1,4 @@
-/** The option `--table` of `run` and `sql`: versions of tables as the input of a job. */
+/** The option `--table` of `run` and `sql`, which uses table versions as the input of a job. */
 import { isTableForm, programForm } from '../../../protocol/input/form.ts';
 import { TableError } from '../../client/tables/error.ts';
 import {
@@ -24,7 +24,10 @@ export type TableInputValues = NodeValues & {
   readonly since: string | undefined;
 };
 
-/** The proved versions of `TABLE` or `TABLE@VERSION`, and the file that goes beside the receipt. */
+/**
+ * Opens the proved version of each `TABLE` or `TABLE@VERSION`. Also returns the proof file that is
+ * saved next to the receipt.
+ */
 export async function openInputTables(
   names: readonly string[],
   values: TableInputValues,
@@ -43,11 +46,11 @@ export async function openInputTables(
     const versions = [];
     for (const text of names) {
       const [, name, number] = /^(.*?)(?:@(\d{1,15}))?$/s.exec(text)!;
-      const wished = number === undefined ? undefined : Number(number);
+      const requested = number === undefined ? undefined : Number(number);
       const { table, isOwn } = await tableOfWord(name!, genesis);
       const keys = isOwn ? await submitterKeys(genesis, values.keyFile, context) : undefined;
       const session = await openSession({ node, keys, trust, signal });
-      const version = await provedVersion(session, namedTable(session, table), wished);
+      const version = await provedVersion(session, namedTable(session, table), requested);
       if (version.pages.every(({ rows }) => rows === 0))
         throw new TableError('INPUT_EMPTY', `${versionText(version)} has no rows`);
       output.note(`${versionText(version)}, root ${version.root}`);
@@ -57,7 +60,7 @@ export async function openInputTables(
   });
 }
 
-/** The input of `run`. */
+/** Opens a table as the input of `run`. */
 export async function pagesInput(
   table: string,
   { name, bytes }: Program,

@@ -1,4 +1,4 @@
-/** Keeps the tickets of batches in the data directory, so that an interrupted command can be repeated. */
+/** Stores batch tickets in the data directory, so that an interrupted command can be safely rerun. */
 import { readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
@@ -16,7 +16,7 @@ const ticketSchema = z.object({
   latestMs: z.number().int(),
 });
 
-/** `forget` is for when the user has learnt how the batch ended. */
+/** Opens the ticket store. Call `forget` once the user has been told the outcome of the batch. */
 export async function ticketFolder(
   directory: string | null,
 ): Promise<TicketKeeper & { readonly forget: () => Promise<void>; readonly file: () => string }> {

@@ -1,4 +1,4 @@
-/** Submits a transaction for a command, and prints how it ended. */
+/** Submits a transaction for a command, and prints its outcome. */
 import type { Action } from '../../../protocol/account/transaction.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
@@ -12,8 +12,8 @@ import { shortened } from './connect.ts';
 
 /**
  * Signs and submits a transaction, and waits until it is final.
- * @param otherwise - What else an account can do that lacks the tokens.
- * @throws CliError if it is not
+ * @param otherwise - An alternative to suggest if the account has too few tokens.
+ * @throws CliError if the transaction does not become final
  */
 export async function orderActions(
   client: Client,
@@ -56,7 +56,7 @@ export async function orderActions(
   }
 }
 
-/** The price rises with the load. */
+/** A margin to add to the suggested amount, because the price rises with the load. */
 const spareTokens = (price: bigint): bigint => 9n * price;
 
 function spentBy(action: Action): bigint {
@@ -64,7 +64,7 @@ function spentBy(action: Action): bigint {
   return action.kind === 'join' ? action.bond : 0n;
 }
 
-/** The error of a code in the catalogue, with a message of its own, and a hint if it has one. */
+/** Creates the error for a code in the catalog, with a custom message and optionally a custom hint. */
 export function catalogued(code: string, message: string, hint?: string): CliError {
   const entry = codeEntry(code);
   return new CliError({
@@ -75,7 +75,7 @@ export function catalogued(code: string, message: string, hint?: string): CliErr
   });
 }
 
-/** The price of a transaction in words. */
+/** Formats the price of a transaction. */
 export function costText({ price }: Pick<TransactionOutcome, 'price'>): string {
   return `that cost ${price} ${price === 1n ? 'token' : 'tokens'}`;
 }

@@ -1,4 +1,4 @@
-/** What `anwansi verify` and `anwansi-verify` share: reading the reader's files, and showing the report. */
+/** The code shared by `anwansi verify` and `anwansi-verify`: reads the user's files and prints the report. */
 import { readFile, stat } from 'node:fs/promises';
 import { utf8 } from '../../../protocol/brand.ts';
 import { largeProgramBytesMax } from '../../../protocol/params.ts';
@@ -20,14 +20,17 @@ import { printReport } from '../print/report.ts';
 import { programBeside } from './audit-files.ts';
 import { checkFolder, writeFolder } from './result-folder.ts';
 
-/** The bytes of a file that could be a program; null for a folder, or a missing or larger file. */
+/**
+ * Reads a file that could be a program; null for a folder, a missing file, or a file that is too
+ * large.
+ */
 export async function readProgramFile(path: string): Promise<Uint8Array | null> {
   const found = await stat(path).catch(() => null);
   if (found?.isFile() !== true || found.size > largeProgramBytesMax) return null;
   return new Uint8Array(await readFile(path));
 }
 
-/** The programs that were saved beside these receipts, for those that only name theirs. */
+/** Loads the programs saved next to the receipts that do not include their program. */
 export async function savedPrograms(
   receipts: readonly FileContent[],
 ): Promise<readonly Uint8Array[]> {
@@ -55,13 +58,13 @@ export async function readSideFiles({ file, table, rows }: SideFilePaths): Promi
   };
 }
 
-/** Where `--out` and `--source` write. */
+/** The output paths of `--out` and `--source`. */
 export type ResultTargets = { readonly out: string | null; readonly source: string | null };
 
 /**
  * Verifies a file, saves what it proves, and prints the report.
- * @param beforePrinting - Receives the report first.
- * @throws CliError USAGE; TableError, after printing, if the side file stood in the way
+ * @param beforePrinting - Called with the report before it is printed.
+ * @throws CliError USAGE; TableError, after printing, if the side file prevented verification
  */
 export async function verifyAndPrint(
   bytes: Uint8Array,
@@ -79,7 +82,7 @@ export async function verifyAndPrint(
   const job = report.kind === 'chain' ? report.steps[0]! : report;
   if (job.kind === 'receipt' || job.kind === 'bundle') await saveProved(job, targets, output);
   printReport(report, targets.out, output);
-  // Version 0.2 reported these as errors, and programs may look for their codes there.
+  // Version 0.2 reported these findings as errors, and scripts may still look for the error codes.
   const refusal = report.findings.find(({ check }) => check === sideFileCheck);
   if (refusal !== undefined && report.code === refusal.code)
     throw new TableError(refusal.code!, refusal.because);
@@ -110,7 +113,7 @@ async function saveProved(
   output: Output,
 ): Promise<void> {
   if (out !== null && result === null) output.warn(`${out} was not written: there is no result`);
-  // The names of the files are a stranger's choice, so they replace none of the reader's.
+  // The file names are untrusted, so they must not overwrite any of the user's files.
   else if (out !== null)
     await (proved!.hasFiles ? writeFolder(out, result!, false) : writeTarget(out, result!));
   if (source === null) return;

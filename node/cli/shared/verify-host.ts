@@ -1,4 +1,4 @@
-/** What only the full command can give the verifier: sandbox processes, a node, and object stores. */
+/** The verifier features that only the full CLI provides: sandbox processes, a node, and object stores. */
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
@@ -20,7 +20,7 @@ import { sandboxFor } from './sandbox.ts';
 
 export type CommandHost = VerifyHost & { readonly reexecution: (count: number) => Reexecution };
 
-/** The sandbox starts, and the node is asked, only when the file needs that. */
+/** Creates the host. It starts the sandbox and contacts the node only if the file requires it. */
 export function commandHost(node: NodeValues, context: Context): CommandHost {
   installSha256(nativeSha256);
   let started: Promise<FiledExecutor> | undefined;
@@ -79,8 +79,8 @@ function reexecution(
 }
 
 /**
- * Hashes a folder, a file or a prefix of a store.
- * @param hidden - Paths that are looked for, though a listing of the folder skips them.
+ * Hashes a folder, a file, or an object store prefix.
+ * @param hidden - Paths to look up explicitly, because a listing of the folder skips them.
  */
 export async function readOutputCopy(
   path: string,
