@@ -178,7 +178,7 @@ function indexOfReplaced(text: Uint8Array): number {
   return -1;
 }
 
-/** The encoding of a text, and the length of its byte-order mark. */
+/** Detects the encoding, and returns it with the length of the byte-order mark. */
 function encodingOf(head: Uint8Array): readonly [Encoding, number] {
   const [a, b, c] = head;
   if (a === 0xef && b === 0xbb && c === 0xbf) return ['utf-8', 3];
