@@ -1,24 +1,26 @@
-/** Algebras: how the entries under a key become one value. */
+/** Algebras, which define how the entries under a key are merged into one value. */
 import { mark } from '../assert.ts';
 import { parseJson } from '../json.ts';
 import type { EntryValue, NamedEntry } from './entry.ts';
 import { CollectionError } from './error.ts';
 import { exactJson } from './json.ts';
 
-/** Values are JSON, or one Uint8Array. Neither function may change its arguments. */
+/** Values are JSON, or a single Uint8Array. Neither `map` nor `merge` may modify its arguments. */
 export type Algebra<I, V> = {
-  /** Part of the collection's id: peers with other algebras have other collections. */
+  /** Part of the collection's id, so peers with different algebras have different collections. */
   readonly name: string;
   map(written: I): V;
-  /** Associative. `b` is from the later entry; only where that is irrelevant is `add` exact. */
+  /**
+   * Must be associative. `b` comes from the later entry; `add` is exact only if order does not matter.
+   */
   merge(a: V, b: V): V;
-  /** Any writer can sign any value: those that fail this are passed over. */
+  /** Validates a value, because a writer can sign anything. Values that fail are ignored. */
   accepts?(value: unknown): boolean;
-  /** A removal also hides what was written at the same time, until the next `put`. */
+  /** If true, a removal also hides concurrent writes, until the next `put`. */
   readonly removeWins?: boolean;
 };
 
-/** The fold of what is here now. */
+/** A provisional value: the fold of the entries that this peer has now. */
 export type Guess<V> = { readonly value: V; readonly authors: number; readonly final: false };
 
 const same = <T>(value: T): T => value;
@@ -62,7 +64,7 @@ export const suppliedAlgebras: readonly Algebra<unknown, unknown>[] = [
   removeWins,
 ];
 
-/** JSON that is equal for equal values. */
+/** Canonical JSON: equal values give equal strings. */
 export function canonicalJson(value: unknown): string {
   return JSON.stringify(value, (_key, one) =>
     one === null || typeof one !== 'object' || Array.isArray(one)
@@ -82,7 +84,7 @@ export function packValue<V>(algebra: Algebra<never, V>, value: V): EntryValue {
   return exactJson(value, valueDepthMax);
 }
 
-/** Deeper values would overflow the stack of some readers, and not of others. */
+/** Deeper values would overflow the stack on some readers but not on others. */
 export const valueDepthMax = 128;
 
 function isTooDeep(json: string): boolean {
@@ -95,7 +97,7 @@ function isTooDeep(json: string): boolean {
   return false;
 }
 
-/** Undefined for a removal, and for what is no value of the algebra. */
+/** Returns undefined for a removal, and for anything that is not a valid value of the algebra. */
 export function unpackValue<V>(algebra: Algebra<never, V>, packed: EntryValue): V | undefined {
   if (packed === null) return undefined;
   try {
@@ -107,7 +109,7 @@ export function unpackValue<V>(algebra: Algebra<never, V>, packed: EntryValue): 
   }
 }
 
-/** The values that count among the entries under one key. */
+/** The effective values among the entries under one key. */
 export function valuesOf<V>(algebra: Algebra<never, V>, held: readonly NamedEntry[]): V[] {
   mark('P15');
   if (algebra.removeWins && held.some(({ value }) => value === null)) return [];
@@ -130,8 +132,8 @@ export function guessOf<V>(
 }
 
 /**
- * The first law that some of the samples break, or null.
- * @throws CollectionError COLLECTION_ENTRY_INVALID if the algebra gives what cannot be stored
+ * Returns the first law that the samples violate, or null.
+ * @throws CollectionError COLLECTION_ENTRY_INVALID if the algebra returns a value that cannot be stored
  */
 export function checkAlgebra<I, V>(
   { map, merge }: Algebra<I, V>,

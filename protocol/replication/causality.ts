@@ -1,10 +1,10 @@
-/** The order of the entries under one key, and the laws by which peers agree on them. */
+/** The causal order of the entries under one key, and the laws that make peers converge. */
 import { type Algebra, canonicalJson, guessOf, packValue } from './algebras.ts';
 import { entryName, type NamedEntry, replaces, withEntry } from './entry.ts';
 
 export type CausalOrder = 'same' | 'before' | 'after' | 'concurrent';
 
-/** How one entry stands to another of the same key. `seen`, with its own stamp, is its vector clock. */
+/** Compares two entries of the same key. An entry's vector clock is `seen` plus its own stamp. */
 export function compareEntries(a: NamedEntry, b: NamedEntry): CausalOrder {
   if (a.name === b.name) return 'same';
   return replaces(b, a) ? 'before' : replaces(a, b) ? 'after' : 'concurrent';
@@ -13,12 +13,12 @@ export function compareEntries(a: NamedEntry, b: NamedEntry): CausalOrder {
 export type UpdateLaw = 'idempotent' | 'commutative' | 'associative';
 
 /**
- * The first law that updates with some of the samples break, or null. An update is an entry; two
- * peers merge by taking one another's entries. Entries and the value must then be the same if they
- * merge twice, in the other order, or in other groups. All triples of some writes are tried: each
- * sample by an author of its own, a later one by the first author, a `put` and a removal that have
- * seen a part of these.
- * @throws CollectionError COLLECTION_ENTRY_INVALID if the algebra gives what cannot be stored
+ * Returns the first law that updates with the samples violate, or null. An update is an entry, and two
+ * peers merge by taking each other's entries. The resulting entries and value must be the same if they
+ * merge twice, in the opposite order, or in a different grouping. The check tries all triples from a set
+ * of writes: each sample by a separate author, a later write by the first author, and a `put` and a
+ * removal that have seen some of these.
+ * @throws CollectionError COLLECTION_ENTRY_INVALID if the algebra returns a value that cannot be stored
  */
 export function checkUpdates<I, V>(
   algebra: Algebra<I, V>,

@@ -1,19 +1,21 @@
-/** A reliable channel over one that loses, doubles and reorders: each message once, in order. */
+/** Exactly-once, in-order delivery over a channel that loses, duplicates and reorders packets. */
 import { mark } from '../assert.ts';
 
 export type ChannelPacket<T> = {
-  /** How many messages its sender has delivered. */
+  /** The number of messages that the packet's sender has delivered, as an acknowledgment. */
   readonly delivered: number;
-  /** The number of the first message, from 0. */
+  /** The zero-based sequence number of the first message. */
   readonly first: number;
   readonly messages: readonly T[];
 };
 
-/** One end. It is plain data: store it together with the effects of what it delivers. */
+/**
+ * One end of a channel. It is plain data: store it together with the effects of the delivered messages.
+ */
 export type ChannelEnd<T> = {
   readonly delivered: number;
   readonly acknowledged: number;
-  /** Sent, and not acknowledged. */
+  /** Messages that were sent but not yet acknowledged. */
   readonly pending: readonly T[];
 };
 
@@ -25,7 +27,9 @@ export function channelSend<T>(end: ChannelEnd<T>, ...messages: readonly T[]): C
   return { ...end, pending: [...end.pending, ...messages] };
 }
 
-/** To be sent again and again while messages are pending, and after each packet that brings some. */
+/**
+ * Send this packet repeatedly while messages are pending, and after receiving a packet with messages.
+ */
 export function channelPacket<T>(end: ChannelEnd<T>): ChannelPacket<T> {
   const messages = end.pending.slice(0, packetCountMax);
   return { delivered: end.delivered, first: end.acknowledged, messages };

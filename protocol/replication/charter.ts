@@ -1,9 +1,9 @@
 /**
- * The charter: what the owner of a collection says of its history, its writers and their quota.
+ * The charter: the owner's settings for a collection's history, its writers and their quota.
  *
- * It *covers* some entries: those that are forgotten, all of a revoked key, and the grants of
- * others than the owner. A covered entry counts only if the charter lists its name. So whether an
- * entry counts depends neither on when it arrives, nor on the time that it claims.
+ * A charter *covers* some entries: forgotten entries, all entries of a revoked key, and grants by anyone
+ * but the owner. A covered entry is valid only if the charter lists its name. So an entry's validity
+ * depends neither on when it arrives nor on the time that it claims.
  */
 import { mark } from '../assert.ts';
 import { concatBytes, hex } from '../brand.ts';
@@ -23,15 +23,15 @@ export type Charter = RecordOf<'charter'>;
 export type CharterTerms = Charter['terms'];
 export const charterCodec = codec('charter', 2 ** 25, charterTermsShape, 2 ** 21);
 
-/** Above all names. */
+/** Sorts after every entry name. */
 export const pastNames = 'g';
 export const isCharterKey = (key: string): boolean => key.startsWith('$owner/');
 export const charterHeadKey = '$owner/head';
-/** A charter has pages of its terms, of forgotten keys, of the names that it lists, and of its base. */
+/** A charter is stored in pages: of its terms (t), forgotten keys (k), listed names (n) and base (b). */
 export const charterPageKey = (id: string, kind: 't' | 'k' | 'n' | 'b', page: number): string =>
   `$owner/${id}/${kind}${page}`;
 
-/** The key that makes the cuts, if the definition also lets it write. */
+/** The owner is the key that makes the cuts, provided that the definition also lets it write. */
 export function ownerOf({ order, writers }: Definition): string | null {
   return order?.length === 64 && (writers?.includes(order) ?? true) ? order : null;
 }
@@ -49,13 +49,16 @@ export function horizonOf(terms: CharterTerms, author: string): Horizon | undefi
   return horizonsOf.get(terms)!.get(author);
 }
 
-/** What stands for an author's forgotten entries under a key, and the page that has their last stamp. */
+/**
+ * A *print* is a short hash that identifies an author's forgotten entries under a key. `pageOfPrint`
+ * gives the page that stores their latest stamp.
+ */
 export const keyPrint = (key: string, author: string): string =>
   hex(hash('entry', key, author).subarray(0, 8));
 export const pageOfPrint = (print: string, pages: number): number =>
   Number.parseInt(print.slice(0, 8), 16) % pages;
 
-/** Why an entry does not count unless its name is listed; null if it is not covered. */
+/** Why an entry is invalid unless its name is listed; null if it is not covered. */
 export function coverOf(
   terms: CharterTerms,
   owner: string,
@@ -72,13 +75,13 @@ export function coverOf(
   return horizon !== undefined && stamp <= horizon ? forgotten : null;
 }
 
-/** Its reason is all that a peer without charters learns of them. */
+/** This reason is the only information about charters that reaches a peer that does not support them. */
 const forgotten: EntryRefusal = {
   code: 'COLLECTION_ENTRY_INVALID',
   reason: 'the owner has had an entry forgotten; a peer that goes on sending it needs an update',
 };
 
-/** The charter in force, for one transaction. */
+/** A view of the active charter, for one transaction. */
 export class CharterView {
   readonly owner: string | null;
   charter: Charter | null = null;
@@ -116,7 +119,7 @@ export class CharterView {
     return (yield* this.items('n', page)).has(entry.name) ? null : cover;
   }
 
-  /** The prints with their stamps, or the names, in a page of the charter in force. */
+  /** The contents of a page of the active charter: prints with their stamps, or names. */
   *items(kind: 'k' | 'n', page: number): RecordWork<ReadonlyMap<string, number>> {
     const key = charterPageKey(this.charter!.id, kind, page);
     if (!this.#lists.has(key)) {
@@ -130,7 +133,7 @@ export class CharterView {
     return this.#lists.get(key)!;
   }
 
-  /** Pages up to the first that is not full; null while one is missing. */
+  /** Reads pages up to the first one that is not full. Returns null if a page is missing. */
   *read(id: string, kind: 't' | 'b'): RecordWork<Uint8Array | null> {
     const pages: Uint8Array[] = [];
     do {
@@ -141,7 +144,7 @@ export class CharterView {
     return concatBytes(...pages);
   }
 
-  /** Puts the newest charter in force that has wholly arrived. */
+  /** Activates the newest charter that has arrived completely. */
   *adopt(): RecordWork<void> {
     mark('P40');
     const heads = yield* this.#owned(charterHeadKey);
@@ -157,7 +160,7 @@ export class CharterView {
     }
   }
 
-  /** From the end, since pages mostly arrive in order. */
+  /** Checks from the last page backward, because pages mostly arrive in order. */
   *#has(id: string, kind: 'k' | 'n' | 'b', count: number): RecordWork<boolean> {
     for (let page = count - 1; page >= 0; page--)
       if ((yield* this.#page(charterPageKey(id, kind, page))) === null) return false;

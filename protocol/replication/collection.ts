@@ -1,17 +1,18 @@
 /**
  * Collections: signed entries that peers write without coordination, and that converge.
  *
- * An *entry* (`entry.ts`) is what an author says under a key. It replaces that author's earlier
- * entries there, and those that it has seen. Concurrent entries stay as *siblings*, which an
- * *algebra* (`algebras.ts`) folds into one value. What is replaced is deleted at once.
+ * An *entry* (`entry.ts`) is a value that an author writes under a key. It replaces that author's
+ * earlier entries under the key, and the entries that it has seen. Concurrent entries remain as
+ * *siblings*, which an *algebra* (`algebras.ts`) folds into one value. Replaced entries are deleted
+ * immediately.
  *
- * - This file writes entries and takes in those of others. Both are generators over stored records
- *   (`records.ts`), so a collection does not have to fit into memory.
+ * - This file writes local entries and accepts entries from other peers. Both operations are generators
+ *   over stored records (`records.ts`), so a collection does not have to fit in memory.
  * - Entries that are written together share a signature, their *seal* (`seal.ts`).
- * - The *root* (`regions.ts`) is one digest of all that a peer holds. Peers whose roots differ
- *   compare regions of names and fetch what they lack (`reconcile.ts`, `message.ts`).
- * - A *cut* (`cut.ts`) fixes which entries count so far. *Rules* (`rules.ts`) turn entries into
- *   facts; `confluence.ts` finds the rules whose outcome depends on order, and so needs cuts.
+ * - The *root* (`regions.ts`) is a digest of everything that a peer holds. Peers whose roots differ
+ *   compare regions of names and fetch the missing entries (`reconcile.ts`, `message.ts`).
+ * - A *cut* (`cut.ts`) fixes the set of entries so far. *Rules* (`rules.ts`) turn entries into facts;
+ *   `confluence.ts` finds the rules whose outcome depends on order, and which therefore need cuts.
  * - The owner's *charter* (`charter.ts`) forgets history, revokes keys and sets a quota (`quota.ts`).
  *
  * The specification is spec/protocol/replication.md.
@@ -52,14 +53,14 @@ import {
   sealedCountMax,
 } from './seal.ts';
 
-/** All siblings are one record. */
+/** Maximum size of all siblings under a key, which are stored as one record. */
 const placeBytesMax = 8 * 1024 * 1024;
-/** A peer's clock follows stamps up to a day ahead; a wrong clock does not spread further. */
+/** A peer's clock follows stamps up to a day ahead, so a clock that is further off does not spread. */
 const followedMsMax = 86_400_000;
-/** Entries of one step of a sweep: at most 8 MiB of values. */
+/** Entries per sweep step, which is at most 8 MiB of values. */
 const sweptCountMax = 256;
 
-/** What the host gives to one transaction on one collection. */
+/** What the host provides to one transaction on one collection. */
 export type CollectionScope = {
   readonly id: Uint8Array;
   readonly definition: Definition;
@@ -72,7 +73,9 @@ export type CollectionScope = {
   readonly nonce: () => Uint8Array;
   readonly nowMs: number;
   readonly bytesMax: number;
-  /** What the entries of all collections take in memory, and may take. Absent: no cap, or they are on disk. */
+  /**
+   * Current and maximum memory use of all collections' entries. Absent if uncapped or stored on disk.
+   */
   readonly heap?: { readonly bytes: number; readonly bytesMax: number } | undefined;
 };
 
@@ -109,14 +112,14 @@ export function* writerRefusal(
   return { code: 'COLLECTION_NOT_WRITER', reason: `the key ${key} may not write` };
 }
 
-/** The entries that come and go in a transaction. */
+/** Tracks the entries that a transaction adds and removes. */
 class Intake {
   readonly added = new Set<HeldEntry>();
   readonly seals = new Map<string, RecordOf<'seal'>>();
   readonly head: { -readonly [K in keyof CollectionHead]: CollectionHead[K] };
   readonly view: CharterView;
   readonly usage: WriterUsage;
-  /** Whether an entry went that no other has replaced. */
+  /** Whether an entry was removed without being replaced. */
   hasExpelled = false;
   #heapBytes: number;
   readonly #dropped: HeldEntry[] = [];
@@ -141,13 +144,16 @@ class Intake {
     return this.#places.get(key) ?? [];
   }
 
-  /** Whether an entry counts for its writer's quota. Grants do not: other entries rest on them. */
+  /**
+   * Whether an entry counts toward its writer's quota. Grants do not, because other entries depend on
+   * them.
+   */
   isCounted({ name, key, author }: HeldEntry): boolean {
     const { charter, owner } = this.view;
     return name <= (charter?.indexed ?? '') && !isGrant(key) && keyOfAuthor(author) !== owner;
   }
 
-  /** Takes an entry if the charter allows it. */
+  /** Accepts an entry if the charter allows it. */
   *admit(entry: HeldEntry, isOwn: boolean): RecordWork<EntryRefusal | null> {
     const refusal = yield* this.view.refusal(entry);
     const quota = this.view.charter?.terms.quota ?? null;
@@ -202,17 +208,19 @@ class Intake {
     const isOwnersRecord =
       (entry.key.startsWith('$cut/') || isGrant(entry.key)) &&
       keyOfAuthor(entry.author) === this.view.owner;
-    // A store that was filled without charters can hold what others wrote in their place.
+    // A store that was filled without charter support can hold other writers' entries under charter
+    // keys.
     const rivals = isCharter
       ? before.filter((one) => one.author.startsWith(this.view.owner!))
       : before;
     const after = withEntry(rivals, entry);
     if (after === null) return null;
     const growth = weightOf(after) - weightOf(before);
-    // A removal can weigh more than a short value, and with a made-up `seen` hundreds of times more.
+    // A removal can be larger than a short value, and hundreds of times larger with a fabricated `seen`.
     const isRemoval =
       entry.value === null && before.some((one) => one.value !== null && !after.includes(one));
-    // A charter, with its cut and its grants, is how a full collection gets room again.
+    // Allow extra room for a charter, its cut and its grants: they are how a full collection frees
+    // space.
     if (
       growth > 0 &&
       this.head.bytes + growth > (isCharter || isOwnersRecord ? 5 : isRemoval ? 2 : 1) * bytesMax
@@ -234,7 +242,7 @@ class Intake {
     return null;
   }
 
-  /** Brings seals, regions and head up to date. Returns the new entries. */
+  /** Updates the seals, the regions and the head. Returns the new entries. */
   *finish(): RecordWork<readonly HeldEntry[]> {
     const { draft } = this.#scope;
     const added = [...this.added];
@@ -250,7 +258,8 @@ class Intake {
       const held = seal.held + counts.get(id)!;
       draft.set('seal', id, held === 0 ? null : { ...seal, held });
     });
-    // An entry can go and come back, if a liar replaces what replaced it.
+    // An entry can be dropped and added again, if a dishonest writer replaces the entry that replaced
+    // it.
     const gone = new Set(this.#dropped.map(({ name }) => name));
     const changes: NameChange[] = added
       .filter(({ name }) => gone.size === 0 || !gone.delete(name))
@@ -269,37 +278,37 @@ function full(reason: string): EntryRefusal {
 
 export type EntryDraft = {
   readonly key: string;
-  /** `put` replaces all that is here under the key, `add` only the author's own entry. */
+  /** `put` replaces all entries that this peer has under the key, `add` only the author's own entry. */
   readonly verb: 'put' | 'add';
-  /** The length of its value, where that is known. */
+  /** The length of its value, if known. */
   readonly bytes?: number | undefined;
-  /** From the entries under the key; undefined writes nothing. */
+  /** Computes the value from the entries under the key. If it returns undefined, nothing is written. */
   readonly value: (held: readonly NamedEntry[], author: string) => EntryValue | undefined;
 };
 
 export type WrittenEntries = {
   readonly added: readonly HeldEntry[];
-  /** One for each wish. */
+  /** One element for each draft; null if the draft was not refused. */
   readonly refusals: readonly (EntryRefusal | null)[];
 };
 
 export function* writeEntries(
   scope: CollectionScope,
-  wishes: readonly EntryDraft[],
+  drafts: readonly EntryDraft[],
 ): RecordWork<WrittenEntries> {
   mark('P8');
   const intake = new Intake(scope, yield* headOf(scope));
   const author = authorOf(scope, intake.head);
   const own = hex(author);
   const forbidden = yield* writerRefusal(scope, own);
-  if (forbidden !== null) return { added: [], refusals: wishes.map(() => forbidden) };
+  if (forbidden !== null) return { added: [], refusals: drafts.map(() => forbidden) };
   const { charter } = yield* intake.view.load();
-  yield* intake.load(wishes.map(({ key }) => key));
-  // A clock that was far ahead has been corrected.
+  yield* intake.load(drafts.map(({ key }) => key));
+  // Reset the stored clock if it was far ahead and the system clock has since been corrected.
   if (intake.head.clock > (scope.nowMs + followedMsMax) * stampsPerMs) intake.head.clock = 0;
   const digestOf = new Map<HeldEntry, Uint8Array>();
-  const refusals: (EntryRefusal | null)[] = wishes.map(() => null);
-  for (const [at, { key, verb, value: make }] of wishes.entries()) {
+  const refusals: (EntryRefusal | null)[] = drafts.map(() => null);
+  for (const [at, { key, verb, value: make }] of drafts.entries()) {
     const held = intake.at(key);
     const value = make(held, own);
     if (value === undefined) continue;
@@ -329,7 +338,7 @@ export function* writeEntries(
   return { added: yield* intake.finish(), refusals };
 }
 
-/** The entries themselves come first, so that a liar's long list cannot push them out. */
+/** The replaced entries come first, so that a dishonest writer's long `seen` cannot push them out. */
 function seenOf(replaced: readonly NamedEntry[], own: string): EntryBody['seen'] {
   if (replaced.length === 0) return [];
   const stamps = new Map<string, number>();
@@ -340,15 +349,15 @@ function seenOf(replaced: readonly NamedEntry[], own: string): EntryBody['seen']
 
 export type TakenEntries = {
   readonly added: readonly HeldEntry[];
-  /** The first, if any. */
+  /** The first refusal, if any. */
   readonly refusal: EntryRefusal | null;
-  /** Another store wrote as this author; this one is a new author from now on. */
+  /** Whether another store wrote as this author. If so, this store is a new author from now on. */
   readonly wasCloned: boolean;
-  /** Entries under other keys have gone, to keep a writer within its quota. */
+  /** Whether entries under other keys were removed to keep a writer within its quota. */
   readonly hasExpelled: boolean;
 };
 
-/** Takes in entries of a peer: in any order, any number of times. */
+/** Accepts entries from a peer. They may arrive in any order and any number of times. */
 export function* takeEntries(
   scope: CollectionScope,
   sealed: readonly SealedEntries[],
@@ -384,8 +393,8 @@ export function* takeEntries(
 }
 
 /**
- * One step of deleting what the charter in force does not allow, and of counting what writers use.
- * Returns whether all entries had been looked at before.
+ * Runs one step of a sweep, which deletes entries that the active charter does not allow and counts each
+ * writer's usage. Returns true if no entries were left to examine.
  */
 export function* sweepEntries(scope: CollectionScope): RecordWork<boolean> {
   mark('P43');
@@ -419,7 +428,7 @@ export function* sweepEntries(scope: CollectionScope): RecordWork<boolean> {
   return names.length === 0;
 }
 
-/** Held entries as they travel. */
+/** Converts stored entries to their wire format. */
 export function* sealedOf(
   draft: RecordDraft,
   entries: readonly HeldEntry[],

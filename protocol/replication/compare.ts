@@ -1,4 +1,4 @@
-/** Finds what a peer lacks in few hops: by version vectors if it holds little, or else by many regions at once. */
+/** Finds a peer's missing entries in few round trips, by version vector or by comparing many regions at once. */
 import { mark } from '../assert.ts';
 import { hex } from '../brand.ts';
 import { hash } from '../crypto/hash.ts';
@@ -15,32 +15,40 @@ import { type RecordDraft, type RecordWork, type RegionPart, regionNamesMax } fr
 import { entriesOf, namesIn, type Region, regionAt } from './regions.ts';
 import type { HeldEntry } from './seal.ts';
 
-/** A reply with this many goes no deeper. The rest of its request then still fits into the message. */
+/**
+ * At these counts a reply stops descending, so that the rest of the answer still fits in the message.
+ */
 const replyCountMax = { parts: 1_024, lists: 128 };
 
-/** A region in which the other peer has something else, and how many more names it has there. */
+/** A region in which the other peer's content differs, and how many more names that peer has there. */
 export type DifferingRegion = {
   readonly prefix: string;
   readonly own: Region;
   readonly surplus: number;
 };
 
-/** All of it fits into one message, so reading all of it for a vector is no greater burden than an `ask`. */
+/**
+ * A small collection fits in one message, so reading all of it for a vector costs no more than an `ask`.
+ */
 const isSmall = ({ root, bytes }: CollectionHead): boolean =>
   root.count <= sentCountMax && bytes <= sentWeightMax;
 
-/** Short, since a new salt for each request keeps a writer from making two that are equal. */
+/**
+ * Fingerprints can be short, because a new salt for each request stops writers from crafting collisions.
+ */
 const fingerprint = (salt: Uint8Array, of: Uint8Array | string): string =>
   hex(hash('region', 2, salt, of).subarray(0, 8));
 
-/** Authors that share one are confused in a vector, which the comparison of roots makes up for. */
+/**
+ * A vector confuses authors that share an incarnation, but comparing the roots detects the difference.
+ */
 const incarnationOf = ({ author }: HeldEntry): string => author.slice(64);
 
 function* allEntries(draft: RecordDraft): RecordWork<HeldEntry[]> {
   return yield* entriesOf(draft, yield* namesIn(draft, yield* regionAt(draft, '')));
 }
 
-/** What a peer sends to one whose root differs. */
+/** The first request to a peer whose root differs. */
 export function* firstRequest(scope: CollectionScope): RecordWork<PeerMessage> {
   mark('P30');
   const { draft } = scope;
@@ -58,7 +66,9 @@ export function* firstRequest(scope: CollectionScope): RecordWork<PeerMessage> {
   };
 }
 
-/** The root goes with the newer entries: a vector hides a lost entry, and a writer who forks. */
+/**
+ * Replies with the newer entries and the root, because a vector does not reveal a lost entry or a fork.
+ */
 export function* answerVector(
   scope: CollectionScope,
   { latest }: PeerMessageOf<'vector'>,
@@ -73,7 +83,9 @@ export function* answerVector(
   return { kind: 'differences', sealed, parts: [head.root], lists: [] };
 }
 
-/** Requests for some regions, each with as many as one reply is likely to have room for. */
+/**
+ * Builds requests for the regions, each with as many regions as one reply is likely to have room for.
+ */
 export function* comparisonsOf(
   { draft, nonce }: CollectionScope,
   differing: readonly DifferingRegion[],
@@ -101,7 +113,7 @@ export function* comparisonsOf(
   return requests;
 }
 
-/** The request has gone one level down, and its reply goes another. */
+/** Answers a comparison. The request descends one level of the trie, and the reply descends another. */
 export function* answerComparison(
   draft: RecordDraft,
   { salt, regions }: PeerMessageOf<'compare'>,
@@ -119,7 +131,8 @@ export function* answerComparison(
       if (region.kind === 'parts') {
         for (const part of region.parts.filter(({ digest }) => isNew(digest))) {
           const hasRoom = parts.length < replyCountMax.parts && lists.length < replyCountMax.lists;
-          // A part of few names is shorter than they are, and leads to the entries as soon.
+          // For a few names, the part is smaller than the list, and reaches the entries in as many round
+          // trips.
           const isWorth = isList
             ? part.count <= room.count
             : isFirst && part.count > regionNamesMax;

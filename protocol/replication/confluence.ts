@@ -1,4 +1,4 @@
-/** Finds out by examples whether the outcome of rules depends on the order of their firings, or on later facts. */
+/** Tests with examples whether the outcome of rules depends on their firing order or on later facts. */
 
 import { parseJson } from '../json.ts';
 import { canonicalJson, valueDepthMax } from './algebras.ts';
@@ -16,13 +16,13 @@ import {
   type StatedFact,
 } from './rules.ts';
 
-/** Facts of one example, of a state, and firings in all: some seconds of work. */
+/** Limits on the facts in an example, the facts in a state, and total firings: a few seconds of work. */
 const exampleSizeMax = 5;
 const stateSizeMax = 24;
-/** A rule that reads two facts of one kind gives 20 for five of them. */
+/** Higher, because a rule that reads two facts of one kind produces 20 facts from five. */
 const readingStateSizeMax = 64;
 const firingCountMax = 100_000;
-/** Their subsets are tried. */
+/** Maximum number of example facts. The check tries their subsets. */
 export const exampleCountMax = 20;
 
 export type Confluence = { readonly firings: number } & (
@@ -36,21 +36,21 @@ export type Confluence = { readonly firings: number } & (
 
 export type RuleCheck = Confluence & {
   readonly rule: string;
-  /** No later entry changes what it gives, so that needs no cut. */
+  /** Whether no later entry can change the rule's output, in which case it needs no cut. */
   readonly monotone: boolean;
-  /** Any order has one outcome. Null if the examples do not tell. */
+  /** Whether every order has the same outcome. Null if the examples are inconclusive. */
   readonly commutative: boolean | null;
 };
 
 export type RulesReport = {
-  /** Of each rule alone, and then of all together. */
+  /** One check for each rule alone, followed by one for all rules together. */
   readonly checks: readonly RuleCheck[];
   readonly contested: readonly ContestedKind[];
-  /** All rules are monotone. This does not depend on the examples. */
+  /** Whether all rules are monotone. This does not depend on the examples. */
   readonly coordinationFree: boolean;
 };
 
-/** A third element marks a fact that was taken, and stays for the rules that read it. */
+/** A third element marks a fact that was consumed, but remains visible to the rules that read it. */
 type StateFact = readonly [kind: string, body: unknown, isTaken?: true];
 
 /** @throws CollectionError RULES_INVALID if a rule throws */
@@ -78,7 +78,8 @@ export function reportRules(
       throw new CollectionError('RULES_INVALID', `rule ${rule}: ${cause}`, { cause });
     }
   });
-  // What waits for a cut makes the rules wait that match it. The set grows while it is walked.
+  // A rule that matches the output of a rule that needs a cut needs one too. The set grows during the
+  // loop.
   const waiting = new Set([...all.keys()].filter((at) => !isMonotone(all[at]!, all)));
   for (const giver of waiting)
     for (const [at, rule] of all.entries())
@@ -93,7 +94,10 @@ export function reportRules(
   return { checks, contested: contestedKinds(all), coordinationFree };
 }
 
-/** Tries every order on every subset of the examples, small ones first. @throws what a rule does */
+/**
+ * Tries every firing order on every subset of the examples, smallest first.
+ * @throws any error that a rule throws
+ */
 export function checkRules(all: readonly NamedRule[], examples: readonly StatedFact[]): Confluence {
   const relevant = examples.filter(([kind]) => all.some((rule) => kindsOf(rule).includes(kind)));
   const readKinds = new Set(all.flatMap(({ reads = [] }) => reads));
@@ -102,7 +106,10 @@ export function checkRules(all: readonly NamedRule[], examples: readonly StatedF
     all.filter(({ takes }) => (takes.length === 0) === isReader),
   ) as [NamedRule[], NamedRule[]];
   let firings = 0;
-  /** A rule that takes nothing hinders no other, so it may as well fire at once. Null beyond a limit. */
+  /**
+   * Adds facts to a state. A rule that consumes nothing cannot block another rule, so it fires
+   * immediately. Returns null if a limit is exceeded.
+   */
   const withFacts = (before: readonly StateFact[], facts: readonly StatedFact[]): string | null => {
     const state = [...before];
     const queue = [...facts];
@@ -144,12 +151,12 @@ export function checkRules(all: readonly NamedRule[], examples: readonly StatedF
 }
 
 function stateText(facts: readonly StateFact[]): string {
-  // Otherwise outcomes that differ only in a Map or a Set would count as one.
+  // Reject non-JSON bodies, or outcomes that differ only in a Map or a Set would compare as equal.
   for (const [, body = null] of facts) exactJson(body, valueDepthMax);
   return `[${facts.map(canonicalJson).sort().join()}]`;
 }
 
-/** What each possible firing takes and gives; with a fact, only those that match it. */
+/** What each possible firing consumes and produces. With `fact`, only the firings that match it. */
 function* firingsOf(
   all: readonly NamedRule[],
   state: readonly StateFact[],

@@ -1,4 +1,4 @@
-/** Cuts: one sequence of batches of entries, on which all peers agree. */
+/** Cuts: a single sequence of batches of entries, on which all peers agree. */
 import { mark } from '../assert.ts';
 import { concatBytes, utf8 } from '../brand.ts';
 import { codec } from '../codec/codec.ts';
@@ -8,7 +8,7 @@ import { byName, countShape, hexShape, isPermanent, type NamedEntry, withEntry }
 import { CollectionError } from './error.ts';
 import { sealedShape } from './seal.ts';
 
-/** A cut is read as a whole. */
+/** A cut is always read in full. */
 export const cutCodec = codec(
   'cut',
   2 ** 29,
@@ -16,7 +16,7 @@ export const cutCodec = codec(
   2 ** 25,
 );
 
-/** What stays of the cuts whose history is forgotten: the seals of each. */
+/** The *base*: what remains of the cuts whose history is forgotten, as a list of seals for each cut. */
 export const baseCodec = codec(
   'base',
   2 ** 29,
@@ -25,15 +25,15 @@ export const baseCodec = codec(
 );
 
 export type CollectionCut = {
-  /** From 1. */
+  /** Starts at 1. */
   readonly number: number;
-  /** Of the blob that holds it. */
+  /** The id of the blob that holds the cut. */
   readonly id: string;
-  /** Those that no earlier cut has, in order of names. */
+  /** The entries that are in no earlier cut, sorted by name. */
   readonly entries: readonly NamedEntry[];
 };
 
-/** The entries that belong into the next cut, however old they are. */
+/** The entries that belong in the next cut, regardless of their age. */
 export function uncut<T extends NamedEntry>(
   cuts: readonly CollectionCut[],
   entries: readonly T[],
@@ -45,7 +45,7 @@ export function uncut<T extends NamedEntry>(
     .sort(byName);
 }
 
-/** The entries that count under each key after some entries. */
+/** The live entries under each key after applying the given entries. */
 export function placesAfter(entries: readonly NamedEntry[]): Map<string, readonly NamedEntry[]> {
   const places = new Map<string, readonly NamedEntry[]>();
   for (const entry of entries) {
@@ -55,7 +55,7 @@ export function placesAfter(entries: readonly NamedEntry[]): Map<string, readonl
   return places;
 }
 
-/** The value of each key after some entries, in order of keys. */
+/** The value of each key after applying the given entries, sorted by key. */
 export function valuesAfter(
   algebra: Algebra<never, unknown>,
   entries: readonly NamedEntry[],
@@ -67,11 +67,11 @@ export function valuesAfter(
     .filter((value) => value !== undefined);
 }
 
-/** One writer's fields make the lines of all others longer. */
+/** Limited because one writer's fields add columns to every other writer's rows. */
 const columnCountMax = 256;
 
 /**
- * The input of a job: a line for each value. Lists and objects are JSON, or rows of a table.
+ * The input of a job, with one line per value. Lists and objects become JSON, or rows of a table.
  * @throws CollectionError COLLECTION_NOT_PROVED
  */
 export function* inputLines(values: readonly unknown[], isTable: boolean): Generator<Uint8Array> {
@@ -83,7 +83,7 @@ export function* inputLines(values: readonly unknown[], isTable: boolean): Gener
         : utf8(`${textOf(value)}\n`);
     return;
   }
-  // Counted as they come: the titles of one value with a long path can take 128 MB.
+  // Check the count incrementally: the column names of one value with a long path can take 128 MB.
   const found = new Set<string>();
   for (const value of values)
     for (const [title] of cellsOf(value, ''))
@@ -107,7 +107,9 @@ const textOf = (value: unknown): string =>
 export const hasParts = (value: unknown): value is object =>
   typeof value === 'object' && value !== null && !(value instanceof Uint8Array);
 
-/** No title begins with a digit, so none is read as a number. */
+/**
+ * Such names are put in brackets, so that no column name begins with a digit and is read as a number.
+ */
 const isIndex = (name: string): boolean => !/^[A-Za-z_\u0080-\uffff]/.test(name);
 
 function* cellsOf(value: unknown, path: string): Generator<readonly [title: string, cell: string]> {

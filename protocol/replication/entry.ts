@@ -1,4 +1,4 @@
-/** Definitions of collections and their entries: names, validity, and which replaces which. */
+/** Collection definitions and entries: their names, their validity, and when one replaces another. */
 import { mark } from '../assert.ts';
 import { hex, unhex, utf8 } from '../brand.ts';
 import { codec } from '../codec/codec.ts';
@@ -16,20 +16,20 @@ import {
 } from '../codec/schema.ts';
 import { type Digest, hash } from '../crypto/hash.ts';
 
-/** With the collection's id, it fits into a key of the store. */
+/** Short enough that a key and the collection's id together fit in a store key. */
 export const entryKeyBytesMax = 200;
-/** Longer things are blobs. */
+/** Larger values are stored as blobs. */
 export const entryValueBytesMax = 32_768;
-/** Authors under one key; a write reads and stores all their entries. */
+/** Maximum number of authors under one key. A write reads and stores all of their entries. */
 export const siblingCountMax = 1_024;
 export const stampsPerMs = 1_024;
 /**
- * 139 years: a device whose clock says 1970 accepts today's entries. The bound moves with the clock,
- * so no stamp is the last one.
+ * How far a stamp may be ahead of the clock: 139 years, so that a device whose clock says 1970 accepts
+ * today's entries. The bound moves with the clock, so a later stamp is always possible.
  */
 const stampLeadMax = 2 ** 52;
 
-/** Bytes on the wire, hexadecimal text in memory. */
+/** Bytes on the wire, and a hexadecimal string in memory. */
 export function hexShape(bytes: number): Shape<string> {
   const shape = fixedBytes(bytes);
   return {
@@ -38,7 +38,7 @@ export function hexShape(bytes: number): Shape<string> {
   };
 }
 
-/** A public key and an *incarnation* of 8 bytes, which tells apart the stores that use the key. */
+/** A public key plus an 8-byte *incarnation*, which distinguishes the stores that use the same key. */
 export const authorShape = hexShape(40);
 export const keyOfAuthor = (author: string): string => author.slice(0, 64);
 export const nameShape = hexShape(40);
@@ -47,9 +47,9 @@ export const countShape = uint(Number.MAX_SAFE_INTEGER);
 export const definitionShape = struct({
   name: text(64),
   algebra: text(64),
-  /** Null: anyone. */
+  /** Null means that anyone may write. */
   writers: nullable(list(hexShape(32), 256, 1)),
-  /** Who makes cuts: a public key, `machine:NETWORK:ADDRESS`, or nobody. */
+  /** Who makes cuts: a public key, `machine:NETWORK:ADDRESS`, or null for nobody. */
   order: nullable(text(160)),
   salt: markedText(64),
 });
@@ -69,7 +69,7 @@ const bytesValue = bytesUpTo(entryValueBytesMax);
 export const entryFields = {
   stamp: countShape,
   key: text(entryKeyBytesMax),
-  /** Under its key, it replaces what these authors said up to these stamps. */
+  /** The entry replaces these authors' entries under the same key, up to these stamps. */
   seen: list(struct({ author: authorShape, stamp: countShape }), siblingCountMax),
   value: nullable<string | Uint8Array>({
     write: (value) =>
@@ -82,7 +82,7 @@ export type EntryBody = ShapeOf<typeof entryShape>;
 
 export type NamedEntry = EntryBody & {
   readonly author: string;
-  /** Stamp and digest: sorts by time, and is unique by content. */
+  /** The stamp followed by the digest, so names sort by time and are unique by content. */
   readonly name: string;
 };
 
@@ -96,7 +96,9 @@ export function entryDigest(author: Uint8Array, { stamp, key, seen, value }: Ent
 const digitCodes = utf8('0123456789abcdef');
 const nameCodes = new Array<number>(80).fill(0);
 
-/** Built as one flat string, because names are compared and hashed far more often than made. */
+/**
+ * Built as one flat string, because names are compared and hashed far more often than they are created.
+ */
 export function entryName(stamp: number, digest: Uint8Array): string {
   const high = Math.floor(stamp / 2 ** 32);
   const low = stamp >>> 0;
@@ -112,12 +114,12 @@ export function byName(a: { readonly name: string }, b: { readonly name: string 
   return a.name < b.name ? -1 : a.name > b.name ? 1 : 0;
 }
 
-/** Keys of grants, blobs, cuts and results. */
+/** Permanent keys hold grants, blobs, cuts and results. */
 export const isPermanent = (key: string): boolean => key.startsWith('$');
 export const isGrant = (key: string): boolean => key.startsWith('$grant/');
 export const grantKey = (publicKey: string): string => `$grant/${publicKey}`;
 
-/** Of two entries under one key. */
+/** Whether `a` replaces `b`. Both must have the same key. */
 export function replaces(a: NamedEntry, b: NamedEntry): boolean {
   mark('P4');
   if (isPermanent(a.key)) return false;
@@ -125,7 +127,7 @@ export function replaces(a: NamedEntry, b: NamedEntry): boolean {
   return a.seen.some(({ author, stamp }) => author === b.author && stamp >= b.stamp);
 }
 
-/** The entries that count under a key once another has come; null if that changes nothing. */
+/** The live entries under a key after another entry arrives; null if it changes nothing. */
 export function withEntry<T extends NamedEntry>(held: readonly T[], entry: T): T[] | null {
   mark('P5');
   if (held.length === 0) return [entry];
@@ -154,12 +156,12 @@ function fits(value: string | Uint8Array, bytesMax: number): boolean {
   return 3 * value.length <= bytesMax || utf8(value).length <= bytesMax;
 }
 
-/** About what an entry takes in a store. Its encoding is at most four times as long. */
+/** The approximate size of an entry in a store. Its encoding is at most four times as long. */
 export function entryWeight({ key, seen, value }: EntryBody): number {
   return 200 + key.length + 52 * seen.length + (value?.length ?? 0);
 }
 
-/** At least what entries of some weight take in the memory of a JavaScript engine, with their seals. */
+/** An upper bound on the JavaScript heap that entries of a given total weight use, with their seals. */
 export const heapBytesOf = (count: number, weight: number): number => 1_400 * count + 2 * weight;
 
 export function weightOf(entries: readonly EntryBody[]): number {

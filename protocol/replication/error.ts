@@ -1,4 +1,4 @@
-/** The error of collections, and the reasons for which a peer refuses entries. */
+/** The error type for collections, and the reasons why a peer refuses entries. */
 import { ProtocolError } from '../errors.ts';
 
 export const refusalCodes = [

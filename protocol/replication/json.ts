@@ -1,9 +1,9 @@
-/** Writes values as JSON that reads back as the same value, or refuses them. */
+/** Serializes values as JSON that parses back to the same value, and rejects all other values. */
 import { CollectionError } from './error.ts';
 
 /**
- * As `JSON.stringify`, but it keeps -0 and refuses what that would empty, replace or leave out.
- * @param isSorted - Whether fields are sorted by name, so that equal values give equal texts.
+ * Like `JSON.stringify`, but preserves -0 and rejects anything that it would empty, replace or omit.
+ * @param isSorted - Whether fields are sorted by name, so that equal values give equal strings.
  * @throws CollectionError COLLECTION_ENTRY_INVALID
  */
 export function exactJson(value: unknown, depthMax: number, isSorted = false): string {
@@ -48,7 +48,7 @@ export function exactJson(value: unknown, depthMax: number, isSorted = false): s
   return write(value);
 }
 
-/** Also those of another realm, such as a frame, which has prototypes of its own. */
+/** Also accepts plain objects from another realm, such as an iframe, which has its own prototypes. */
 function isPlain(one: object): boolean {
   const prototype = Object.getPrototypeOf(one);
   if (Array.isArray(one)) return Array.isArray(prototype);

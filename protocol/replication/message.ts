@@ -17,14 +17,15 @@ import { refusalCodes } from './error.ts';
 import { partShape, prefixShape, regionNamesMax } from './records.ts';
 import { sealedShape } from './seal.ts';
 
-/** Entries of one message, and their weight unless they were asked for by name. */
+/** Maximum entries in one message, and their maximum weight unless they were requested by name. */
 export const sentCountMax = 256;
 export const sentWeightMax = 1024 * 1024;
-/** Regions of one request. */
+/** Maximum regions in one request. */
 export const comparedCountMax = 64;
 /**
- * No collection has this name. A peer asks for it first, to say that it knows the messages after
- * `found`: one that does not would end the connection at them, but just answers this.
+ * A name that no collection can have. A peer asks for it first, to signal that it supports the messages
+ * defined after `found`. A peer without that support would close the connection on those messages, but
+ * simply answers this one.
  */
 export const compareOffer = '?compare';
 
@@ -34,7 +35,7 @@ const entries = struct({ sealed });
 const nameList = struct({ prefix: prefixShape, names });
 const comparedShape = struct({
   prefix: prefixShape,
-  /** Whether `known` stands for all names there, and not for parts. */
+  /** Whether `known` has the fingerprints of all names in the region, rather than of its parts. */
   isList: bool,
   known: list(hexShape(8), regionNamesMax),
 });
@@ -48,10 +49,10 @@ const messageShape = union({
   parts: struct({ parts: list(partShape, 16) }),
   names: nameList,
   entries,
-  /** Entries that nobody asked for. */
+  /** Entries that are pushed without a request. */
   news: entries,
   no: struct({ code: oneOf(refusalCodes), reason: text(200) }),
-  // These two are about no collection: their id is zero.
+  // These two messages do not belong to a collection, so their collection id is zero.
   find: struct({ name: text(64) }),
   found: struct({ name: text(64), definition: nullable(definitionShape) }),
   // Two requests and their reply, for peers that have sent `compareOffer`.
@@ -64,7 +65,7 @@ const messageShape = union({
 export type PeerMessage = ShapeOf<typeof messageShape>;
 export type PeerMessageOf<K> = Extract<PeerMessage, { readonly kind: K }>;
 
-/** Room for 32 of the longest entries, or `sentWeightMax`. */
+/** Large enough for 32 entries of maximum size, or for `sentWeightMax`. */
 export const peerFrameCodec = codec(
   'frame',
   4 * 1024 * 1024,

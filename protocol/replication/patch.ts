@@ -15,8 +15,8 @@ const isEqual = (a: unknown, b: unknown): boolean => canonicalJson(a) === canoni
 const copyOf = (value: unknown): unknown => parseJson(exactJson(value, valueDepthMax));
 
 /**
- * The steps from one value to another. Each tests what it replaces or removes.
- * @throws CollectionError COLLECTION_ENTRY_INVALID if one is no JSON
+ * The steps that turn one value into another. Each replacement or removal is preceded by a test.
+ * @throws CollectionError COLLECTION_ENTRY_INVALID if either value is not JSON
  */
 export function diffValues(from: unknown, to: unknown): PatchStep[] {
   return [...stepsOf(copyOf(from), copyOf(to), '')];
@@ -35,7 +35,7 @@ function* stepsOf(from: unknown, to: unknown, path: string): Generator<PatchStep
     for (const [name, value] of Object.entries(to))
       if (!Object.hasOwn(from, name)) yield { op: 'add', path: below(name), value };
   } else if (Array.isArray(from) && Array.isArray(to)) {
-    // With their common end set aside, one insertion or removal is one step.
+    // Skip the common suffix, so that a single insertion or removal becomes a single step.
     let fromEnd = from.length;
     let toEnd = to.length;
     while (fromEnd > 0 && toEnd > 0 && isEqual(from[fromEnd - 1], to[toEnd - 1]))
@@ -51,8 +51,8 @@ function* stepsOf(from: unknown, to: unknown, path: string): Generator<PatchStep
 }
 
 /**
- * A new value; all steps apply, or none.
- * @param patch - Unchecked.
+ * Applies a patch atomically and returns the new value.
+ * @param patch - Validated here, so it may be any value.
  * @throws CollectionError COLLECTION_PATCH, COLLECTION_ENTRY_INVALID
  */
 export function applyPatch(value: unknown, patch: unknown): unknown {
@@ -90,7 +90,7 @@ function applyStep(top: JsonParts, { op, path, value }: JsonParts): string | nul
   if (Array.isArray(parent))
     parent.splice(isEnd ? parent.length : Number(last), op === 'add' ? 0 : 1, ...put);
   else if (op === 'remove') delete parts[last];
-  // An assignment to __proto__ would make no field.
+  // A plain assignment to __proto__ would not create a field.
   else
     Object.defineProperty(parts, last, {
       value: put[0],

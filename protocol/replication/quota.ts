@@ -1,10 +1,10 @@
-/** What each writer of a collection with a quota uses, and its entries in order of age. */
+/** Tracks each writer's usage in a collection with a quota, and indexes its entries by age. */
 import { entryWeight, keyOfAuthor } from './entry.ts';
 import { RecordDraft, type RecordOf, type RecordWork } from './records.ts';
 import { type NameAndKey, type NameChange, updateRegion } from './regions.ts';
 import type { HeldEntry } from './seal.ts';
 
-/** Some of the next names, in order: at least `count`, if there are as many. */
+/** The next names after `after`, in order: at least `count`, if that many exist. */
 export function* namesAfter(
   draft: RecordDraft,
   after: string,
@@ -20,7 +20,7 @@ export function* namesAfter(
   return names;
 }
 
-/** A draft whose regions have the names of one writer. */
+/** A view of the draft whose regions contain only one writer's names. */
 function indexOf(draft: RecordDraft, writer: string): RecordDraft {
   return Object.assign(new RecordDraft(), {
     all: (_table: 'region', keys: readonly string[]) =>
@@ -33,7 +33,7 @@ function indexOf(draft: RecordDraft, writer: string): RecordDraft {
   });
 }
 
-/** The changes of one transaction to what writers use. */
+/** One transaction's changes to the writers' usage. */
 export class WriterUsage {
   readonly #changes = new Map<string, { bytes: number; names: Map<string, string | null> }>();
   readonly #stored = new Map<string, number>();
@@ -67,7 +67,7 @@ export class WriterUsage {
     this.#stored.clear();
   }
 
-  /** The fewest of a writer's oldest entries that weigh `bytes`; null if those that may go do not. */
+  /** A writer's oldest entries, as few as add up to `bytes`; null if too few of them may be removed. */
   *oldest(
     writer: string,
     bytes: number,

@@ -1,4 +1,4 @@
-/** Reconciliation: a peer fetches what it lacks, region by region. Any message may be lost or doubled. */
+/** Reconciliation: a peer fetches missing entries region by region. Any message may be lost or duplicated. */
 import { mark } from '../assert.ts';
 import { hex, sameBytes } from '../brand.ts';
 import {
@@ -22,9 +22,13 @@ import { type RecordDraft, type RecordWork, type RegionPart, regionNamesMax } fr
 import { entriesOf, type NameAndKey, namesIn, partOf, regionAt } from './regions.ts';
 import type { HeldEntry } from './seal.ts';
 
-/** Of the requests without a reply, in entries of the longest kind: the other peer has to buffer their replies. */
+/**
+ * Limit on unanswered requests, in maximum-size entries, because the other peer must buffer the replies.
+ */
 const openCostMax = 256;
-/** Prefixes and names. Regions are walked depth first, so an honest peer causes fewer. */
+/**
+ * Limit on queued prefixes and names. Regions are walked depth first, so an honest peer stays below it.
+ */
 const waitingSizeMax = 32_768;
 
 function sizeOf(request: PeerMessage): number {
@@ -42,17 +46,17 @@ export class PullQueue {
   canCompare = false;
   readonly #waiting: PeerMessage[] = [];
   #waitingSize = 0;
-  /** The costs of those that were sent, oldest first. */
+  /** The costs of the requests in flight, oldest first. */
   #open: number[] = [];
   #next: PeerMessage | null = null;
 
-  /** Starts a walk with this request, after the current walk; null calls that off. */
+  /** Schedules a walk that starts with this request after the current walk. Null cancels it. */
   start(request: PeerMessage | null): PeerMessage[] {
     this.#next = request;
     return this.#due();
   }
 
-  /** Whether the next walk starts if one more reply leads to nothing further. */
+  /** Whether the next walk will start if the next reply causes no further requests. */
   get isBeforeNext(): boolean {
     return this.#next !== null && this.#open.length === 1 && this.#waiting.length === 0;
   }
@@ -63,7 +67,7 @@ export class PullQueue {
     return this.#due();
   }
 
-  /** Takes the open requests as lost. */
+  /** Treats the requests in flight as lost. */
   timedOut(): PeerMessage[] {
     this.#open = [];
     return this.#due();
@@ -100,7 +104,7 @@ export function* helloOf(
   return { kind: 'hello', root: head.root.digest, author: hex(authorOf(scope, head)), wantsHello };
 }
 
-/** Messages that tell of new entries. */
+/** Messages that announce new entries. */
 export function* newsOf(
   draft: RecordDraft,
   entries: readonly HeldEntry[],
@@ -118,7 +122,7 @@ export function* newsOf(
 type NameList = { readonly prefix: string; readonly names: readonly string[] };
 
 export type PeerAnswer = Partial<TakenEntries> & {
-  /** For the sender, and for all other peers, once the transaction is stored. */
+  /** Messages for the sender (`back`) and for all other peers (`onward`), sent after the commit. */
   readonly back: readonly PeerMessage[];
   readonly onward?: readonly PeerMessage[];
 };
@@ -188,7 +192,7 @@ function* opening(scope: CollectionScope, pull: PullQueue): RecordWork<PeerMessa
   return { kind: 'ask', prefix: '', hasNone: (yield* headOf(scope)).root.count === 0 };
 }
 
-/** A walk that has waited says what is held now, or the last one's entries would come again. */
+/** Refreshes the first request of a waiting walk, or the previous walk's entries would be sent again. */
 function* replied(
   scope: CollectionScope,
   pull: PullQueue,
@@ -236,7 +240,7 @@ function* describe(draft: RecordDraft, prefix: string, hasNone: boolean): Record
     : { kind: 'names', prefix, names: region.names.map(({ name }) => name) };
 }
 
-/** Those of some names with a prefix that are here. */
+/** The listed names that this peer holds. */
 function* heldOf(draft: RecordDraft, { prefix, names }: NameList): RecordWork<NameAndKey[]> {
   const region = yield* regionAt(draft, prefix);
   if (region.kind === 'names') return region.names.filter(({ name }) => names.includes(name));

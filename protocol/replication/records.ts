@@ -1,4 +1,4 @@
-/** What a peer stores of a collection, and a transaction that asks its host for the records. */
+/** The records that a peer stores for a collection, and a transaction that requests them from its host. */
 import { type Codec, codec, localCodec } from '../codec/codec.ts';
 import {
   fixedBytes,
@@ -21,11 +21,11 @@ import {
 } from './entry.ts';
 import { sealedCountMax } from './seal.ts';
 
-/** Names up to which a region is a list, and not split by the next digit. */
+/** A region with up to this many names is a list. A larger one is split by the next digit. */
 export const regionNamesMax = 32;
 export const prefixShape = text(80);
 export const partShape = struct({ prefix: prefixShape, count: countShape, digest: fixedBytes(32) });
-/** The names with a prefix, in short. */
+/** A summary of the names with a prefix. */
 export type RegionPart = ShapeOf<typeof partShape>;
 
 const regionShape = union({
@@ -35,15 +35,17 @@ const regionShape = union({
   parts: struct({ parts: list(partShape, 16) }),
 });
 
-/** Keys or authors in one list of a charter, which every transaction reads. */
+/** Maximum keys or authors in one list of a charter. Every transaction reads the charter. */
 export const charterListMax = 65_536;
 export const charterTermsShape = struct({
-  /** Bytes for each writer but the owner. */
+  /** The bytes that each writer except the owner may use. */
   quota: nullable(countShape),
   revoked: list(hexShape(32), charterListMax),
-  /** Who had a grant when only the owner could still give one; null before. */
+  /** The keys that had a grant when granting was restricted to the owner; null until then. */
   granted: nullable(list(hexShape(32), charterListMax)),
-  /** An author's entries are covered up to `all`, and by prints at most up to `recent`. */
+  /**
+   * An author's entries are covered up to the stamp `all`, and through prints at most up to `recent`.
+   */
   horizons: list(
     struct({ author: authorShape, all: countShape, recent: countShape }),
     charterListMax,
@@ -51,7 +53,10 @@ export const charterTermsShape = struct({
   keyPages: countShape,
   /** The first name of each page of listed names. */
   firsts: list(nameShape, charterListMax),
-  /** History is forgotten up to this cut. What stays of these cuts is in pages of the charter `base`. */
+  /**
+   * History is forgotten up to this cut. What remains of those cuts is in the pages of the charter
+   * `base`.
+   */
   cut: countShape,
   base: text(32),
   basePages: countShape,
@@ -66,7 +71,7 @@ const tables = {
     clock: countShape,
     incarnation: fixedBytes(8),
   }),
-  /** By key: the entries that count, in order of names. */
+  /** By key: the live entries, sorted by name. */
   place: list(
     struct({
       ...entryFields,
@@ -79,20 +84,20 @@ const tables = {
   ),
   /** By prefix. */
   region: regionShape,
-  /** One record. Entries up to the name `swept` obey it; those up to `indexed` count for quotas. */
+  /** One record. The sweep has reached the name `swept`. Entries up to `indexed` count toward quotas. */
   charter: struct({ id: text(32), terms: charterTermsShape, swept: text(80), indexed: text(80) }),
   /** By writer and prefix: the regions of its names. */
   index: regionShape,
   /** By writer: the weight of its entries. */
   usage: countShape,
-  /** By id, while `held` of its entries count. */
+  /** By id. A seal is kept while any of its entries is live; `held` counts them. */
   seal: struct({
     author: fixedBytes(40),
     signature: fixedBytes(64),
     digests: list(fixedBytes(32), sealedCountMax),
     held: countShape,
   }),
-  /** By name; these belong to no collection. */
+  /** By name. These records do not belong to a collection. */
   definition: definitionShape,
 };
 export type RecordTable = keyof typeof tables;
@@ -101,17 +106,17 @@ export type RecordOf<T extends RecordTable> = ShapeOf<(typeof tables)[T]>;
 const codecs = new Map(
   Object.entries<Shape<unknown>>(tables).map(([name, shape]) => [
     name[0],
-    // Stores can have a definition whose salt begins with U+FEFF.
+    // Existing stores can hold a definition whose salt begins with U+FEFF.
     name === 'definition' ? localCodec(name, 2 ** 26, shape) : codec(name, 2 ** 26, shape, 2 ** 22),
   ]),
 );
 export const recordKey = (table: RecordTable, key: string): string => table[0] + key;
 export const codecOfRecord = (key: string): Codec<unknown> => codecs.get(key[0])!;
 
-/** Work that yields keys of records and is resumed with the records, null for absent ones. */
+/** A generator that yields record keys and is resumed with the records, or null for missing ones. */
 export type RecordWork<T> = Generator<readonly string[], T, readonly unknown[]>;
 
-/** Records are immutable. The host stores `changes` wholly or not at all; null deletes. */
+/** Records are immutable. The host commits `changes` atomically; a null value deletes the record. */
 export class RecordDraft {
   readonly changes = new Map<string, unknown>();
 

@@ -1,4 +1,4 @@
-/** Regions: a Merkle trie over the names of entries, whose digests depend on these names alone. */
+/** Regions: a Merkle trie over entry names, whose digests depend only on those names. */
 import { mark } from '../assert.ts';
 import { hash } from '../crypto/hash.ts';
 import { byName } from './entry.ts';
@@ -13,7 +13,7 @@ import type { HeldEntry } from './seal.ts';
 
 export type Region = RecordOf<'region'>;
 export type NameAndKey = { readonly name: string; readonly key: string };
-/** Without a key, it takes the name out. */
+/** A null key removes the name. */
 export type NameChange = { readonly name: string; readonly key: string | null };
 
 export const emptyRegion: Region = { kind: 'names', names: [] };
@@ -28,7 +28,7 @@ export function partOf(prefix: string, region: Region): RegionPart {
   return { prefix, count, digest: hash('region', 1, ...region.parts.map(({ digest }) => digest)) };
 }
 
-/** The region of any prefix, also of one below a stored list. */
+/** The region of any prefix, even one that is deeper than a stored list. */
 export function* regionAt(draft: RecordDraft, prefix: string): RecordWork<Region> {
   for (let length = prefix.length; length >= 0; length--) {
     const region = yield* draft.get('region', prefix.slice(0, length));
@@ -60,7 +60,7 @@ export function* entriesOf(
   return places.flatMap((place) => place!.filter(({ name }) => wanted.has(name)));
 }
 
-/** Adds names that are absent and takes out names that are present. */
+/** Applies changes. Added names must be absent, and removed names must be present. */
 export function* updateRegion(
   draft: RecordDraft,
   prefix: string,

@@ -1,4 +1,4 @@
-/** Reaction rules: each firing takes or reads facts and gives others, in an order that names decide. */
+/** Reaction rules: each firing consumes or reads facts and produces others, in an order determined by names. */
 import { mark } from '../assert.ts';
 import { hex } from '../brand.ts';
 import { hash } from '../crypto/hash.ts';
@@ -11,13 +11,15 @@ type FactBody = any;
 export type StatedFact = readonly [kind: string, body: unknown];
 export type Fact = { readonly name: string; readonly kind: string; readonly body: FactBody };
 
-/** Its functions are pure. Where one throws, the facts do not match. */
+/** A rule's functions must be pure. If one throws, the facts do not match. */
 export type ReactionRule = {
   /** Kinds of the facts that a firing consumes. */
   readonly takes?: readonly string[];
-  /** Kinds of those that it only looks at, whether or not a rule takes them. Their bodies come last. */
+  /**
+   * Kinds of the facts that it only reads, even if a rule consumes them. Their bodies are passed last.
+   */
   readonly reads?: readonly string[];
-  /** A field that is equal in all of them. Unlike `where`, it is indexed. */
+  /** A field that must be equal in all matched facts. Unlike `where`, it is indexed. */
   readonly by?: string;
   readonly where?: (...bodies: FactBody[]) => boolean;
   readonly gives: (...bodies: FactBody[]) => readonly StatedFact[];
@@ -25,16 +27,16 @@ export type ReactionRule = {
 export type NamedRule = ReactionRule & {
   readonly name: string;
   readonly takes: readonly string[];
-  /** The same for the rules of one set. */
+  /** Identifies the set that the rule belongs to. */
   readonly set?: symbol;
 };
 
-/** Matching takes time to this power. */
+/** Maximum facts that a rule matches. Matching time is polynomial, with this as the exponent. */
 const matchedCountMax = 4;
 /** Firings that one entry may cause. */
 const firingCountMax = 100_000;
 
-/** Sets of rules are combined as lists are. @throws CollectionError RULES_INVALID */
+/** Defines a set of rules. Combine sets by concatenating them. @throws CollectionError RULES_INVALID */
 export function rules(byName: Readonly<Record<string, ReactionRule>>): readonly NamedRule[] {
   const set = Symbol();
   return Object.entries(byName).map(([name, rule]) => {
@@ -55,14 +57,17 @@ export const kindsOf = ({ takes, reads = [] }: NamedRule): readonly string[] => 
   ...reads,
 ];
 
-/** Whether no further fact can prevent a firing: it takes nothing, or one fact that it alone can take. */
+/**
+ * Whether no later fact can prevent a firing: the rule consumes nothing, or it matches a single fact
+ * that no other rule can consume.
+ */
 export function isMonotone(rule: NamedRule, all: readonly NamedRule[]): boolean {
   if (rule.takes.length === 0) return true;
   const rivals = all.filter((one) => one !== rule && one.takes.includes(rule.takes[0]!));
   return kindsOf(rule).length === 1 && rivals.length === 0;
 }
 
-/** A kind that rules of several sets take, with their names. Each fact goes to only one of them. */
+/** A kind that rules from several sets consume, with the rules' names. Only one rule gets each fact. */
 export type ContestedKind = { readonly kind: string; readonly rules: readonly string[] };
 
 export function contestedKinds(all: readonly NamedRule[]): ContestedKind[] {
@@ -83,7 +88,7 @@ export function isStatedFact(value: unknown): value is StatedFact {
 export const groupOf = ({ by }: ReactionRule, body: FactBody): string =>
   by === undefined ? '' : canonicalJson(body?.[by] ?? null);
 
-/** What a rule gives for some bodies; null if its guard refuses them. @throws what the rule does */
+/** A rule's output for the bodies; null if its guard rejects them. @throws any error from the rule */
 export function fire(rule: ReactionRule, bodies: readonly unknown[]): readonly StatedFact[] | null {
   if (rule.where !== undefined && !rule.where(...bodies)) return null;
   const given = rule.gives(...bodies);
@@ -92,7 +97,7 @@ export function fire(rule: ReactionRule, bodies: readonly unknown[]): readonly S
   return given;
 }
 
-/** All ways to pick different things, one from each pool. */
+/** All ways to pick distinct elements, one from each pool. */
 export function* picks<T>(
   pools: readonly Iterable<T>[],
   taken: readonly T[] = [],
@@ -104,11 +109,14 @@ export function* picks<T>(
 }
 
 export type Reaction = {
-  /** Those that no rule has taken. */
+  /** The facts that no rule has consumed. */
   readonly facts: readonly Fact[];
-  /** All that rules gave, in order. More entries only make this list longer. */
+  /** All facts that rules produced, in order. Later entries only append to this list. */
   readonly given: readonly Fact[];
-  /** Those of `given` that monotone rules alone made of entries: any order of any more entries gives them. */
+  /**
+   * The subset of `given` that was derived from entries by monotone rules alone. These facts are
+   * produced whatever entries are added, in any order.
+   */
   readonly monotone: readonly Fact[];
   /** The first exception of each rule that threw. */
   readonly errors: ReadonlyMap<string, unknown>;
@@ -120,7 +128,7 @@ export function react(all: readonly NamedRule[], entries: readonly NamedEntry[])
   const live = new Set<Fact>();
   const given: Fact[] = [];
   const errors = new Map<string, unknown>();
-  /** Entries, and what monotone rules have made of them. */
+  /** Entries, and the facts that monotone rules derived from them. */
   const certain = new Set<Fact>();
   const pools = new Map<string, Set<Fact>>();
   const plans = all.map((rule, index) => {
@@ -158,14 +166,14 @@ export function react(all: readonly NamedRule[], entries: readonly NamedEntry[])
       return null;
     }
   };
-  /** What each firing gives that has a new fact in a place where the rule reads, or where it takes. */
+  /** The output of each firing that matches the new fact, either as read (`isRead`) or as consumed. */
   const firings = function* (plan: RulePlan, fact: Fact, isRead: boolean): Generator<Fact[]> {
     const { rule, kinds, twin } = plan;
     const count = rule.takes.length;
-    for (let place = kinds.length - 1; place >= 0; place--) {
-      if (kinds[place] !== fact.kind || place >= count !== isRead) continue;
+    for (let position = kinds.length - 1; position >= 0; position--) {
+      if (kinds[position] !== fact.kind || position >= count !== isRead) continue;
       for (const matched of picks<Fact>(
-        kinds.map((kind, at) => (at === place ? [fact] : pool(plan, at >= count, kind, fact.body))),
+        kinds.map((kind, at) => (at === position ? [fact] : pool(plan, at >= count, kind, fact.body))),
       )) {
         const taken = matched.slice(0, count);
         const stated =
@@ -184,7 +192,9 @@ export function react(all: readonly NamedRule[], entries: readonly NamedEntry[])
       }
     }
   };
-  /** Shows a new fact to all rules that read it. Then the first that can takes it, or it waits. */
+  /**
+   * Offers a new fact to all rules that read it. Then the first matching rule consumes it, or it waits.
+   */
   const offer = function* (fact: Fact): Generator<Fact> {
     for (const plan of plans.filter(({ rule }) => rule.reads?.includes(fact.kind))) {
       mark('P33');

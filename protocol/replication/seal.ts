@@ -7,7 +7,10 @@ import { signedMessage } from '../crypto/signature.ts';
 import type { CryptoSuite } from '../crypto/suite.ts';
 import { type EntryBody, entryDigest, entryName, entryShape, type NamedEntry } from './entry.ts';
 
-/** A signature then costs about as much as its entries, and one entry alone travels with 510 bytes more. */
+/**
+ * At this count a signature costs about as much as its entries, and an entry sent alone has 510 bytes of
+ * overhead.
+ */
 export const sealedCountMax = 16;
 
 const digestShape = fixedBytes(32);
@@ -16,7 +19,7 @@ const itemShape: Shape<EntryBody | Uint8Array> = {
   read: (wire, at) => (wire instanceof Uint8Array ? digestShape : entryShape).read(wire, at),
 };
 
-/** Entries as they travel. A digest stands for each that was replaced, or was not asked for. */
+/** The wire format of entries. An entry that was replaced or not requested is sent as its digest. */
 export const sealedShape = struct({
   author: fixedBytes(40),
   signature: fixedBytes(64),
@@ -24,7 +27,7 @@ export const sealedShape = struct({
 });
 export type SealedEntries = ShapeOf<typeof sealedShape>;
 
-/** An entry with the id of its seal and its position there, which are set when it is signed. */
+/** An entry with the id of its seal and its position in the seal. Both are set when it is signed. */
 export type HeldEntry = NamedEntry & { seal: string; at: number };
 
 export function heldEntry(author: string, body: EntryBody, digest: Uint8Array): HeldEntry {

@@ -9,7 +9,10 @@ function sameValue(a: EntryValue, b: EntryValue): boolean {
   return a instanceof Uint8Array && b instanceof Uint8Array ? sameBytes(a, b) : a === b;
 }
 
-/** Null removes. What is there already is not written again, so a view can write back what it shows. */
+/**
+ * A null value removes the key. An unchanged value is not rewritten, so a view can write back what it
+ * shows.
+ */
 export function putDraft(key: string, value: EntryValue): EntryDraft {
   return {
     key,
@@ -44,7 +47,7 @@ export function addDraft<I, V>(algebra: Algebra<I, V>, key: string, written: I):
   };
 }
 
-/** For a permanent key: writes a value unless it is there. */
+/** Writes a value under a permanent key, unless the value is already there. */
 export function keepDraft(key: string, value: EntryValue): EntryDraft {
   return {
     key,
