@@ -1,12 +1,12 @@
-/** The form in which a client uploads many small blobs in one request. */
+/** The format in which a client uploads many small blobs in one request. */
 import { concatBytes } from '../../protocol/brand.ts';
 import { smallBlobBytesMax } from '../../protocol/params.ts';
 
-/** Blobs of one request, and bytes of its body. */
+/** Maximum number of blobs in one request, and maximum size of its body. */
 export const blobSetCountMax = 4_096;
 export const blobSetBytesMax = 4 * 1024 * 1024;
 
-/** Writes each blob behind its length, which has 4 bytes, big-endian. */
+/** Prefixes each blob with its length as 4 big-endian bytes. */
 export function joinBlobs(blobs: readonly Uint8Array[]): Uint8Array {
   return concatBytes(
     ...blobs.flatMap((bytes) => {
@@ -17,7 +17,7 @@ export function joinBlobs(blobs: readonly Uint8Array[]): Uint8Array {
   );
 }
 
-/** Reads what {@link joinBlobs} wrote; null for anything else, and for none or too many. */
+/** Parses the output of {@link joinBlobs}; null if it is malformed, empty or has too many blobs. */
 export function splitBlobs(body: Uint8Array): readonly Uint8Array[] | null {
   const view = new DataView(body.buffer, body.byteOffset, body.length);
   const blobs: Uint8Array[] = [];

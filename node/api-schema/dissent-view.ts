@@ -1,4 +1,4 @@
-/** How often answers differed from accepted results, as one node has counted it. */
+/** How often the seats' answers differed from accepted results, as counted by one node. */
 import { z } from '@hono/zod-openapi';
 
 const count = z.int().min(0);
@@ -6,7 +6,7 @@ const share = z.number().min(0).max(1);
 const rateFields = {
   answers: count,
   dissents: count,
-  /** The 95 % Wilson interval of dissents / answers. It takes answers to be independent; liars are not. */
+  /** The 95 % Wilson interval of dissents / answers. It assumes independence, which liars violate. */
   low: share,
   high: share,
 };
@@ -15,12 +15,12 @@ export type DissentRate = z.infer<typeof rateSchema>;
 
 export const dissentSchema = z
   .object({
-    /** Height of the first counted job's end; null before there is one. */
+    /** Height at which the first counted job ended; null until then. */
     sinceHeight: count.nullable(),
     all: rateSchema,
-    /** The seats of this epoch. Counts follow the key, whatever number it has had. */
+    /** The seats of this epoch. Counts belong to the key, even if its seat number has changed. */
     seats: z.array(z.object({ seat: count, key: z.string(), ...rateFields })),
-    /** The one that was asked for, or those with the most dissents. */
+    /** The requested program, or the programs with the most dissents. */
     programs: z.array(z.object({ program: z.string(), ...rateFields })),
   })
   .openapi('Dissent', { description: 'A count of the past. It is no part of any error bound.' });
@@ -39,7 +39,7 @@ export function dissentRate(answers: number, dissents: number): DissentRate {
   return { answers, dissents, low, high };
 }
 
-/** Two digits, rounded outwards: an interval never looks narrower than it is. */
+/** Two significant digits, rounded outward so that an interval never looks narrower than it is. */
 function percent(part: number, round: (value: number) => number): string {
   if (part === 0) return '0';
   const unit = 10 ** (Math.floor(Math.log10(100 * part)) - 1);
@@ -52,10 +52,10 @@ export function rateText({ answers, dissents, low, high }: DissentRate): string 
   return `${dissents} of ${answers} answers (95 % interval: ${interval})`;
 }
 
-/** Seats, and programs, that a summary names. */
+/** Maximum number of seats, and of programs, that a summary lists. */
 const namedMax = 8;
 
-/** All answers, then the seats and the programs that have dissented, the worst first. */
+/** One line for all answers, then the seats and programs that have dissented, worst first. */
 export function dissentTexts({ sinceHeight, all, seats, programs }: DissentView): string[] {
   const worst = <T extends DissentRate>(rates: readonly T[], name: (one: T) => string) => {
     const found = rates.filter(({ dissents }) => dissents > 0).sort((a, b) => b.low - a.low);

@@ -1,6 +1,6 @@
-/** What a node says of the duties of its seat: the draws for jobs, and what became of them. */
+/** A node's report on its seat's duties: the draws for jobs, and their outcomes. */
 
-/** The stages of a duty. Add new words at the end: stored rows refer to them by number. */
+/** The stages of a duty. Add new values at the end: stored rows refer to them by index. */
 export const dutyStates = [
   'drawn',
   'committed',
@@ -25,7 +25,7 @@ export type DutyView = {
   /** The last stage that it reached. */
   readonly state: DutyState;
   readonly why: string;
-  /** Tokens paid for it so far, as decimal text. */
+  /** Tokens paid for the duty so far, as a decimal string. */
   readonly paid: string;
   readonly closedHeight: number | null;
 };
@@ -46,7 +46,7 @@ export type DutySummaryView = {
   /** Number of draws of the node's seat, and their states. */
   readonly drawn: number;
   readonly states: Readonly<Record<string, number>>;
-  /** Tokens, as decimal text. */
+  /** Tokens, as a decimal string. */
   readonly paid: string;
   /** Probability that the first waves of these jobs draw a given seat at least once. */
   readonly chance: string;

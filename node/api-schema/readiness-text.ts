@@ -1,10 +1,10 @@
-/** Says who is ready for other rules, in the same words on the command line and in the console. */
+/** Describes which seats are ready for new rules, for both the command line and the console. */
 import type { EpochView } from './schemas.ts';
 
-/** Seats that are named one by one. */
+/** Maximum number of seats that are listed individually. */
 const namedCountMax = 16;
 
-/** A sentence for each version that seats are ready for. Seats have their numbers of now. */
+/** One sentence per version that seats are ready for. Seats are listed by their current numbers. */
 export function readinessTexts({ rules, seats }: EpochView): readonly string[] {
   if (rules === undefined) return [];
   const numbers = new Map(seats.map(({ key, seat }) => [key, seat]));

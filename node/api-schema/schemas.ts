@@ -2,19 +2,19 @@
  * The schemas of the HTTP API, shared by routes, clients and the OpenAPI document.
  *
  * Server (`../api/`) and client (`../client/`) both import this folder, and neither imports the other,
- * so that a web page carries no part of a node.
+ * so that a web page bundles no node code.
  *
- * - A *schema* is a zod type. A route declares its answers by schemas; the client checks each answer.
- * - A *view* is the type of such an answer. Amounts are decimal texts, since JSON has no 64-bit numbers.
- * - `blob-set.ts` is the body in which many small blobs are uploaded; `duty-view.ts` has a seat's duties.
+ * - A *schema* is a zod type. Routes declare their responses with schemas, and the client checks them.
+ * - A *view* is the type of a response. Amounts are decimal strings, since JSON has no 64-bit numbers.
+ * - `blob-set.ts` is the format for uploading many small blobs; `duty-view.ts` has a seat's duties.
  *
- * Released fields stay: add new ones beside them.
+ * Never change or remove a released field. Add a new field instead.
  */
 import { z } from '@hono/zod-openapi';
 import { jobStates } from '../../protocol/ledger/jobs/record.ts';
 import { type DutySummaryView, type DutyView, dutyStates } from './duty-view.ts';
 
-/** Milliseconds without a new final header after which a missing quorum is called by name. */
+/** After this many milliseconds without a new final header, a missing quorum is reported. */
 export const stallMs = 20_000;
 
 /** Media type of canonical bytes: jobs, genesis, receipts, state proofs. */
@@ -24,7 +24,7 @@ export const bytesType = 'application/octet-stream';
 
 const hexText = z.string().regex(/^([0-9a-f]{2})*$/);
 const digestText = z.string().regex(/^[0-9a-f]{64}$/);
-/** Amounts and other 64-bit numbers, as decimal text. */
+/** Amounts and other 64-bit numbers, as decimal strings. */
 const bigText = z.string().regex(/^\d{1,20}$/);
 const timeText = z.iso.datetime();
 /** A content id: `b` and base32. */
@@ -68,7 +68,7 @@ const clockSchema = z.object({
   aheadMs: z.number().int(),
   /** Seats whose clocks differ, and how much they are ahead of this one. */
   apart: z.array(z.object({ seat: z.number().int(), aheadMs: z.number().int() })),
-  /** What is wrong with the clocks, in words; null if nothing is. */
+  /** A description of the clock problem; null if there is none. */
   text: z.string().nullable(),
 });
 
@@ -77,11 +77,11 @@ export const statusSchema = z
     protocol: z.literal('anwansi/1'),
     software: z.string(),
     network: digestText,
-    /** Version of the rules of the last final block. Older nodes lack it: theirs is the genesis's. */
+    /** Rules version of the last final block. Older nodes omit it and use the genesis version. */
     rules: z.number().int().optional(),
-    /** The least price of a transaction now; from rules 4 on, of each part of its weight. */
+    /** The current minimum price of a transaction; from rules 4 on, per part of its weight. */
     transactionPrice: bigText.optional(),
-    /** The price per part that gets a transaction ahead of those that wait; missing in older nodes. */
+    /** The price per part that puts a transaction ahead of the pending ones; missing in older nodes. */
     entryPrice: bigText.optional(),
     seats: z.number().int(),
     /** The seat of this node; null for an observer. */
@@ -95,7 +95,7 @@ export const statusSchema = z
     peers: z.number().int(),
     /** The node's addresses for peers, as multiaddrs; empty if it does not listen. */
     addresses: z.array(z.string()),
-    /** Number of seats with recent votes, including the node's own, and the size of a quorum. */
+    /** The seats with recent votes, including the node's own, and the size of a quorum. */
     heard: z.array(z.number().int()),
     quorum: z.number().int(),
     /** How this node's clock compares with those of the seats; missing in older nodes. */
@@ -103,7 +103,7 @@ export const statusSchema = z
     /** Warnings that do not stop the node; missing in older nodes. */
     warnings: z.array(reasonSchema).optional(),
     openJobs: z.number().int(),
-    /** About how long the work that waits will take; 0 on a quiet network, missing in older nodes. */
+    /** Estimated time for the pending work; 0 on an idle network, missing in older nodes. */
     backlogMs: z.number().int().optional(),
     startedAt: timeText,
     /** True if this client may only read, because it gave no token. */
@@ -112,22 +112,22 @@ export const statusSchema = z
   .openapi('Status');
 export type Status = z.infer<typeof statusSchema>;
 
-/** An epoch from which on something is so, and about when it begins; null while nobody can tell. */
+/** The epoch in which a change takes effect, and its estimated start; each is null while unknown. */
 const turnSchema = z
   .object({ epoch: z.number().int().nullable(), time: timeText.nullable() })
   .nullable();
 
-/** A seat that votes in this epoch, or that is to vote in a later one. */
+/** A seat that votes in this epoch or will vote in a later one. */
 export const epochSeatSchema = z
   .object({
     /** Its number in this epoch; null if it has none yet. */
     seat: z.number().int().nullable(),
     key: digestText,
-    /** The account that may speak for it; null if it has other keys from the next epoch on. */
+    /** The account that controls the seat; null if the seat has other keys from the next epoch on. */
     owner: digestText.nullable(),
-    /** Tokens that it loses if it signs what excludes each other. */
+    /** Tokens that are slashed if the seat signs conflicting messages. */
     bond: bigText,
-    /** When it begins to vote, or does so again after it left; null if that is not to come. */
+    /** When the seat starts voting, or resumes after having left; null if that is not scheduled. */
     joins: turnSchema,
     /** When it stops voting; null if it stays. */
     leaves: turnSchema,
@@ -135,18 +135,18 @@ export const epochSeatSchema = z
   .openapi('EpochSeat');
 export type EpochSeat = z.infer<typeof epochSeatSchema>;
 
-/** Who is ready to begin the next epoch with other rules, as far as this node has heard. */
+/** Which seats are ready to start the next epoch with new rules, as far as this node knows. */
 const readinessSchema = z.object({
   /** The version of the last final block, and the highest that the node's software knows. */
   version: z.number().int(),
   latest: z.number().int(),
-  /** The epoch that could begin with them, its number of seats, and how many must be ready. */
+  /** The first epoch that could use new rules, its number of seats, and how many must be ready. */
   epoch: z.number().int(),
   seats: z.number().int(),
   needed: z.number().int(),
   /** The version that the operator of this node is ready for. */
   own: z.number().int().nullable(),
-  /** The keys of the seats that are ready, by version; that with most of them first. */
+  /** The keys of the ready seats by version, starting with the version that has the most. */
   ready: z.array(z.object({ version: z.number().int(), keys: z.array(digestText) })),
 });
 export type ReadinessView = z.infer<typeof readinessSchema>;
@@ -154,22 +154,22 @@ export type ReadinessView = z.infer<typeof readinessSchema>;
 export const epochSchema = z
   .object({
     number: z.number().int(),
-    /** About when it ends; null if the seats of this network never change. */
+    /** The estimated end of the epoch; null if the seats of this network never change. */
     ends: timeText.nullable(),
     lengthMs: z.number().int(),
-    /** Tokens that whoever joins has to stake at least. */
+    /** The minimum bond for a new seat, in tokens. */
     leastBond: bigText,
-    /** One seat more than consensus bears, and what the cheapest so many have at stake together. */
+    /** One more seat than consensus tolerates, and the lowest total stake of that many seats. */
     stake: z.object({ seats: z.number().int(), tokens: bigText }),
     seats: z.array(epochSeatSchema),
-    /** Only where newcomers must be admitted: by how many seats, and by how many each key is. */
+    /** Only if new seats need admission: how many seats must admit a key, and how many each key has. */
     admissions: z
       .object({
         needed: z.number().int(),
         keys: z.array(z.object({ key: digestText, seats: z.number().int() })),
       })
       .optional(),
-    /** The key with which this node signs; null for one that only observes. */
+    /** The key with which this node signs; null for an observer. */
     own: digestText.nullable(),
     /** Missing where there are no epochs, and in older nodes. */
     rules: readinessSchema.optional(),
@@ -236,7 +236,7 @@ const provisionalSchema = z.object({
   lanes: z.array(laneSchema),
 });
 
-/** The state of a job as its node knows it: those of the chain, and two before that. */
+/** The states of a job on a node: the on-chain states, and two that precede them. */
 export const jobViewStates = ['pending', 'cancelled', ...jobStates] as const;
 
 export const jobSchema = z
@@ -251,9 +251,7 @@ export const jobSchema = z
     parameters: z.string().nullish(),
     state: z.enum(jobViewStates),
     reason: reasonSchema.nullable(),
-    /**
-     * What the job waits for, from which seats, until when, in one sentence; null after its end.
-     */
+    /** One sentence on what the job waits for, from which seats, and until when; null once ended. */
     awaits: z.string().nullable(),
     submitter: hexText.nullable(),
     items: z.number().int().nullable(),
@@ -263,11 +261,11 @@ export const jobSchema = z
     /** The fuel limit of an item, and the fuel that one execution of all accepted lanes used. */
     fuelItem: bigText.nullable(),
     mapFuel: bigText.nullable(),
-    /** Only if the job pays for its combines: the limit of one. Then mapFuel has the folds too. */
+    /** The fuel limit of a combine, only if the job pays for combines. mapFuel then includes folds. */
     fuelCombine: bigText.optional(),
     includedHeight: z.number().int().nullable(),
     endedHeight: z.number().int().nullable(),
-    /** Only for running jobs. It is not the result; that is proved by a receipt. */
+    /** Only for running jobs. This is not the final result, which a receipt proves. */
     provisional: provisionalSchema.nullable(),
     /** Height of the final block that this view is based on. */
     at: z.number().int(),
@@ -286,12 +284,12 @@ export const jobEventSchema = z
   .openapi('JobEvent');
 export type JobEvent = z.infer<typeof jobEventSchema>;
 
-/** A transaction as its node knows it, by the last final block. */
+/** A transaction as the node knows it, as of the last final block. */
 export const transactionSchema = z
   .object({
     id: digestText,
     account: digestText,
-    /** `gone`: none of its actions counts, or ever will. If it has a height, it failed there and paid. */
+    /** `gone`: none of its actions was or will be applied. If it has a height, it failed there and paid. */
     state: z.enum(['pending', 'ordered', 'gone']),
     /** Height of the block that ordered it. */
     height: z.number().int().nullable(),
@@ -299,7 +297,7 @@ export const transactionSchema = z
     reason: reasonSchema.nullable(),
     /** Tokens that it costs, once it is ordered. */
     price: bigText,
-    /** Chain time after which no block orders it. */
+    /** Chain time after which it can no longer be ordered. */
     latest: timeText,
   })
   .openapi('Transaction');
@@ -310,9 +308,9 @@ export const bondSchema = z
     /** Key of the seat that it is staked for. */
     key: digestText,
     tokens: bigText,
-    /** `held`: the seat has left, and evidence against it can still take the bond. */
+    /** `held`: the seat has left, but evidence against it can still slash the bond. */
     state: z.enum(['joining', 'staked', 'leaving', 'held']),
-    /** When the account has the tokens again; null unless the seat leaves or has left. */
+    /** When the tokens return to the account; null unless the seat is leaving or has left. */
     returns: turnSchema,
   })
   .openapi('Bond');
@@ -324,9 +322,9 @@ export const accountSchema = z
     tokens: bigText,
     /** Numbers of the seats that it owns in this epoch. */
     seats: z.array(z.number().int()),
-    /** These seats, and those that it will have; missing in older nodes. */
+    /** Those seats and the account's future seats; missing in older nodes. */
     owns: z.array(epochSeatSchema).optional(),
-    /** What it has at stake, beside its tokens; missing in older nodes. */
+    /** The account's bonds, which are not included in `tokens`; missing in older nodes. */
     bonds: z.array(bondSchema).optional(),
     /** `entryPrice` of the status, without this account's own transactions; missing in older nodes. */
     entryPrice: bigText.optional(),
@@ -356,7 +354,7 @@ export const headerSchema = z
     historyRoot: digestText,
     stateRoot: digestText,
     seatSetHash: digestText,
-    /** Of the rules; a header without it has the version of the genesis. */
+    /** The rules version. A header without it has the version of the genesis. */
     version: z.number().int().optional(),
   })
   .openapi('Header');
@@ -426,12 +424,12 @@ export const dutySummarySchema = z
   })
   .openapi('DutySummary') satisfies z.ZodType<DutySummaryView>;
 
-/** A page of a list; `next` is the cursor of the next one, null at the end. */
+/** A page of a list. `next` is the cursor of the next page, or null on the last page. */
 export function pageOf<T extends z.ZodType>(item: T) {
   return z.object({ data: z.array(item), next: z.string().nullable() });
 }
 
-// Machines, and what they and accounts hold.
+// Machines, and the entries of machines and accounts.
 
 const capabilitySchema = z.object({
   to: digestText,
@@ -439,7 +437,7 @@ const capabilitySchema = z.object({
   use: z.enum(['many', 'once', 'linear']),
   methods: z.array(z.string()).nullable(),
   expiresMs: z.number().int().nullable(),
-  /** Its maker, then those who passed it on. */
+  /** The capability's creator, followed by everyone who passed it on. */
   through: z.array(digestText),
   revoked: z.boolean(),
 });
@@ -449,11 +447,11 @@ export const entrySchema = z
     key: z.string(),
     text: z.string(),
     capabilities: z.array(capabilitySchema),
-    /** Of a received or returned message. */
+    /** Set for a received or returned message. */
     envelope: z
       .object({ from: digestText, method: z.string(), context: z.string(), tokens: bigText })
       .nullable(),
-    /** The entry as the state has it, in hexadecimal. */
+    /** The entry as encoded in the state, in hexadecimal. */
     bytes: z.string(),
   })
   .meta({ id: 'Entry' });
@@ -469,7 +467,7 @@ export const machineSchema = z
     address: digestText,
     program: z.string(),
     suspended: z.boolean(),
-    /** Whether its turns share no lane by its administrator's wish. Older nodes lack these two. */
+    /** Whether the administrator opted out of shared lanes. Older nodes omit this and `deleted`. */
     alone: z.boolean().optional(),
     deleted: z.boolean().optional(),
     published: z.array(z.string()),
@@ -489,7 +487,7 @@ export type MachineView = z.infer<typeof machineSchema>;
 export const waitingSchema = z
   .object({
     from: digestText,
-    /** Of its messages, in order. */
+    /** The methods of the batch's messages, in order. */
     methods: z.array(z.string()),
     budget: bigText,
     /** Whether it is in the running turn. */
@@ -501,7 +499,7 @@ export type WaitingView = z.infer<typeof waitingSchema>;
 export const machineTurnSchema = z
   .object({
     job: digestText,
-    /** That of its job. A settled turn can have batches that failed. */
+    /** The state of the turn's job. A settled turn can contain failed batches. */
     state: z.string(),
     height: z.number().int(),
     endedHeight: z.number().int().nullable(),

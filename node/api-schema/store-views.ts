@@ -1,9 +1,9 @@
-/** The schemas of the questions about what a node has, and about object stores. */
+/** The schemas of the requests about which blobs a node has, and about object stores. */
 import { z } from '@hono/zod-openapi';
 
-/** Content ids, or names of objects, in one request. */
+/** Maximum number of content ids or object names in one request. */
 export const askedCountMax = 1_024;
-/** Room for as many of the longest names. */
+/** Large enough for that many names of maximum length. */
 export const storeCheckBytesMax = 4 * 1024 * 1024;
 
 export const lackingSchema = z

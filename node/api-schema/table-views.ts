@@ -1,4 +1,4 @@
-/** What the HTTP API says of tables: schemas, and the views of the ledger's records. */
+/** The HTTP API's schemas for tables, and the conversion of ledger records to those views. */
 import { z } from '@hono/zod-openapi';
 import { hex } from '../../protocol/brand.ts';
 import { adversaryWords } from '../../protocol/job/job.ts';
@@ -22,7 +22,7 @@ const batch = {
   fuel: amount,
   roundsMax: count,
 };
-const wish = { ...batch, expected: count.nullable(), budget: amount };
+const requestFields = { ...batch, expected: count.nullable(), budget: amount };
 const tally = { round: count, messages: count, refused: count };
 
 export const tableSchema = z
@@ -31,7 +31,7 @@ export const tableSchema = z
     owner: address,
     name: z.string(),
     program: cid.nullable(),
-    /** Beside the owner; null for anybody. */
+    /** Writers in addition to the owner; null if anybody may write. */
     writers: z.array(address).nullable(),
     loss: z.string(),
     adversary: z.enum(adversaryWords),
@@ -40,10 +40,10 @@ export const tableSchema = z
     deposit: amount,
     transitions: count,
     deleted: z.boolean(),
-    /** The transition that is under way. It has a job, or counts the seats that have stored. */
+    /** The running transition. It has either a job or a count of the seats that have stored its pages. */
     run: z
       .object({
-        ...wish,
+        ...requestFields,
         ...tally,
         stage: z.enum(['gather', 'step', 'storing']),
         job: address.nullable(),
@@ -51,8 +51,8 @@ export const tableSchema = z
         stored: count.nullable(),
       })
       .nullable(),
-    queue: z.array(z.object(wish)),
-    /** Of the final block that this is of. */
+    queue: z.array(z.object(requestFields)),
+    /** Height of the final block that this view is based on. */
     height: count,
     timeMs: count,
   })
@@ -68,7 +68,7 @@ export const transitionSchema = z
     timeMs: count,
     endedHeight: count,
     before: z.object({ version: count, root: cid }),
-    /** Either this, or the failure. */
+    /** Exactly one of `after` and `failure` is set. */
     after: z.object({ version: count, ...size }).nullable(),
     failure: z
       .object({
@@ -99,7 +99,7 @@ export const tablePageSchema = z
     cid,
     rows: count,
     bytes: count,
-    /** Whether the version before lacks it; null if that is kept no more. */
+    /** Whether the page is new in this version; null if the previous version is no longer available. */
     changed: z.boolean().nullable(),
   })
   .openapi('TablePage');
@@ -108,7 +108,10 @@ export type TablePageView = z.infer<typeof tablePageSchema>;
 export const tableHoldingSchema = z
   .object({
     seat: count,
-    /** The pages of its buckets, and how many of them it says it has; null if it does not answer. */
+    /**
+     * The number of pages in the seat's buckets. `held` is how many of them the seat claims to have, or
+     * null if it does not respond.
+     */
     due: count,
     held: count.nullable(),
   })

@@ -65,7 +65,7 @@ export function accountRoutes({ node }: ApiParts, backlog: Backlog): readonly Ro
         const id = transactionId(signed.transaction);
         const { actions, latestMs } = signed.transaction;
         if (node.transaction(id) === null) checkRecipients(node, actions);
-        // Seats change, and evidence comes in, under any load.
+        // Seat changes and evidence are accepted under any load.
         const isNewWork =
           actions.every(isWork) &&
           latestMs >= node.state().final.header.timeMs &&

@@ -1,4 +1,4 @@
-/** The routes for address records, which lie in the hash table of the nodes. */
+/** The routes for address records, which are stored in the nodes' distributed hash table. */
 import { z } from '@hono/zod-openapi';
 import { signedAddressCodec } from '../../protocol/account/address-record.ts';
 import { hex, unhex } from '../../protocol/brand.ts';
@@ -8,7 +8,7 @@ import type { ApiParts } from './dependencies.ts';
 import { RulingError } from './error.ts';
 import { hex32, json, type Route, route } from './route.ts';
 
-/** Requests that are answered at once: each asks several peers. */
+/** Maximum number of concurrent requests. Each one queries several peers. */
 const answerCountMax = 8;
 
 export function addressRoutes({ directory }: ApiParts): readonly Route[] {

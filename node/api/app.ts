@@ -1,19 +1,19 @@
 /**
- * The HTTP API of a node: joins the routes, guards them, and describes them as OpenAPI.
+ * The HTTP API of a node: combines the routes, guards them, and describes them as OpenAPI.
  *
- * `createApi` returns an application that answers requests without a socket; `server.ts` listens.
+ * `createApi` returns an application that handles requests without a socket; `server.ts` listens.
  *
- * 1. The *guard* refuses unknown host names, requests from foreign web pages, and a missing token.
+ * 1. The *guard* rejects unknown host names, cross-origin requests, and requests without a needed token.
  * 2. A *route* (`route.ts`) has a path, schemas and a handler. The routes are in `status.ts`,
  *    `jobs.ts`, `accounts.ts`, `blobs.ts`, `chain.ts` and `pages.ts`.
  * 3. Every refusal is a problem document with a stable code (`error.ts`, docs/reference/codes.md).
  *
- * The schemas of all answers are in `../api-schema/schemas.ts`. Clients import them too, and `/openapi.json` is
- * made from them. `job-view.ts` and `status-view.ts` build the two largest answers, `events.ts`
- * streams the changes of a job, `results.ts` issues receipts, `backlog.ts` holds new work back
- * under load.
+ * The schemas of all responses are in `../api-schema/schemas.ts`. Clients import them too, and
+ * `/openapi.json` is generated from them. `job-view.ts` and `status-view.ts` build the two largest
+ * responses, `events.ts` streams the changes of a job, `results.ts` issues receipts, and `backlog.ts`
+ * holds new work back under load.
  *
- * Metrics for Prometheus have a server of their own (`metrics.ts`).
+ * Prometheus metrics are served by a separate server (`metrics.ts`).
  */
 
 import { hash, timingSafeEqual } from 'node:crypto';
@@ -41,7 +41,7 @@ import { tableRoutes } from './tables.ts';
 /** Maximum length of a URL: twice that of the longest key. */
 const urlLengthMax = 2_048;
 
-/** Headers of every response that has no others: it is data, for this origin only. */
+/** Default response headers: the content is data, and for this origin only. */
 const safeHeaders = {
   'x-content-type-options': 'nosniff',
   'content-security-policy': "default-src 'none'; frame-ancestors 'none'; sandbox",
@@ -54,7 +54,7 @@ export type App = OpenAPIHono<ApiEnv>;
 
 export type ApiOptions = { readonly streams?: Partial<StreamLimits> };
 
-/** The HTTP API of a node: an application that answers requests without a socket. */
+/** Creates the HTTP API of a node: an application that handles requests without a socket. */
 export function createApi(parts: ApiParts, options: ApiOptions = {}): App {
   const backlog = createBacklog(() => parts.node.state());
   const routes = [
@@ -110,7 +110,7 @@ export function guardedApp(options: GuardOptions, log: ApiLog, routes: readonly 
       isFor(one, context.req.raw) ? answer(context) : next(),
     );
   }
-  app.notFound((context) => refusal(context, lost(context.req, routes), log));
+  app.notFound((context) => refusal(context, noRouteError(context.req, routes), log));
   app.onError((error, context) => refusal(context, error, log));
   return app;
 }
@@ -121,7 +121,7 @@ function isFor({ isForBrowsers }: Route, { headers }: Request): boolean {
 }
 
 /** The error for an unknown path, or an unsupported method. */
-function lost({ path, method }: { path: string; method: string }, routes: readonly Route[]) {
+function noRouteError({ path, method }: { path: string; method: string }, routes: readonly Route[]) {
   const here = routes.filter(
     (route) =>
       !route.isForBrowsers &&
@@ -138,8 +138,8 @@ function refusal(context: Context<ApiEnv>, error: unknown, log: ApiLog): Respons
   if (isUnexpected(error)) log({ kind: 'unexpected', route: context.get('route'), reason: error });
   context.set('code', problemOf(error).code);
   const response = problemResponse(error);
-  // The server discards the rest of an upload, because closing at once would lose the response. But
-  // it would wait for the body of a request that should not have one.
+  // The server discards the rest of an upload, because closing at once would lose the response. But it
+  // would also wait for the body of a request that should not have one, so close that connection.
   const bodied = context.req.method !== 'GET' && context.req.method !== 'HEAD';
   if (!bodied && context.req.header('content-length') !== undefined)
     response.headers.set('connection', 'close');
@@ -181,8 +181,8 @@ export function documentOf(app: App, software: string) {
   });
 }
 
-// The guard: accepts known host names only, no foreign web pages, and requires the token if there
-// is one. Without one it answers no proxy.
+// The guard accepts only known host names, rejects cross-origin requests, and requires the token if one
+// is configured. Without a token, it rejects requests that come through a proxy.
 
 /** Minimum and maximum length of a token. */
 const tokenLengthMin = 32;
@@ -195,13 +195,13 @@ const loopbackHost = /^(localhost|127\.0\.0\.1|\[::1\])(:\d{1,5})?$/;
 export type GuardOptions = {
   readonly token: string | null;
   readonly allowedHosts: readonly string[];
-  /** Whether anyone who reaches the API may read; then only changes need the token. */
+  /** Whether anyone who reaches the API may read. Only writes then need the token. */
   readonly openToRead?: boolean;
   /** Whether only requests that a proxy has forwarded need the token. */
   readonly openToLocal?: boolean;
 };
 
-/** Headers by which a proxy says that a request comes from elsewhere, whatever host it names. */
+/** Headers that show that a proxy forwarded the request, regardless of its Host header. */
 const proxyHeaders = [
   'forwarded',
   'via',
@@ -212,11 +212,11 @@ const proxyHeaders = [
 ];
 
 /**
- * Checks each request before anything else. @throws ApiError
+ * Checks each request before anything else. @throws ApiServerError
  *
- * The host check stops DNS rebinding, the origin checks stop cross-site requests. There are no
- * cookies and no CORS headers, so foreign pages have no other way in. Static pages (`isPublic`) only
- * need a known host: links may lead to them.
+ * The host check stops DNS rebinding, and the origin checks stop cross-site requests. There are no
+ * cookies and no CORS headers, so other sites have no other way in. Static pages (`isPublic`) only need
+ * a known host, because other sites may link to them.
  */
 export function guard(
   { token, allowedHosts, openToRead = false, openToLocal = false }: GuardOptions,
@@ -238,7 +238,7 @@ export function guard(
     if (!isForwarded && (secret === null || openToLocal)) return;
     if (secret === null) throw new ApiServerError({ code: 'API_PROXY_REFUSED' });
     const isRead = request.method === 'GET' || request.method === 'HEAD';
-    // A wrong token is refused in any case, so that its owner learns that it is wrong.
+    // A wrong token is rejected even for reads, so that its owner finds out that it is wrong.
     if (openToRead && isRead && !headers.has('authorization')) return;
     const given = /^Bearer ([!-~]{1,512})$/i.exec(headers.get('authorization') ?? '')?.[1] ?? '';
     if (!timingSafeEqual(digest(given), secret))
@@ -250,7 +250,7 @@ function refuseForeignPages(headers: Headers, host: string): void {
   const origin = headers.get('origin');
   if (origin !== null && origin !== `http://${host}` && origin !== `https://${host}`)
     throw new ApiServerError({ code: 'API_ORIGIN_REFUSED', origin });
-  // Browsers send no origin for images and links, but sec-fetch-site.
+  // For images and links, browsers send Sec-Fetch-Site but no Origin.
   const site = headers.get('sec-fetch-site');
   if (site !== null && site !== 'same-origin' && site !== 'none')
     throw new ApiServerError({ code: 'API_ORIGIN_REFUSED', origin: site });
@@ -261,7 +261,7 @@ function digest(text: string): Buffer {
   return hash('sha256', text, 'buffer');
 }
 
-/** Reads a token that only its owner can read. @throws ApiError API_TOKEN_FILE */
+/** Reads a token file, which must be private to its owner. @throws ApiServerError API_TOKEN_FILE */
 export async function readTokenFile(path: string): Promise<string> {
   const refuse = (reason: string, cause?: unknown): never => {
     throw new ApiServerError({ code: 'API_TOKEN_FILE', path, reason }, { cause });

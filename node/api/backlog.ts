@@ -1,4 +1,4 @@
-/** Back-pressure: measures the work that waits in the network, and holds new work back. */
+/** Back-pressure: measures the network's pending work and holds new work back. */
 import { z } from '@hono/zod-openapi';
 import { type Hex, unhex } from '../../protocol/brand.ts';
 import { itemCount } from '../../protocol/job/job.ts';
@@ -9,21 +9,24 @@ import type { ReplicaState } from '../../protocol/replica/state.ts';
 import { wait } from '../async.ts';
 import { ApiServerError } from './error.ts';
 
-/** Milliseconds of chain time that the work which waits may need, at the pace of as many before. */
+/**
+ * How much chain time the pending work may need, in milliseconds, at the throughput measured over the
+ * preceding interval of the same length.
+ */
 const allowedMs = 2_000;
-/** Jobs and transactions that may wait at any pace: what one block orders. */
+/** Pending jobs and transactions that are allowed at any throughput: as many as one block orders. */
 const allowedCountMin = 64;
-/** So many delay nobody. */
+/** Up to this many pending jobs and transactions cause no delay. */
 const quietCountMax = 8;
-/** Milliseconds of chain time after which a job is long or stuck, and no sign of load. */
+/** After this much chain time (ms), a job is long-running or stuck, and no longer indicates load. */
 const countedMsMax = 10_000;
-/** Milliseconds for which a request is held: half the time after which clients give it up. */
+/** How long a request is held, in milliseconds: half the clients' timeout. */
 const heldMsMax = 15_000;
-/** Requests that are held; further ones pass, so that connections stay free. */
+/** Maximum number of held requests. Further ones are let through, so that connections stay free. */
 const heldCountMax = 256;
 const retrySeconds = 1;
 
-/** The header by which a client says that it waits by itself. */
+/** The header with which a client says that it handles retries itself. */
 export const preferHeader = z.object({
   Prefer: z
     .string()
@@ -36,11 +39,11 @@ export const preferHeader = z.object({
 });
 
 export type Backlog = {
-  /** About how long the work that waits will take; 0 on a quiet network. */
+  /** Estimated time for the pending work; 0 on an idle network. */
   readonly ms: () => number;
   /**
    * Runs a new submission once there is room for it.
-   * @param isAhead - Whether it outbids the work that waits, and so needs no room.
+   * @param isAhead - Whether the submission outbids the pending work, and so needs no room.
    * @throws ApiServerError API_OVERLOADED
    */
   readonly admit: <T>(
@@ -52,7 +55,7 @@ export type Backlog = {
 
 export function createBacklog(state: () => ReplicaState): Backlog {
   const look = backlogGauge();
-  /** Submissions that have passed, and are not in the pool yet. */
+  /** Submissions that were admitted but are not in the pool yet. */
   let entering = 0;
   let held = 0;
   const hasRoom = (): boolean => {
@@ -60,7 +63,7 @@ export function createBacklog(state: () => ReplicaState): Backlog {
     return waiting + entering < Math.max(allowedCountMin, drained);
   };
   const overloaded = () => new ApiServerError({ code: 'API_OVERLOADED', retrySeconds });
-  /** Asks as often as a refused client does, so that neither kind starves the other. */
+  /** Polls as often as a refused client retries, so that neither kind of client starves the other. */
   const hold = async (signal: AbortSignal): Promise<void> => {
     const until = performance.now() + heldMsMax;
     held += 1;
@@ -82,7 +85,7 @@ export function createBacklog(state: () => ReplicaState): Backlog {
     admit: async (request, submit, isAhead) => {
       if (!hasRoom() && !isAhead?.()) {
         if (/\bwait=0\b/.test(request.headers.get('prefer') ?? '')) throw overloaded();
-        // Clients that do not know the refusal would fail on it.
+        // Hold the request, because clients that do not know API_OVERLOADED would fail on it.
         if (held < heldCountMax) await hold(request.signal);
       }
       entering += 1;
@@ -95,16 +98,16 @@ export function createBacklog(state: () => ReplicaState): Backlog {
   };
 }
 
-/** Jobs and transactions that wait, and those that were done within {@link allowedMs}. */
+/** The number of pending jobs and transactions, and the number completed within {@link allowedMs}. */
 type Load = { readonly waiting: number; readonly drained: number };
 
-/** Goes through the pool and the open jobs at most once for each final block, and only when asked. */
+/** Scans the pool and the open jobs lazily, at most once per final block. */
 function backlogGauge(): (state: ReplicaState) => Load {
   let last: ChainState | null = null;
   /** The chain time until which each job and transaction counts. */
   let counted = new Map<Hex, number>();
   let drains: readonly { readonly timeMs: number; readonly count: number }[] = [];
-  /** What has to be added to the size of the pool, which changes between blocks. */
+  /** Added to the pool's size, which changes between blocks, to get the amount of pending work. */
   let offset = 0;
   const follow = (state: ReplicaState): void => {
     const { final, pool, rules } = state;
@@ -114,7 +117,7 @@ function backlogGauge(): (state: ReplicaState) => Load {
     const before = counted;
     counted = new Map();
     const note = (id: Hex, first: () => number) => counted.set(id, before.get(id) ?? first());
-    // Only those submitted here: a peer's flood must not make this node turn its own clients away.
+    // Count only local submissions: a flood from a peer must not make this node refuse its own clients.
     for (const id of pool.transactions.own) note(id, () => timeMs + countedMsMax);
     for (const [id, { signed }] of pool.jobs)
       note(id, () => until(timeMs, itemCount(signed.job), signed.job.slowItemMs));

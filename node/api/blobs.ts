@@ -28,13 +28,10 @@ import { ApiServerError } from './error.ts';
 import { revealedValues } from './results.ts';
 import { type ApiEnv, bytesContent, json, type Route, route } from './route.ts';
 
-/** Maximum number of simultaneous uploads: each holds some blocks in memory, lists completely. */
+/** Maximum number of concurrent uploads. A blob upload buffers a few blocks, a list upload everything. */
 const uploadCountMax = 16;
 const listCountMax = 2;
-/**
- * Limits for fetching blobs from peers on behalf of clients: how many at once, and milliseconds for
- * each.
- */
+/** Limits for fetching blobs from peers on behalf of clients: concurrency, and timeout in milliseconds. */
 const fetchCountMax = 4;
 const fetchMsMax = 20_000;
 
@@ -79,7 +76,7 @@ export function blobRoutes(parts: ApiParts): readonly Route[] {
             throw new ApiServerError({ code: 'API_MALFORMED', at: 'body', expected });
           }
           await blobs.putAll(set, { isUpload: true });
-          // The name of the whole body shows that it has arrived as it was sent.
+          // The content id of the whole body lets the client check that it arrived intact.
           return json({ cid: formatCid(blobCid(body)), bytes: body.length }, 201);
         }),
     }),
@@ -131,7 +128,7 @@ function storedResponse({ cid, bytes }: { cid: Uint8Array; bytes: number }): Res
   return json(view, 201, { location: `/v1/blobs/${text}` });
 }
 
-/** Parses concatenated content ids. @throws ApiError API_MALFORMED */
+/** Parses concatenated content ids. @throws ApiServerError API_MALFORMED */
 function joinedIds(bytes: Uint8Array): readonly Uint8Array[] {
   const count = bytes.length / cidBytes;
   if (!Number.isInteger(count) || count < 1 || count > itemCountMax) throw malformedList();
@@ -141,7 +138,7 @@ function joinedIds(bytes: Uint8Array): readonly Uint8Array[] {
   return checkIds(ids);
 }
 
-/** Parses content ids in the encoding of a list. @throws ApiError API_MALFORMED */
+/** Parses content ids in the encoding of a list. @throws ApiServerError API_MALFORMED */
 function listedIds(bytes: Uint8Array): readonly Uint8Array[] {
   const ids = tryDecode(listBlobCodec, bytes);
   if (ids === null || ids.length < 1 || ids.length > itemCountMax) throw malformedList();
@@ -159,7 +156,7 @@ function malformedList(): ApiServerError {
 }
 
 /** Fetches a blob from a peer; if none has it, it counts as unknown. */
-async function bring({ node, peers }: ApiParts, cid: Cid, gone: AbortSignal): Promise<void> {
+async function fetchFromPeers({ node, peers }: ApiParts, cid: Cid, gone: AbortSignal): Promise<void> {
   if (!peers().some(({ connected }) => connected)) return;
   const signal = AbortSignal.any([gone, AbortSignal.timeout(fetchMsMax)]);
   await node.fetch(cid, blobBytesMax, signal).catch(() => undefined);
@@ -169,11 +166,11 @@ function downloadRoute(parts: ApiParts): Route {
   const { blobs } = parts.node;
   const fetches = places(fetchCountMax, 'blobs that are fetched');
   const revealed = revealedValues(parts.node);
-  /** The bytes of a blob, after fetching it from peers if necessary. */
-  const brought = async (cid: Cid, fetch: boolean, gone: AbortSignal): Promise<number | null> => {
+  /** The size of a blob, after fetching it from peers if necessary. */
+  const fetchedSize = async (cid: Cid, fetch: boolean, gone: AbortSignal): Promise<number | null> => {
     const value = await revealed(cid);
     if (value !== null) await blobs.put(value);
-    else if (fetch) await fetches(() => bring(parts, cid, gone));
+    else if (fetch) await fetches(() => fetchFromPeers(parts, cid, gone));
     return blobs.size(cid);
   };
   return route({
@@ -197,7 +194,7 @@ function downloadRoute(parts: ApiParts): Route {
     handle: async ({ params, query, request, context }) => {
       const cid = parseCid(params.cid)!;
       const size =
-        (await blobs.size(cid)) ?? (await brought(cid, query.fetch === 'true', request.signal));
+        (await blobs.size(cid)) ?? (await fetchedSize(cid, query.fetch === 'true', request.signal));
       if (size === null) throw new ApiServerError({ code: 'API_BLOB_UNKNOWN', cid: params.cid });
       const headers = new Headers({
         'content-type': bytesType,
@@ -224,8 +221,9 @@ function namesTag(header: string | null, cid: string): boolean {
 }
 
 /**
- * The requested byte range, end exclusive; null for the whole blob, also for several ranges and
- * unknown formats. @throws ApiError API_RANGE
+ * The requested byte range, end exclusive. Null means the whole blob, which is also the response to
+ * multiple ranges and unknown formats.
+ * @throws ApiServerError API_RANGE
  */
 function rangeOf({ headers }: Request, size: number, cid: string): [number, number] | null {
   const match = /^bytes=(\d{0,15})-(\d{0,15})$/.exec(headers.get('range') ?? '');
@@ -262,7 +260,7 @@ function blobStream(
     over = true;
     signal.removeEventListener('abort', release);
   };
-  // A connection that closes before the first write never cancels.
+  // If the connection closes before the first write, the stream's `cancel` is never called.
   signal.addEventListener('abort', release);
   return new ReadableStream<Uint8Array>(
     {

@@ -1,4 +1,4 @@
-/** Reads request bodies with limits for size and time. */
+/** Reads request bodies, with limits on size and time. */
 import { withTimeout } from '../async.ts';
 import { ApiServerError } from './error.ts';
 
@@ -15,7 +15,7 @@ export type BodyLimits = {
 
 export const bodyPaces = { idleMs: 10_000, graceMs: 20_000, bytesPerSecondMin: 16 * 1024 } as const;
 
-/** Checks the Content-Length before the body is read. @throws ApiError */
+/** Checks the Content-Length before the body is read. @throws ApiServerError */
 export function checkBody(headers: Headers, bytesMax: number): void {
   const length = headers.get('content-length');
   if (length === null) return;
@@ -26,7 +26,7 @@ export function checkBody(headers: Headers, bytesMax: number): void {
 
 /**
  * The chunks of a body. Nothing is read ahead of the consumer.
- * @throws ApiError API_BODY_TOO_LARGE, API_BODY_TOO_SLOW, API_BODY_CUT
+ * @throws ApiServerError API_BODY_TOO_LARGE, API_BODY_TOO_SLOW, API_BODY_CUT
  */
 export async function* bodyChunks(
   request: Request,
@@ -60,7 +60,7 @@ export async function* bodyChunks(
   }
 }
 
-/** Reads a whole body into memory. @throws ApiError */
+/** Reads a whole body into memory. @throws ApiServerError */
 export async function readBody(request: Request, limits: BodyLimits): Promise<Uint8Array> {
   let buffer = new Uint8Array(Math.min(limits.bytesMax, 4_096));
   let length = 0;
@@ -88,7 +88,7 @@ function within<T>(reading: Promise<T>, ms: number, bytes: number): Promise<T> {
 
 // Limits for concurrent work and its duration.
 
-/** Runs work unless the limit is reached. @throws ApiError API_BUSY */
+/** Runs work unless the limit is reached. @throws ApiServerError API_BUSY */
 export type ConcurrencyLimit = <T>(work: () => Promise<T>) => Promise<T>;
 
 /** Runs at most `countMax` tasks at once and rejects the others. */
@@ -106,7 +106,7 @@ export function places(countMax: number, what: string): ConcurrencyLimit {
   };
 }
 
-/** Rejects after `ms`; the work itself continues. @throws ApiError API_TOO_SLOW */
+/** Rejects after `ms`; the work itself continues. @throws ApiServerError API_TOO_SLOW */
 export function inTime<T>(made: Promise<T>, ms: number, what: string): Promise<T> {
   return withTimeout(made, ms, () => {
     throw new ApiServerError({ code: 'API_TOO_SLOW', what });

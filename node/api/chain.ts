@@ -25,7 +25,7 @@ import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { bytesResponse, cborContent, countText, json, type Route, route } from './route.ts';
 
-/** Lists of blocks that are read at the same time: each reads whole blocks. */
+/** Maximum number of concurrent block listings. Each one reads whole blocks. */
 const listCountMax = 4;
 /** Maximum length of a state key in a request. */
 const keyBytesMax = 128;

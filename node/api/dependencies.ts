@@ -1,4 +1,4 @@
-/** What the API is made from, and the events that it logs. */
+/** The dependencies of the API, and the events that it logs. */
 
 import type { DutyView } from '../api-schema/duty-view.ts';
 import type { Finding, Peer } from '../api-schema/schemas.ts';
@@ -6,7 +6,7 @@ import type { AddressDirectory } from '../network/directory.ts';
 import type { Executor } from '../ports.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 
-/** Events for logs and metrics. They contain no secrets; untrusted texts are truncated. */
+/** Events for logs and metrics. They contain no secrets, and untrusted strings are truncated. */
 export type ApiEvent =
   | {
       readonly kind: 'answered';
@@ -38,7 +38,7 @@ export type PageOf<T> = (
 export type ApiParts = {
   readonly node: AnwansiNode;
   readonly executor: Executor;
-  /** A folder that the executor may read, for programs of results. */
+  /** A folder that the executor may read, for the programs that render results. */
   readonly scratch: string;
   /** Name and version of this software. */
   readonly software: string;
@@ -49,7 +49,7 @@ export type ApiParts = {
   readonly directory?: AddressDirectory;
   readonly findings: () => Promise<readonly Finding[]>;
   readonly duties: PageOf<DutyView>;
-  /** The bytes of a proof that the last final state holds a key, or does not. */
+  /** Returns a proof of a key's presence or absence in the last final state. */
   readonly stateProof: (key: Uint8Array) => Promise<Uint8Array>;
   /**
    * The token that every request needs; null if none is needed, which is only allowed on loopback.
@@ -57,22 +57,22 @@ export type ApiParts = {
   readonly token: string | null;
   /** Whether reading needs no token. */
   readonly openToRead?: boolean;
-  /** Names besides the loopback ones: `name`, or `name:port`. */
+  /** Allowed host names in addition to the loopback ones: `name` or `name:port`. */
   readonly allowedHosts: readonly string[];
   readonly log: ApiLog;
 };
 
 /** Maximum number of similar events that are logged per second. */
-const toldCountMax = 5;
+const loggedCountMax = 5;
 /** Maximum number of kinds of events that are counted separately. */
 const kindCountMax = 64;
 
 /**
- * A log that clients cannot flood: a few similar problems are logged each second, then only their
- * number. Successes always pass. Metrics are counted before this and are complete.
+ * A log that clients cannot flood: each second, a few similar problems are logged, and the rest are only
+ * counted. Successes are always logged. Metrics are counted before this filter and are complete.
  */
 export function boundedLog(write: ApiLog, now: () => number = Date.now): ApiLog {
-  const told = new Map<string, number>();
+  const logged = new Map<string, number>();
   let second = 0;
   let suppressed = 0;
   return (event) => {
@@ -81,14 +81,14 @@ export function boundedLog(write: ApiLog, now: () => number = Date.now): ApiLog 
     const at = Math.floor(now() / 1000);
     if (at !== second) {
       if (suppressed > 0) write({ kind: 'suppressed', count: suppressed });
-      told.clear();
+      logged.clear();
       second = at;
       suppressed = 0;
     }
-    const count = told.get(kind) ?? 0;
-    if (count >= toldCountMax || (count === 0 && told.size >= kindCountMax)) suppressed++;
+    const count = logged.get(kind) ?? 0;
+    if (count >= loggedCountMax || (count === 0 && logged.size >= kindCountMax)) suppressed++;
     else {
-      told.set(kind, count + 1);
+      logged.set(kind, count + 1);
       write(event);
     }
   };

@@ -1,4 +1,4 @@
-/** The epoch as the API shows it: its seats, who comes and goes, and when. */
+/** The epoch as the API shows it: its seats, and when seats join and leave. */
 
 import { type Hex, hex, sameBytes } from '../../protocol/brand.ts';
 import { faultyMax } from '../../protocol/consensus/seats.ts';
@@ -15,13 +15,13 @@ import type { BondView, EpochSeat, EpochView } from '../api-schema/schemas.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { readinessOf } from './readiness-view.ts';
 
-/** Epochs that are foreseen at most; each lets at least one of the seats that wait join. */
+/** Maximum number of epochs to project ahead. Each lets at least one waiting seat join. */
 const foreseenCountMax = 72;
 
-/** A seat in some epoch. Its owner is null if it has other keys from the next one on. */
+/** A seat in some epoch. `owner` is null if the seat has other keys from the next epoch on. */
 type SeatHolding = Pick<Member, 'seat' | 'bond'> & { readonly owner: Uint8Array | null };
 
-/** The epoch of a node's last final state. What is said of later ones can still change. */
+/** The epoch of a node's last final state. The projections for later epochs can still change. */
 export function epochOf(node: AnwansiNode): EpochView {
   const { rules, state } = node;
   const { header, map } = state().final;
@@ -56,12 +56,12 @@ function admissionsOf(cursor: StateCursor): NonNullable<EpochView['admissions']>
   return { needed, keys: [...keys].map(([key, seats]) => ({ key, seats })) };
 }
 
-/** About when a later epoch begins. */
+/** The estimated start of a later epoch. */
 function turnOf(later: number, { number, endMs }: Epoch, epochMs: number): EpochSeat['joins'] {
   return { epoch: later, time: new Date(endMs + (later - number - 1) * epochMs).toISOString() };
 }
 
-/** The seats of the epoch that goes on, with what they have at stake now. */
+/** The seats of the current epoch, with their current bonds. */
 function holdersOf(cursor: StateCursor, digest: Uint8Array): readonly SeatHolding[] {
   const known = new Map<Hex, Omit<SeatHolding, 'seat'>>();
   for (const { key, owner, tokens: bond } of cursor.bonds()) known.set(hex(key), { owner, bond });
@@ -72,7 +72,7 @@ function holdersOf(cursor: StateCursor, digest: Uint8Array): readonly SeatHoldin
     .map((seat) => ({ seat, ...(known.get(hex(seat.publicKey)) ?? { owner: null, bond: 0n }) }));
 }
 
-/** The members of the next epochs, if nobody asks for anything more and every seat is heard in each. */
+/** Projects the members of the next epochs, assuming no new requests and that every seat stays active. */
 function foresee(
   now: readonly SeatHolding[],
   members: readonly Member[],
@@ -98,7 +98,7 @@ function foresee(
   return { later, left: waiting };
 }
 
-/** What it would take to buy one seat more than consensus bears, the cheapest first. */
+/** The cost of buying one more seat than consensus tolerates, starting with the cheapest. */
 function stakeOf(holders: readonly SeatHolding[]): EpochView['stake'] {
   const seats = faultyMax(holders.length) + 1;
   const bonds = holders.map(({ bond }) => bond).sort((a, b) => (a < b ? -1 : a > b ? 1 : 0));
@@ -106,9 +106,9 @@ function stakeOf(holders: readonly SeatHolding[]): EpochView['stake'] {
 }
 
 /**
- * Each seat once: those of now in their order, then those that come.
+ * Lists each seat once: the current seats in order, then the future ones.
  * @param epochs - The seats of this epoch and of the next ones.
- * @param left - Changes that wait for something else than time.
+ * @param left - Changes that are waiting for something other than time.
  */
 function seatViews(
   epochs: readonly (readonly SeatHolding[])[],
@@ -131,7 +131,7 @@ function seatViews(
       here.add(key);
       const known = views.get(key);
       if (known !== undefined) {
-        // It leaves, and comes back later.
+        // The seat leaves and rejoins later.
         if (known.leaves !== null && known.joins === null)
           views.set(key, { ...known, joins: turn(ahead) });
         continue;
@@ -160,7 +160,7 @@ export function seatsOwnedBy({ seats }: EpochView, account: Uint8Array): readonl
   return seats.filter(({ owner }) => owner === hex(account));
 }
 
-/** All tokens of an account that are at stake, and when they come back. */
+/** All bonds of an account, and when they are returned. */
 export function bondsOf(cursor: StateCursor, view: EpochView, account: Uint8Array): BondView[] {
   const epoch = cursor.epoch();
   if (epoch === null) return [];
@@ -171,7 +171,7 @@ export function bondsOf(cursor: StateCursor, view: EpochView, account: Uint8Arra
     const key = hex(seat.publicKey);
     const tokens = String(bond);
     const { joins = null, leaves = null } = view.seats.find((one) => one.key === key) ?? {};
-    // With other keys a seat keeps its bond, although the old key leaves.
+    // A seat that changes its keys keeps its bond, although the old key leaves.
     const isRekeyed = changes.some((one) => one.kind === 'rekey' && hex(one.key) === key);
     if (leaves === null || isRekeyed)
       return { key, tokens, state: joins === null ? 'staked' : 'joining', returns: null };

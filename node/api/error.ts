@@ -43,15 +43,15 @@ export class ApiServerError extends ProtocolError<ApiServerErrorDetail> {
   }
 }
 
-/** What the protocol refuses; it has the protocol's code. */
+/** A refusal by the protocol, with the protocol's error code. */
 export class RulingError extends ProtocolError<{
   readonly code: string;
   readonly status: number;
 }> {}
 
 /**
- * A job or transaction that was rejected must be changed by its submitter; one that was ignored may
- * succeed later.
+ * Converts a verdict to an error. A rejected job or transaction must be changed by its submitter; an
+ * ignored one may succeed later.
  */
 export function refused({ verdict, code }: Exclude<Verdict, { verdict: 'accept' }>): RulingError {
   const status = verdict === 'reject' ? 422 : 503;

@@ -30,10 +30,10 @@ export const streamLimits: StreamLimits = {
 /** Job views that are cached for all streams of the same job. */
 const sharedViewCountMax = 512;
 
-/** Milliseconds that each further stream adds between two views of a job that runs. */
-const lookPauseMs = 25;
-/** The most that these add up to. */
-const lookPauseMsMax = 2_000;
+/** Milliseconds that each additional open stream adds between two updates of a running job. */
+const updatePauseMs = 25;
+/** Upper limit on the total added delay. */
+const updatePauseMsMax = 2_000;
 
 const endedStates: readonly string[] = ['settled', 'failed', 'expired', 'voided'];
 
@@ -48,8 +48,8 @@ export type LastEvent = { readonly height: number; readonly end: boolean };
 /**
  * Parses the id of the last event that a client received; null if it is malformed.
  *
- * The id is the height. The id of the end event has a leading zero: a standard `EventSource`
- * reconnects after every stream, and the zero tells that it has already received the end.
+ * The id is the height. The id of the end event has a leading zero: a standard `EventSource` reconnects
+ * after every stream, and the zero shows that it has already received the end.
  */
 export function readEventId(text: string): LastEvent | null {
   if (text === '') return { height: -1, end: false };
@@ -60,9 +60,9 @@ export function readEventId(text: string): LastEvent | null {
 /** Opens event streams, up to the limit. */
 export type Streams = {
   /**
-   * The events of a job after the last one that its client received. If that was the end, the
-   * response is 204 (no content).
-   * @throws ApiError API_JOB_UNKNOWN, API_BUSY
+   * Streams the events of a job that follow the last one that the client received. If that was the end,
+   * the response is 204 (no content).
+   * @throws ApiServerError API_JOB_UNKNOWN, API_BUSY
    */
   readonly open: (id: Uint8Array, heard: LastEvent, signal: AbortSignal) => Promise<Response>;
 };
@@ -118,7 +118,7 @@ export function openStreams(node: AnwansiNode, limits: StreamLimits, log: ApiLog
           signal,
           id,
           look: () => look(id, label),
-          pauseMs: () => Math.min((open - 1) * lookPauseMs, lookPauseMsMax),
+          pauseMs: () => Math.min((open - 1) * updatePauseMs, updatePauseMsMax),
           close,
           log,
         });
@@ -142,7 +142,7 @@ type StreamOptions = {
   readonly signal: AbortSignal;
   readonly id: Uint8Array;
   readonly look: () => Promise<JobView | null>;
-  /** Least time between two looks, so that many streams do not cost each block as many views. */
+  /** Minimum time between two queries, so that many streams do not cost one view each per block. */
   readonly pauseMs: () => number;
   readonly close: () => void;
   readonly log: ApiLog;
@@ -156,7 +156,7 @@ function streamOf(options: StreamOptions) {
   const { node, limits, first, after, signal, id, look, pauseMs, close, log } = options;
   const until = Date.now() + limits.lifeMs;
   const bell = alarm();
-  const thread = threadOf(first, after);
+  const filter = eventFilter(first, after);
   let beatAt = Date.now() + limits.heartbeatMs;
   let over = false;
   let cancelled = false;
@@ -169,7 +169,7 @@ function streamOf(options: StreamOptions) {
     rungAt = now;
     bell.ring();
   });
-  // The job may have ended since its first view was begun.
+  // The job may have ended while its first view was being built.
   if (node.state().final.header.height > first.at) bell.ring();
   const end = (): void => {
     over = true;
@@ -187,7 +187,7 @@ function streamOf(options: StreamOptions) {
       const looks = pending === null && (bell.takeRung() || beat);
       const view: JobView | null = pending ?? (looks ? await look() : null);
       pending = null;
-      const text = view === null ? null : thread.eventOf(view);
+      const text = view === null ? null : filter.eventOf(view);
       if (text !== null || beat) {
         beatAt = Date.now() + limits.heartbeatMs;
         return text ?? ': still here\n\n';
@@ -219,18 +219,18 @@ function streamOf(options: StreamOptions) {
   );
 }
 
-/** Filters views that the client already knows. The end is always sent. */
-function threadOf(first: JobView, after: number) {
-  let said = first.at <= after && !hasEnded(first) ? wordsOf(first) : '';
+/** Filters out views that the client already has. The end is always sent. */
+function eventFilter(first: JobView, after: number) {
+  let lastSent = first.at <= after && !hasEnded(first) ? contentOf(first) : '';
   let height = after;
   return {
-    /** The event of a view; null where it says nothing new. */
+    /** The event for a view; null if nothing has changed. */
     eventOf: (view: JobView): string | null => {
       const ended = hasEnded(view);
       // Some changes happen without a block, such as which seats are awaited.
-      const words = ended ? '' : wordsOf(view);
-      if (!ended && (view.at < height || words === said)) return null;
-      said = words;
+      const content = ended ? '' : contentOf(view);
+      if (!ended && (view.at < height || content === lastSent)) return null;
+      lastSent = content;
       height = Math.max(height, view.at);
       const [kind, id] = ended ? ['ended', `0${view.at}`] : ['seen', view.at];
       return `event: ${kind}\nid: ${id}\ndata: ${JSON.stringify(view)}\n\n`;
@@ -239,7 +239,7 @@ function threadOf(first: JobView, after: number) {
 }
 
 /** The content of a view without its height. */
-function wordsOf(view: JobView): string {
+function contentOf(view: JobView): string {
   return JSON.stringify({ ...view, at: 0 });
 }
 

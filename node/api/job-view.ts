@@ -1,4 +1,4 @@
-/** A job as the API shows it: its state, what it waits for, from which seats, until when. */
+/** A job as the API shows it: its state, what it is waiting for, from which seats, and until when. */
 import { hex } from '../../protocol/brand.ts';
 import { itemCount, type SignedJob } from '../../protocol/job/job.ts';
 import { laneItemCount } from '../../protocol/job/split.ts';
@@ -29,7 +29,7 @@ export async function jobView(
   return labelledView(node, id, await node.label(id), now);
 }
 
-/** The same for who has the job's label, which takes several reads of the store. */
+/** Like {@link jobView}, for a caller that already has the label, which takes several store reads. */
 export async function labelledView(
   node: AnwansiNode,
   id: Uint8Array,
@@ -149,8 +149,8 @@ function usedFuel({ lanes }: ProvisionalJob['record']): string | null {
 }
 
 /**
- * An error bound, never shown as 0: if more seats agree than are assumed adversarial, it is the
- * assumption instead.
+ * Formats an error bound, never as 0. If more seats agree than are assumed adversarial, the assumption
+ * is shown instead.
  */
 function boundText(
   bound: Ratio,
@@ -229,7 +229,7 @@ function leaderText(node: AnwansiNode): string {
   return `seat ${seat} leads view ${view}, other seats the views after it`;
 }
 
-// What a running job waits for, from which seats, until when.
+// Describes what a running job is waiting for, from which seats, and until when.
 
 /** What one lane waits for. All lanes of a job are listed, in order. */
 export type LaneWait = {
@@ -253,7 +253,7 @@ const phaseWords: Readonly<Record<Exclude<LanePhase, 'closed'>, string>> = {
   drawing: 'the next draw',
 };
 
-/** Maximum number of waits in a sentence; the rest is counted. */
+/** Maximum number of waits listed in a sentence. The rest are only counted. */
 const waitsNamedMax = 4;
 
 function waitsOf(lanes: readonly LaneWait[]): readonly Wait[] {
@@ -275,7 +275,7 @@ export function awaitedText(
   if (job === null || job.state === 'pending' || job.state === 'cancelled')
     return 'a block that orders the job';
   if (job.state === 'ordered') return 'the beacon of the next block';
-  // Without its time: that is the chain's, which may be far behind the clock of whoever reads it.
+  // Omit the deadline: it is in chain time, which may be far behind the reader's clock.
   const timeless = job.lanes.map((lane) => ({ ...lane, untilMs: null }));
   const waits = waitsOf(timeless).map(({ phase, seats }) => {
     if (phase === 'closed' || phase === 'drawing') return phaseWords.drawing;
@@ -286,7 +286,7 @@ export function awaitedText(
 }
 
 /**
- * The same as one sentence, with lanes and whole times.
+ * Like {@link awaitedText}, but as one sentence with lanes and full timestamps.
  * @param chainMs - Time of the final block; deadlines before it are shown as passed.
  */
 export function awaitsSentence(job: ProvisionalJob, chainMs: number): string | null {
@@ -318,7 +318,7 @@ function lanesText(lanes: readonly number[]): string {
   return lanes.length > waitsNamedMax ? `${named} and ${lanes.length - waitsNamedMax} more` : named;
 }
 
-/** A phase ends at its time, and not before f + 1 leaders have had a block in it. */
+/** A phase ends at its deadline, but not before f + 1 leaders have had a block in it. */
 function untilText(untilMs: number | null, { record }: ProvisionalJob, chainMs: number): string {
   if (untilMs === null) return '';
   const until = new Date(untilMs).toISOString();

@@ -1,4 +1,4 @@
-/** The routes that show machines and entries. They are changed by transactions. */
+/** The read-only routes for machines and entries. Changes go through transactions. */
 import { z } from '@hono/zod-openapi';
 import { hex, unhex } from '../../protocol/brand.ts';
 import { isRevoked } from '../../protocol/ledger/machines/delivery.ts';
@@ -32,11 +32,11 @@ import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { hex32, json, type Route, route } from './route.ts';
 
-/** Characters after which a page ends early: entries can be large. */
+/** A page ends early after this many characters, because entries can be large. */
 const pageLengthMax = 500_000;
-/** How long a request waits for a message: below the deadline of an answer. */
+/** Maximum time that a request waits for a message. It is below the response deadline. */
 const waitMsMax = 20_000;
-/** Requests that wait; further ones are answered at once, so that connections stay free. */
+/** Maximum number of waiting requests. Further ones return at once, so that connections stay free. */
 const waitingCountMax = 128;
 
 const name = z.string().max(256);
@@ -185,18 +185,18 @@ function inboxRoute({ machines, watch }: ApiParts['node']): Route {
       query: { cursor, limit, context, from, waitMs },
     }) => {
       const address = unhex(key)!;
-      let least = Number(cursor ?? 0);
+      let minSerial = Number(cursor ?? 0);
       const look = (): Response | null => {
         const store = machines.store();
         const found: number[] = [];
-        for (const serial of machines.received(key, least)) {
+        for (const serial of machines.received(key, minSerial)) {
           const sent = store.entry(address, `inbox/${serial}`).get()!.envelope!;
           const isWanted =
             sent.context === (context ?? sent.context) &&
             (from === undefined || hex(sent.from) === from);
           if (isWanted && found.push(serial) > limit) break;
         }
-        least = Math.max(least, store.counts().next);
+        minSerial = Math.max(minSerial, store.counts().next);
         if (found.length === 0) return null;
         return pageFrom(found.map(sortable), { limit }, (serial) =>
           entryView(store, address, `inbox/${Number(serial)}`),
@@ -232,7 +232,7 @@ function sortedFrom(
   return names.filter((one) => one >= cursor).sort();
 }
 
-/** @param keys - In rising order, and none below the prefix. */
+/** @param keys - In ascending order, starting at or after the prefix. */
 function* withPrefix(keys: Iterable<string>, prefix: string): Generator<string, void, undefined> {
   for (const key of keys) {
     if (!key.startsWith(prefix)) return;
@@ -240,7 +240,7 @@ function* withPrefix(keys: Iterable<string>, prefix: string): Generator<string, 
   }
 }
 
-/** @param names - In rising order, from the cursor on. Only those of the page are read. */
+/** @param names - In ascending order from the cursor. Only the names on the page are read. */
 function pageFrom<T>(
   names: Iterable<string>,
   { limit }: { readonly limit: number },

@@ -1,4 +1,4 @@
-/** Metrics of a node for Prometheus, on a port of their own. */
+/** A node's Prometheus metrics, served on a separate port. */
 import { z } from '@hono/zod-openapi';
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from '@prometheus-io/client';
 import { hex } from '../../protocol/brand.ts';
@@ -36,9 +36,7 @@ export type Metrics = {
 
 const methods = ['GET', 'HEAD', 'POST', 'DELETE'];
 
-/**
- * Creates the metrics. No label contains a job, a peer or a content id, so their number is limited.
- */
+/** Creates the metrics. No label holds a job, a peer or a content id, so cardinality is bounded. */
 export function createMetrics(parts: MetricsParts): Metrics {
   const registry = new Registry();
   if (parts.process) collectDefaultMetrics({ register: registry });
@@ -186,7 +184,7 @@ function countAnswers(registry: Registry): (event: ApiEvent) => void {
   };
 }
 
-/** An application that only serves the metrics, for a server of its own. */
+/** An application that serves only the metrics, for a separate server. */
 export function createMetricsApp(metrics: Metrics, options: GuardOptions, log: ApiLog): App {
   const { registry } = metrics;
   const type = 'text/plain';

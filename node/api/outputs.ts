@@ -1,4 +1,4 @@
-/** The routes for outputs that seats keep. */
+/** The routes for output files that seats store. */
 import { z } from '@hono/zod-openapi';
 import { unhex } from '../../protocol/brand.ts';
 import { bytesType, outputsSchema } from '../api-schema/schemas.ts';
@@ -7,7 +7,7 @@ import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { bytesContent, bytesResponse, hex32, json, type Route, route } from './route.ts';
 
-/** Values that are fetched at the same time, of 16 MiB at most, and milliseconds for each. */
+/** Maximum number of concurrent fetches (up to 16 MiB each), and their timeout in milliseconds. */
 const fetchCountMax = 8;
 const fetchMsMax = 100_000;
 

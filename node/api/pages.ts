@@ -1,4 +1,4 @@
-/** The routes of the pages for people: the console at `/`, and the audit page. */
+/** The routes for the web pages: the console at `/`, and the audit page. */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -17,7 +17,7 @@ const pageAnswer = { 200: { description: 'The page.', content: { 'text/html': z.
 /** The routes of the pages that a node serves. */
 export function pageRoutes(): readonly Route[] {
   const consolePage = pageAnswers('console', "frame-ancestors 'none'");
-  // An origin of its own, so that it cannot ask the node anything.
+  // The sandbox gives the page its own origin, so that it cannot make requests to the node.
   const alone = "frame-ancestors 'none'; sandbox allow-scripts allow-downloads";
   const auditPage = pageAnswers('audit', alone);
   return [
@@ -43,7 +43,7 @@ export function pageRoutes(): readonly Route[] {
   ];
 }
 
-/** Answers with a page, which is read or made when it is first asked for. */
+/** Serves a page, which is read or built on the first request. */
 function pageAnswers(name: 'audit' | 'console', policy: string): () => Promise<Response> {
   let page: Promise<string> | null = null;
   return async () => {
@@ -62,17 +62,17 @@ function pageAnswers(name: 'audit' | 'console', policy: string): () => Promise<R
   };
 }
 
-/** The page in the package; a clone makes it. */
+/** Reads the page from the package. In a clone of the repository, builds it instead. */
 async function readPage(name: string): Promise<string> {
   const built = fileURLToPath(new URL(`../../pages/${name}.html`, import.meta.url));
   if (existsSync(built)) return readFile(built, 'utf8');
-  // In a process of its own, because bundling would keep this one busy for a second.
-  const words = ['--no-warnings', builder, `${name}-page`];
+  // Use a separate process, because bundling would block this one for a second.
+  const args = ['--no-warnings', builder, `${name}-page`];
   const limits = { timeout: buildMsMax, maxBuffer: pageBytesMax };
-  return (await promisify(execFile)(process.execPath, words, limits)).stdout;
+  return (await promisify(execFile)(process.execPath, args, limits)).stdout;
 }
 
-/** The content security policy that a page names itself. */
+/** The content security policy that the page itself declares. */
 function ownPolicy(page: string): string {
   const own = /http-equiv="Content-Security-Policy" content="([^"]+)"/.exec(page)?.[1];
   return own ?? "default-src 'none'";

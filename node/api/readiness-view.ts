@@ -1,20 +1,20 @@
-/** Which seats are ready for other rules, as the API shows it. */
+/** Which seats are ready for new rules, as the API shows it. */
 import { hex } from '../../protocol/brand.ts';
 import { readyQuorum } from '../../protocol/ledger/epochs/ready.ts';
 import { latestRules } from '../../protocol/versions.ts';
 import type { ReadinessView } from '../api-schema/schemas.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 
-/** Undefined for a network without epochs, which keeps its rules. */
+/** Undefined for a network without epochs, whose rules never change. */
 export function readinessOf(node: AnwansiNode): ReadinessView | undefined {
   const { readiness, readyFor: own } = node.state();
   if (readiness === null) return undefined;
   const { epoch, seats, heard } = readiness;
   const { version } = node.rules;
-  const words = [...heard.values()]
+  const announcements = [...heard.values()]
     .filter((one) => one.version > version)
     .sort((a, b) => a.seat - b.seat);
-  const ready = [...Map.groupBy(words, (one) => one.version)]
+  const ready = [...Map.groupBy(announcements, (one) => one.version)]
     .map(([version, all]) => ({
       version,
       keys: all.map(({ seat }) => hex(seats[seat]!.publicKey)),
@@ -24,7 +24,7 @@ export function readinessOf(node: AnwansiNode): ReadinessView | undefined {
   return { version, latest: latestRules(), epoch, seats: seats.length, needed, own, ready };
 }
 
-/** Says how many seats are ready for rules that this software lacks; null if none is. */
+/** Describes how many seats are ready for rules that this software lacks; null if there are none. */
 export function rulesAheadText(node: AnwansiNode): string | null {
   const view = readinessOf(node);
   const ahead = view?.ready.find(({ version }) => version > view.latest);

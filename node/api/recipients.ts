@@ -1,4 +1,4 @@
-/** Refuses a transaction that gives tokens or a seat to what the state knows as something else. */
+/** Rejects a transaction that gives tokens or a seat to an id that is known not to be an account. */
 import type { Action } from '../../protocol/account/transaction.ts';
 import { hex, sameBytes } from '../../protocol/brand.ts';
 import { machineStore } from '../../protocol/ledger/machines/store.ts';
@@ -8,8 +8,8 @@ import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { RulingError } from './error.ts';
 
 /**
- * The ledger would accept such a transaction, and what it gives would be lost. Clients look further
- * (`node/client/identifiers.ts`); this protects those that sign for themselves, and earlier releases.
+ * The ledger would accept such a transaction, and the tokens or seat would be lost. Our client checks
+ * more (`node/client/identifiers.ts`); this protects custom clients and earlier releases.
  * @throws RulingError IDENTIFIER_KIND
  */
 export function checkRecipients(node: AnwansiNode, actions: readonly Action[]): void {

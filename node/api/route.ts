@@ -13,7 +13,7 @@ export type ApiEnv = {
   Variables: { route: string; code: string };
 };
 
-/** A request with validated texts. */
+/** A request with validated path and query parameters. */
 export type RouteCall<P, Q> = {
   readonly params: P;
   readonly query: Q;
@@ -29,7 +29,7 @@ export type RouteAnswer = {
 
 type Spec<P extends z.ZodType, Q extends z.ZodType> = {
   readonly method: 'get' | 'post' | 'delete';
-  /** As in the document: `/v1/jobs/{id}`. */
+  /** In OpenAPI syntax: `/v1/jobs/{id}`. */
   readonly path: string;
   readonly summary: string;
   readonly params?: P;
@@ -43,7 +43,7 @@ type Spec<P extends z.ZodType, Q extends z.ZodType> = {
   readonly deadlineMs?: number | null;
   /** For a static page: anyone who reaches the node may open it, without a token. */
   readonly isPublic?: boolean;
-  /** Only answers browsers, which ask for a page (`Accept: text/html`); others find nothing here. */
+  /** Only responds to browsers that request a page (`Accept: text/html`); other clients get a 404. */
   readonly isForBrowsers?: boolean;
   readonly handle: (call: RouteCall<z.infer<P>, z.infer<Q>>) => Response | Promise<Response>;
 };
@@ -65,7 +65,7 @@ const answerMsMax = 30_000;
 
 const nothing = z.strictObject({});
 
-/** Bytes in the document. */
+/** The OpenAPI schema of binary data. */
 export const binary = z.string().openapi({ format: 'binary' });
 export const cborContent = { [cborType]: binary };
 export const bytesContent = { [bytesType]: binary };
@@ -97,7 +97,7 @@ export function route<P extends z.ZodType = typeof nothing, Q extends z.ZodType 
       const response =
         deadlineMs === null ? await handled : await inTime(handled, deadlineMs, 'the answer');
       if (context.req.method !== 'HEAD') return response;
-      // Nobody will read the opened stream.
+      // A HEAD response has no body, so cancel the stream.
       await response.body?.cancel();
       return new Response(null, response);
     },
@@ -130,7 +130,7 @@ function checked(schema: z.ZodType, given: unknown, place: string): unknown {
   });
 }
 
-/** Refuses, by the headers alone, what a foreign web page could send, and what is too long. */
+/** Uses only the headers to reject bodies that a cross-origin page could send, or that are too long. */
 function checkContent({ headers }: Request, body: Spec<never, never>['body'] | null): void {
   if (body === null || body === undefined) {
     const empty = headers.get('content-length') ?? '0';
@@ -186,7 +186,7 @@ export function json(value: unknown, status = 200, headers: Record<string, strin
   });
 }
 
-/** Size of the chunks of a response, so that a slow reader occupies only one. */
+/** Chunk size of a response, so that a slow reader ties up only one chunk. */
 const pieceBytes = 256 * 1024;
 
 /** A response of bytes, sent in chunks on demand. */
@@ -218,15 +218,15 @@ export const hex32 = z
   .openapi({ example: '00'.repeat(32) });
 
 /** A count in a query, with its default. */
-export function countText(max: number, instead: number) {
+export function countText(max: number, fallback: number) {
   const expected = `a whole number from 1 to ${max}`;
   return z
     .string()
     .regex(/^[1-9]\d{0,5}$/, expected)
     .transform(Number)
     .refine((count) => count <= max, expected)
-    .default(instead)
-    .openapi({ type: 'integer', minimum: 1, maximum: max, default: instead });
+    .default(fallback)
+    .openapi({ type: 'integer', minimum: 1, maximum: max, default: fallback });
 }
 
 export const cursorText = z
@@ -238,7 +238,7 @@ export const cursorText = z
 
 export const problemType = 'application/problem+json';
 
-/** HTTP statuses of errors from other parts. All others are our own faults: 500. */
+/** HTTP statuses for errors from other modules. Any other error is an internal fault: 500. */
 const statuses: Readonly<Record<string, number>> = {
   BLOB_TOO_LONG: 413,
   BLOB_QUOTA: 507,
@@ -278,13 +278,13 @@ export function problemOf(error: unknown): Problem {
   const code = error instanceof ProtocolError ? error.code : 'UNEXPECTED';
   const entry = codeEntry(code);
   const meaning = entry?.meaning ?? 'Something is not as it should be.';
-  const told = error instanceof ProtocolError && (status < 500 || error instanceof RulingError);
+  const showsMessage = error instanceof ProtocolError && (status < 500 || error instanceof RulingError);
   return {
     type: `urn:anwansi:code:${code}`,
     title: meaning,
     status,
     code,
-    detail: told ? error.message : meaning,
+    detail: showsMessage ? error.message : meaning,
     remedy: entry?.remedy ?? '',
     retryable: retryable.includes(status) || code === 'API_JOB_NOT_ENDED',
   };
@@ -304,7 +304,7 @@ export function problemResponse(error: unknown): Response {
   return new Response(`${JSON.stringify(problem)}\n`, { status: problem.status, headers });
 }
 
-/** Whether an error was unexpected, so that the log needs all of it. */
+/** Whether an error was unexpected, so that it must be logged in full. */
 export function isUnexpected(error: unknown): boolean {
   return statusOf(error) === 500;
 }

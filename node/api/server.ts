@@ -25,7 +25,7 @@ export type ServerLimits = {
   readonly idleMs: number;
   /** Milliseconds between two checks of these deadlines. */
   readonly lookMs: number;
-  /** Milliseconds that running responses have when the listener stops. */
+  /** Grace period for responses in progress when the listener stops, in milliseconds. */
   readonly stopMs: number;
 };
 
@@ -49,7 +49,7 @@ export type StartOptions = {
   readonly host: string;
   /** 0 for any free port. */
   readonly port: number;
-  /** Whether other machines are to reach it, by its address or through a proxy. */
+  /** Whether other computers may reach the server, directly or through a proxy. */
   readonly allowRemote: boolean;
   readonly log: ApiLog;
   readonly limits?: Partial<ServerLimits>;
@@ -65,7 +65,7 @@ export type Listening = {
 
 /**
  * Starts to listen.
- * @throws ApiError API_REMOTE_REFUSED, API_REMOTE_OPEN, API_LISTEN
+ * @throws ApiServerError API_REMOTE_REFUSED, API_REMOTE_OPEN, API_LISTEN
  */
 export async function startApi(options: StartOptions): Promise<Listening> {
   const { app, host, port, allowRemote, log } = options;
@@ -85,9 +85,9 @@ export async function startApi(options: StartOptions): Promise<Listening> {
   };
 }
 
-/** Whether an application has no token; then it must not be reachable from other machines. */
+/** Whether an application has no token, in which case it must not be reachable remotely. */
 async function answersStrangers(app: App): Promise<boolean> {
-  // With a wrong token, because reading may need none.
+  // Send a wrong token, because reading may be allowed without one.
   const headers = { authorization: 'Bearer wrong' };
   const { status } = await app.request('http://localhost/livez', { headers });
   return status !== 401;

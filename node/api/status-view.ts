@@ -1,4 +1,4 @@
-/** The health of a node as the API shows it: what is final, whether it keeps up, and why not. */
+/** The health of a node as the API shows it: what is final, whether the node keeps up, and if not, why. */
 
 import { assert } from '../../protocol/assert.ts';
 import { hex } from '../../protocol/brand.ts';
@@ -103,8 +103,8 @@ function syncOf(
   const old = lateMs > stallMs;
   if (lacksBlocks(state, old)) return ['syncing', 'NODE_BEHIND'];
   if (heard.length < needed && now - startedAt <= stallMs) return ['syncing', 'NODE_STARTING'];
-  // Chain time behind the clock is no delay by itself: after an outage it catches up while blocks
-  // become final. A whole round of leaders without a final block is a delay.
+  // Chain time behind the clock does not by itself mean a stall: after an outage it catches up while
+  // blocks become final. A whole round of leaders without a final block is a stall.
   const round = engine.view - finalRef.view > rules.ledger.seats.length;
   // With a clock behind the chain, the age of a block cannot be measured.
   if (!round || !(old || isBehind)) return ['synced', null];
@@ -166,7 +166,7 @@ export function stallText(node: AnwansiNode, now: number): string | null {
   return stalled ? awaitedQuorum(heard.length, needed, missing) : null;
 }
 
-/** How long a foreign vote of the node's own seat is reported, in milliseconds. */
+/** How long a vote by the node's seat that the node did not cast is reported, in milliseconds. */
 const unknownVoteMs = 600_000;
 
 /** Evidence that another process uses this node's key; null if there is none. */
@@ -176,24 +176,24 @@ export function keyWarning(node: AnwansiNode, now: number): Reason | null {
   return reasonOf('KEY_SIGNS_ELSEWHERE');
 }
 
-/** That the network may soon have rules which this software lacks; null if nothing says so. */
+/** A warning that the network may soon switch to rules that this software lacks; otherwise null. */
 export function rulesWarning(node: AnwansiNode): Reason | null {
   const text = rulesAheadText(node);
   return text === null ? null : { ...reasonOf('NETWORK_RULES_AHEAD'), meaning: `${text}.` };
 }
 
-// Text about wrong clocks.
+// Descriptions of clock problems.
 
 export type ClockView = NonNullable<Status['clock']>;
 
 export const clockRemedy =
   'Compare this clock with one that you trust; if it is off, let NTP keep it (timedatectl set-ntp true).';
-/** Seats whose clocks are named in a text. */
+/** Maximum number of seats whose clocks are listed in a message. */
 const clocksNamedMax = 8;
 
 /**
- * Whether this clock is certainly wrong: behind the time of a final block, which a quorum
- * considered past. All other information about clocks is unsigned.
+ * Whether this clock is certainly wrong: it is behind the time of a final block, which a quorum
+ * considered to be in the past. All other information about clocks is unsigned.
  */
 export function isBehindChain(node: AnwansiNode, now: number): boolean {
   const { clockSlackMs } = node.rules.genesis.parameters;
@@ -244,8 +244,8 @@ export type HeardSeats = {
   /** The size of a quorum. */
   readonly needed: number;
   /**
-   * Nothing can be ordered: no final block of the last 20 s is known, and in these 20 s fewer
-   * seats than a quorum were heard.
+   * Whether nothing can be ordered: in the last 20 s, no block became final here and fewer seats than a
+   * quorum were heard from.
    */
   readonly stalled: boolean;
 };
@@ -279,7 +279,7 @@ export function nextLeader(node: AnwansiNode): { readonly seat: number; readonly
 
 export type Reason = NonNullable<JobView['reason']>;
 
-/** The catalogue's entry of a code. Every code of a node has one. */
+/** The catalog entry for a code. Every code that a node uses has one. */
 export function reasonOf(code: string): Reason {
   const entry = codeEntry(code);
   assert(entry !== undefined, 'every code of ours is in the catalogue');

@@ -12,7 +12,7 @@ import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { hex32, json, type Route, route } from './route.ts';
 
-/** Requests that are answered at once: each holds a long body, or asks all peers. */
+/** Maximum number of concurrent requests. Each one buffers a large body or queries all peers. */
 const answerCountMax = 8;
 
 export function storeRoutes({ node }: ApiParts): readonly Route[] {

@@ -19,15 +19,15 @@ import { cidView } from '../api-schema/table-views.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 
-/** Decoded lists that are kept. That of a million rows has about a thousand entries. */
+/** Number of cached page lists. The list for a million rows has about a thousand entries. */
 const listCountMax = 8;
-/** Milliseconds that holders have: below the deadline of an answer. */
+/** Timeout for reading from holders, in milliseconds. It is below the response deadline. */
 const readMsMax = 25_000;
 
 export type PageList = {
   readonly bytes: Uint8Array;
   readonly pages: readonly TablePage[];
-  /** The place of the page that a path is in. */
+  /** The index of the page that contains a path. */
   readonly find: (path: Uint8Array) => number;
 };
 
@@ -36,7 +36,7 @@ export function oldestRecord({ transitions }: TableHead): number {
   return Math.max(0, transitions - transitionCountMax);
 }
 
-/** Null for a version that the table never had, or whose records are forgotten. */
+/** Returns null for a version that the table never had, or whose records are no longer kept. */
 export function rootOfVersion(
   store: TableStore,
   table: Uint8Array,

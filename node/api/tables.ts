@@ -1,4 +1,4 @@
-/** The routes that show tables, their transitions, rows and pages. They are changed by transactions. */
+/** The read-only routes for tables, their transitions, rows and pages. Changes go through transactions. */
 
 import { z } from '@hono/zod-openapi';
 import { hex, unhex } from '../../protocol/brand.ts';
@@ -193,9 +193,9 @@ function transitionRoutes({ node, stateProof }: ApiParts, reader: Reader): reado
       problems: [404],
       handle: ({ params, query: { cursor = Infinity, limit, since = 0, ...wanted } }) => {
         const { store, table, head } = tableAt(node, params.address);
-        const least = Math.max(since, oldestRecord(head));
+        const minNumber = Math.max(since, oldestRecord(head));
         const data: TransitionView[] = [];
-        for (let at = Math.min(cursor, head.transitions - 1); at >= least; at--) {
+        for (let at = Math.min(cursor, head.transitions - 1); at >= minNumber; at--) {
           if (data.length === limit) return json({ data, next: `${at}` });
           const record = store.transition(table, at).get()!;
           const own = { writer: hex(record.writer), tag: `${record.tag}`, version: record.version };
@@ -216,7 +216,7 @@ function transitionRoutes({ node, stateProof }: ApiParts, reader: Reader): reado
         const { number } = recordAt(params);
         const state = await stateProof(tableKeys.transition(unhex(params.address)!, number));
         const { value } = stateProofCodec.decode(state);
-        // Proofs are of the state on the disk, which can be a block behind.
+        // Proofs come from the state on disk, which can be a block behind.
         if (value === null || transitionCodec.decode(value).number !== number)
           throw new ApiServerError({ code: 'API_TOO_SLOW', what: 'storing the record' });
         return bytesResponse(issueTransitionReceipt(state), cborType);
@@ -243,7 +243,7 @@ function rowRoute({ node, stateProof }: ApiParts, reader: Reader): Route {
     key !== '' && key.isWellFormed() && Buffer.byteLength(key) <= rowKeyBytesMax;
   return route({
     method: 'get',
-    // In a path, a key such as `..` would not arrive.
+    // The key is a query parameter, because a key such as `..` would not survive in a path.
     path: '/v1/tables/{address}/row',
     summary: 'A row by its key, optionally as a proof of it or of its absence',
     params: ofTable,
@@ -261,7 +261,7 @@ function rowRoute({ node, stateProof }: ApiParts, reader: Reader): Route {
     handle: async ({ params: { address }, query: { key, proof }, request: { signal } }) => {
       const { table, head: latest } = tableAt(node, address);
       const state = proof === 'true' ? await stateProof(tableKeys.head(table)) : null;
-      // The page must be of the head that is proved, whatever is final by now.
+      // The page must belong to the proved head, even if a later head is final by now.
       const head = state === null ? latest : headIn(state);
       if (head.isDeleted) unknown(`no table at ${address}: it was deleted`);
       const { pages, find } = await reader.list(table, head.root, signal);
@@ -281,7 +281,7 @@ function headIn(state: Uint8Array): TableHead {
   return tableHeadCodec.decode(value);
 }
 
-/** Milliseconds that the list of the version before may take, where it only tells what changed. */
+/** Timeout in milliseconds for the previous version's list, which only serves to mark changed pages. */
 const comparisonMsMax = 2_000;
 
 function versionRoutes({ node }: ApiParts, reader: Reader): readonly Route[] {

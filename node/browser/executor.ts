@@ -1,13 +1,13 @@
 /**
  * Runs the last step of an audit in a web page: folds and renders the result in a web worker.
  *
- * `auditReceipt` of `anwansi/verify` checks a receipt without running anything. It returns the
- * values that are left to fold, and the program that does it. `foldAndRender` runs that program in
- * a worker (`worker.ts`), so that the page stays responsive and a program that never ends can be
- * stopped.
+ * `auditReceipt` of `anwansi/verify` checks a receipt without running anything. It returns the values
+ * that remain to be folded, and the program that folds them. `foldAndRender` runs that program in a
+ * worker (`worker.ts`), so that the page stays responsive and an endless program can be stopped.
  *
- * The worker is given as one text. The package has it as `anwansi/browser/worker-source`; the
- * page's content security policy must allow `worker-src blob:` and `script-src 'wasm-unsafe-eval'`.
+ * The worker's source is passed as one string, which the package exports as
+ * `anwansi/browser/worker-source`. The page's content security policy must allow `worker-src blob:` and
+ * `script-src 'wasm-unsafe-eval'`.
  *
  * Programs are admitted, rewritten and metered exactly as on a node: the worker uses the same code
  * as the sandboxed processes in `node/executor`.

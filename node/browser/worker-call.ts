@@ -13,7 +13,7 @@ export type PageSandbox = {
    * policy must allow `worker-src blob:` and `script-src 'wasm-unsafe-eval'`.
    */
   readonly workerSource: string;
-  /** Milliseconds that a fold or a render with that much fuel may take, as on a node. */
+  /** The timeout in milliseconds for a fold or render with the given fuel, as on a node. */
   readonly guard?: (fuel: bigint) => number;
   /** Starts `workerSource` where web workers do not exist, for example in a thread of Node. */
   readonly startWorker?: (workerSource: string) => PageWorker;
@@ -30,7 +30,7 @@ export type PageWorker = {
 declare const Worker: new (url: string) => PageWorker;
 
 export type StartedWorker = {
-  /** Do not ask again after an answer of the kind `local`. */
+  /** Do not call this again after an answer of kind `local`. */
   readonly ask: (task: WorkerTask, wallMs: number) => Promise<WorkerAnswer>;
   readonly close: () => void;
 };
@@ -57,7 +57,7 @@ export function openWorker({ workerSource, startWorker }: PageSandbox): StartedW
   };
 }
 
-/** Runs the steps of one machine in a worker. It holds one program, so paths mean nothing to it. */
+/** Runs the steps of one machine in a worker. It holds a single program, so paths are ignored. */
 export function workerSteps(sandbox: PageSandbox) {
   const { guard = wallGuardMs } = sandbox;
   const worker = openWorker(sandbox);

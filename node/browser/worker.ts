@@ -25,13 +25,13 @@ export type WorkerTask =
       readonly fuel: bigint;
     } & Pick<FoldWork, 'program' | 'parameters'>);
 
-/** The answers of a worker; `local` is not a failure of the program. */
+/** The answers of a worker. `local` means that this computer failed, not the program. */
 export type WorkerAnswer =
   | { readonly kind: 'value'; readonly value: Uint8Array; readonly fuel: bigint }
   | { readonly kind: 'failed'; readonly class: StepFailureClass; readonly limit: bigint }
   | { readonly kind: 'local'; readonly reason: string };
 
-/** The last program. The steps of a machine call it many times. */
+/** The most recent program, cached because the steps of a machine call it many times. */
 let opened: { readonly bytes: Uint8Array; readonly program: OpenedProgram } | undefined;
 
 function run(task: WorkerTask): Folded<CallResult> {

@@ -1,4 +1,4 @@
-/** Publishes and finds address records through a node, which is not believed. */
+/** Publishes and looks up address records through an untrusted node. */
 import {
   type AddressRecord,
   addressFault,
@@ -22,12 +22,12 @@ type Metadata = Readonly<Record<string, string>>;
 
 export type AddressWish = Asking & {
   readonly keys: Signer;
-  /** A part of the address, so that one key can have several. */
+  /** Part of the address, so that one key can have several addresses. */
   readonly metadata?: Metadata;
   /** Multiaddrs and URLs. */
   readonly places: readonly string[];
   readonly replicas?: readonly Uint8Array[];
-  /** At most a day. Default: an hour. */
+  /** How long the record is valid: at most a day. Default: an hour. */
   readonly forMs?: number;
 };
 
@@ -37,7 +37,7 @@ class AddressError extends ProtocolError {
   }
 }
 
-/** @throws AddressError for what a record cannot hold */
+/** @throws AddressError if the data exceeds the limits of a record */
 function withinLimits<T>(encode: () => T): T {
   try {
     return encode();
@@ -61,7 +61,7 @@ export function addressOfKey(key: Uint8Array, metadata: Metadata = {}): Uint8Arr
   return withinLimits(() => resourceAddress(resourceOf(key, metadata)));
 }
 
-/** Replaces the record of an address. `peers` is how many have confirmed it, on the node's word. */
+/** Replaces the record of an address. `peers` is the number of confirmations that the node reports. */
 export async function publishAddress(
   node: Client,
   { keys, metadata = {}, places, replicas = [], forMs = 3_600_000, signal }: AddressWish,
@@ -79,7 +79,7 @@ export async function publishAddress(
   return { address: resourceAddress(resource), expiresMs: record.expiresMs, peers };
 }
 
-/** The record of an address, with its signature checked; null if none is found, or it has expired. */
+/** Looks up the record of an address and checks its signature. Null if it is missing or has expired. */
 export async function findAddress(
   node: Client,
   address: Uint8Array,

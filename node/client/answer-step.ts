@@ -1,4 +1,4 @@
-/** Runs the step of a machine on proved entries, for a client that asks and for a reader who verifies. */
+/** Runs a machine's step on proved entries, both to answer a read-only call and to verify its proof. */
 import { hex, sameBytes } from '../../protocol/brand.ts';
 import { tryDecode } from '../../protocol/codec/codec.ts';
 import { accessFailure } from '../../protocol/ledger/machines/delivery.ts';
@@ -16,8 +16,8 @@ import { emptyMap, mapUpdate } from '../../protocol/merkle/map.ts';
 import type { ProvedEntry } from '../../protocol/receipt/state-audit.ts';
 import { blameOf, dataOf, driveTurn, MachineError, type StepExecutor } from '../program/machine.ts';
 
-/** Tokens that nobody pays. */
-const plenty = 2n ** 48n;
+/** A notional balance and budget for the local run. Nobody pays these tokens. */
+const notionalTokens = 2n ** 48n;
 
 /** A proved entry, with the epoch of the block that proves it. */
 export type EpochEntry = ProvedEntry & { readonly epoch: number };
@@ -25,23 +25,23 @@ export type EpochEntry = ProvedEntry & { readonly epoch: number };
 export type StepParts = { readonly executor: StepExecutor; readonly signal: AbortSignal };
 
 export type StepAnswer = {
-  /** A capability in it is shown as `ADDRESS as CONTEXT`. */
+  /** Capabilities in the answer are shown as `ADDRESS as CONTEXT`. */
   readonly answer: unknown;
   readonly height: number;
   readonly timeMs: number;
-  /** Whether the message would do more than answer. */
+  /** Whether the message would have effects besides the answer. */
   readonly changes: boolean;
 };
 
 export type StepRun = {
   readonly answer: StepAnswer;
-  /** Whether a turn would do nothing but give this answer, which has no capability to keep. */
+  /** Whether a turn would only return this answer, and the answer carries no capability. */
   readonly isRead: boolean;
   /** The entries and revocations that the answer depends on, as hexadecimal keys. */
   readonly readKeys: ReadonlySet<string>;
 };
 
-/** A proof that is neither right nor wrong for this reader. */
+/** The step could not be run here, so the proof is neither verified nor refuted. */
 export class UndecidedStep extends MachineError {}
 
 function refute(because: string): never {
@@ -55,7 +55,7 @@ export function machineIn({ key, value }: ProvedEntry, { to }: Message): Machine
   return tryDecode(machineCodec, value) ?? refute('the record of the machine is malformed');
 }
 
-/** What is proved between two equal revisions of a machine is of one state of it. */
+/** Checks that all proofs show one state of the machine: they lie between two equal revisions. */
 function checkOneState(held: readonly EpochEntry[], program: Uint8Array, message: Message): void {
   const first = held[0]!;
   const last = held.at(-1)!;
@@ -72,8 +72,8 @@ function checkOneState(held: readonly EpochEntry[], program: Uint8Array, message
 }
 
 /**
- * Runs the step, or names the keys of the state that it needs and that have no proof.
- * @param held - The machine, what the step reads, and the machine again.
+ * Runs the step, or returns the state keys that it reads and that have no proof yet.
+ * @param held - The machine's record, the entries that the step reads, and the record again.
  * @throws MachineError
  */
 export async function runStep(
@@ -104,7 +104,7 @@ export async function runStep(
     refute('the message has no reply of its own');
   const asker = reply.to;
   const messages = [{ ...message, tokens: 0n }];
-  const batch = { from: asker, payer: asker, budget: plenty, messages, upgrade: null };
+  const batch = { from: asker, payer: asker, budget: notionalTokens, messages, upgrade: null };
   const barred = accessFailure(
     { ...store, timeMs, revoked: (...link) => store.revoked(...noted('revoked', ...link)) },
     batch,
@@ -112,7 +112,7 @@ export async function runStep(
   if (barred !== null)
     throw new MachineError(barred.code, `${message.method} would not reach the machine`);
   const entry = (key: string) => store.entry(...noted('entry', address, key)).get();
-  const owner = { address, isAccount: false, tokens: plenty, entry, price: 1n };
+  const owner = { address, isAccount: false, tokens: notionalTokens, entry, price: 1n };
   const programPath = await executor.files.write(program);
   const drive = (explain?: (reason: string) => void) =>
     driveTurn(
@@ -126,10 +126,11 @@ export async function runStep(
     if (needed.size > 0) return { missing: [...needed.values()] };
     const outcome = outcomes[0]!;
     if (outcome.kind === 'failed') {
-      // Only now: a program can tell that it is asked to explain, and answer otherwise than to seats.
+      // Ask for an explanation only after the step has failed: a program can detect that request, and
+      // could answer differently than it does on the seats.
       let reason = outcome.detail || 'the step fails';
-      await drive((said) => {
-        reason = said.replace(/^anw_render trapped: /, '');
+      await drive((explanation) => {
+        reason = explanation.replace(/^anw_render trapped: /, '');
       });
       throw new MachineError(outcome.code, reason, blameOf(blobCid(program), message.to));
     }

@@ -1,11 +1,11 @@
-/** Waits for the answers to all messages of an account, with one request at a time. */
+/** Waits for the answers to all of an account's messages, using one request at a time. */
 import { unhex } from '../../protocol/brand.ts';
 import { machineKeys, nextSerialOf } from '../../protocol/ledger/machines/store.ts';
 import { type OwnedEntry, ownedEntryCodec } from '../../protocol/machine/value.ts';
 import { serialOf } from '../program/machine.ts';
 import { type InboxParts, nextMessages } from './listen.ts';
 
-/** The most that a node puts on a page. */
+/** The largest page size that a node returns. */
 const pageCountMax = 1_000;
 
 export type ReceivedEntry = readonly [key: string, entry: OwnedEntry];
@@ -13,7 +13,7 @@ export type ReceivedEntry = readonly [key: string, entry: OwnedEntry];
 export type AwaitedAnswer = {
   /** Rejects if the inbox cannot be read. */
   readonly answer: Promise<ReceivedEntry>;
-  /** To be called when nobody waits for it any more. */
+  /** Call this when the answer is no longer needed. */
   readonly forget: () => void;
 };
 
@@ -22,17 +22,20 @@ type Waiter = {
   readonly reject: (error: unknown) => void;
 };
 
-/** Returns what begins the wait for the reply with a context. Its message must be sent afterwards. */
+/**
+ * Returns a function that starts waiting for the reply with a given context. Call it before sending the
+ * message.
+ */
 export function openAnswers(parts: InboxParts): (context: string) => Promise<AwaitedAnswer> {
   const { node, patience } = parts;
   const waiters = new Map<string, Waiter>();
-  /** Entries with a lower number were seen, or are older than the first message. */
-  let least = 0;
+  /** Entries with a lower serial number were already seen, or are older than the first message. */
+  let nextSerial = 0;
   let begun: Promise<void> | null = null;
   let watching: AbortController | null = null;
   const begin = async (): Promise<void> => {
     const { value } = await node.state(machineKeys.counters(), { signal: patience.signal });
-    least = value === null ? 0 : nextSerialOf(unhex(value)!);
+    nextSerial = value === null ? 0 : nextSerialOf(unhex(value)!);
   };
   const forget = (context: string): void => {
     waiters.delete(context);
@@ -45,9 +48,9 @@ export function openAnswers(parts: InboxParts): (context: string) => Promise<Awa
     const until = { ...parts, patience: { ...patience, signal } };
     try {
       while (!over.aborted) {
-        const found = await nextMessages(until, { cursor: `${least}`, limit: pageCountMax });
+        const found = await nextMessages(until, { cursor: `${nextSerial}`, limit: pageCountMax });
         for (const { key, bytes, envelope } of found) {
-          least = Math.max(least, serialOf(key) + 1);
+          nextSerial = Math.max(nextSerial, serialOf(key) + 1);
           const context = envelope?.context ?? '';
           const waiter = waiters.get(context);
           if (waiter === undefined) continue;

@@ -1,4 +1,4 @@
-/** Asks a machine without a block: runs its step here, on entries whose proofs are audited. */
+/** Makes a read-only call to a machine by running its step locally, on entries with audited proofs. */
 import { concatBytes, hex, sameBytes } from '../../protocol/brand.ts';
 import { machineKeys } from '../../protocol/ledger/machines/store.ts';
 import type { Recent } from '../../protocol/lru.ts';
@@ -22,12 +22,12 @@ import {
 } from './answer-step.ts';
 import type { Client } from './http.ts';
 
-/** Runs of a step: one for each entry that it may read, and some for a state that changes meanwhile. */
+/** Maximum runs of a step: one per entry that it may read, plus a few in case the state changes. */
 const runCountMax = 64;
 
 export type AskParts = StepParts & {
   readonly trust: Trust | null;
-  /** Programs that need not be fetched again, by their content ids. */
+  /** Cache of programs by content id, so that they are not fetched again. */
   readonly programs?: Recent<Uint8Array>;
 };
 
@@ -36,7 +36,7 @@ export type AskedAnswer = StepAnswer & { readonly proof: Uint8Array };
 
 export type AskOutcome = Pick<StepRun, 'isRead'> & {
   readonly asked: AskedAnswer;
-  /** Of the oldest proof. */
+  /** Height of the oldest proof. */
   readonly leastHeight: number;
 };
 
@@ -68,7 +68,7 @@ export async function askMachine(
       continue;
     }
     const ran = await runStep([first, ...read, last], program, message, parts);
-    // The run has compared it with its content id.
+    // The run has checked the program against its content id.
     programs?.set(hex(cid), program);
     if ('answer' in ran) {
       // Earlier runs may have asked for keys that the answer does not depend on.

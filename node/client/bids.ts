@@ -1,5 +1,5 @@
 /**
- * Signs the bids of one transaction: the first at the minimum price, later ones at the price of entry.
+ * Signs the bids of one transaction: the first at the minimum price, later ones at the entry price.
  *
  * All bids have the same nonce and the same `latestMs`. The ledger remembers a nonce until the
  * `latestMs` of the bid that used it, so at most one of them is ever ordered and paid.
@@ -24,27 +24,33 @@ import { ClientError } from '../program/error.ts';
 import type { AccountView, Status } from './http.ts';
 import { freshNonce } from './job.ts';
 
-/** Milliseconds of chain time within which a transaction is ordered, or never. */
+/** How long a transaction can be ordered, in milliseconds of chain time. */
 export const lifeMs = 30_000;
 /** How far the minimum price may rise while a bid waits. */
 const priceFactor = 8n;
-/** The default limit of a bid, in lowest prices: what a first bid allows at the highest minimum price. */
+/**
+ * The default price limit, as a multiple of the base price. It equals what a first bid allows when the
+ * minimum price is at its highest.
+ */
 const limitFactor = 128n * priceFactor;
 
 export type BidTerms = {
-  /** What the transaction does: 1 to 16 actions, all or none. */
+  /** What the transaction does: 1 to 16 actions, applied atomically. */
   readonly actions: readonly Action[];
   /** Keys of the account (default: a public account of development networks). */
   readonly keys?: Pick<SeatKeys, 'publicKey' | 'sign'> | undefined;
-  /** The most tokens that it may cost (default: 1,024 times its cost on a quiet network). */
+  /** The maximum cost in tokens (default: 1,024 times the cost on an idle network). */
   readonly priceLimit?: bigint | undefined;
 };
 
 export type Bidder = {
   readonly first: SignedTransaction;
-  /** Whether the node quotes a price of entry, and the transaction has a price to raise. */
+  /** Whether the node quotes an entry price and the transaction has a price that can be raised. */
   readonly canRaise: boolean;
-  /** A bid that replaces `last` at the account's quote. Null if `last` is enough, or at the limit. */
+  /**
+   * Returns a bid that replaces `last` at the price quoted for the account. Null if `last` is high
+   * enough or has reached the limit.
+   */
   readonly raise: (last: SignedTransaction, account: AccountView) => SignedTransaction | null;
 };
 
@@ -81,10 +87,10 @@ export function createBidder(terms: BidTerms, genesis: Genesis, status: Status):
     raise: ({ transaction: last }, { entryPrice = '0', tokens }) => {
       const quoted = parts * BigInt(entryPrice);
       if (quoted <= last.price) return null;
-      const least = replacementPrice(last.price);
+      const minReplacement = replacementPrice(last.price);
       const spare = BigInt(tokens) - spentBy(actions, unit);
       const limit = lesser(priceLimit ?? limitFactor * parts * unit, spare);
-      return limit < least ? null : bid(lesser(quoted > least ? quoted : least, limit));
+      return limit < minReplacement ? null : bid(lesser(quoted > minReplacement ? quoted : minReplacement, limit));
     },
   };
 }

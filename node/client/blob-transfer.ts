@@ -16,10 +16,10 @@ import { blobBlockBytes } from '../../protocol/params.ts';
 import { type AwakeTimer, awakeTimer } from '../async.ts';
 import { ClientError } from '../program/error.ts';
 
-/** Bytes as they come: at hand, or a stream that is read once. */
+/** The content of a blob: bytes in memory, or a stream that is read once. */
 export type BlobSource = Uint8Array | ReadableStream<Uint8Array> | AsyncIterable<Uint8Array>;
 
-/** Cuts a stream of any pieces into blocks; holds one block. */
+/** Regroups chunks of any size into blocks, buffering one block at a time. */
 async function* blocksOf(
   pieces: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array, void, undefined> {
@@ -40,9 +40,9 @@ async function* blocksOf(
 }
 
 /**
- * The pieces of a blob, while they are checked. The last piece comes only when all of them
- * together are what the content id names: whoever has read to the end has the blob.
- * @throws ClientError CLIENT_BLOB_MISMATCH; {@link BlobError} for more bytes than a blob has
+ * Yields the chunks of a blob while verifying them. The last chunk is held back until the whole content
+ * matches the content id, so a caller that reads to the end has the right blob.
+ * @throws ClientError CLIENT_BLOB_MISMATCH; {@link BlobError} if the maximum blob size is exceeded
  */
 export async function* checkedBlob(
   cid: Cid,
@@ -82,25 +82,25 @@ async function checkedList(cid: Cid, pieces: AsyncIterable<Uint8Array>): Promise
   return whole;
 }
 
-/** The error of bytes that are not what they were called. */
+/** The error for bytes that do not match their content id. */
 export function mismatch(cid: Cid, found: string): ClientError {
   return new ClientError({ code: 'CLIENT_BLOB_MISMATCH', cid: formatCid(cid), found });
 }
 
-/** A body under way: what is sent, and what it came to. */
+/** An upload in progress: the request body and its outcome. */
 export type Upload = {
   readonly body: ReadableStream<Uint8Array>;
-  /** Fires when the node takes nothing, or gives no answer, for too long. */
+  /** Fires when the node stops reading, or does not respond, for too long. */
   readonly signal: AbortSignal;
-  /** The name of all that was sent; null before the end. */
+  /** The content id of everything that was sent; null until the source has ended. */
   readonly cid: () => Cid | null;
-  /** What the source failed with, which the sender only sees as a broken body. */
+  /** The error thrown by the source, which `fetch` only sees as a broken body. */
   readonly failure: () => unknown;
-  /** Takes no more of the source, whoever still asks. */
+  /** Stops reading from the source, even if the body is still being pulled. */
   readonly end: () => void;
 };
 
-/** Sends a source block by block, naming it on the way; one block is held at a time. */
+/** Sends a source block by block and computes its content id. Buffers one block at a time. */
 export function startUpload(source: BlobSource, url: string, idleMs: number): Upload {
   const blocks = blocksOf(piecesOf(source));
   const control = new AbortController();
@@ -120,7 +120,7 @@ export function startUpload(source: BlobSource, url: string, idleMs: number): Up
       pull: async (controller) => {
         timer?.clear();
         try {
-          // Hosts read on for a while after they have given up sending.
+          // JavaScript runtimes keep pulling the body for a while after they have stopped sending.
           if (over) throw new Error('nobody waits for this upload');
           const { done, value } = await blocks.next();
           if (done === true) {

@@ -1,4 +1,4 @@
-/** A capability in words, for the command line and the console. */
+/** Formats a capability for the command line and the console. */
 import { hex } from '../../protocol/brand.ts';
 import { builtInAddress } from '../../protocol/machine/capability.ts';
 import type { EntryView } from '../api-schema/schemas.ts';

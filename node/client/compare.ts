@@ -1,4 +1,4 @@
-/** Asks several nodes for their chain and for a job, checks each answer here, and names those at fault. */
+/** Queries several nodes for their chain and a job, verifies each response, and reports faulty nodes. */
 import { hex, sameBytes } from '../../protocol/brand.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { portableSuite } from '../../protocol/crypto/signature.ts';
@@ -14,37 +14,40 @@ import type { Client } from './http.ts';
 import { fetchProgram } from './named-program.ts';
 import type { RunOptions } from './run.ts';
 
-/** For a proof of the state: less than the lag, or one late answer would make all others look old. */
+/**
+ * Timeout for a state proof. It is below the allowed lag, so that one late response cannot make all the
+ * others look stale.
+ */
 const proofMsMax = stallMs / 2;
-/** For all of a job: a node gathers a receipt from its peers. */
+/** Timeout for each request about a job. A node has to gather a receipt from its peers. */
 const jobMsMax = 180_000;
 
 export type CompareOptions = Pick<RunOptions, 'executor' | 'signal'> & {
-  /** Your own: no node is believed. */
+  /** Your own trust file: none of the nodes is trusted. */
   readonly trust: Trust;
   /** The id of a job that has ended, 64 hexadecimal digits. */
   readonly job?: string | undefined;
-  /** Chain time by which a node may be behind the foremost one. Default: 20 s. */
+  /** How far a node may lag behind the most advanced one, in chain time. Default: 20 s. */
   readonly lagMs?: number;
 };
 
 export type NodeVerdict = {
   readonly url: string;
-  /** `wrong`: a proof refutes what it said. `unproved`: it gave nothing that could be checked. */
+  /** `wrong`: a proof refutes the node's response. `unproved`: it returned nothing verifiable. */
   readonly verdict: 'agrees' | 'wrong' | 'lagging' | 'unproved';
   readonly reason: string | null;
-  /** Of the last final block that it has proved. */
+  /** Height of the last final block that the node has proved. */
   readonly height: number | null;
 };
 
 export type NodeComparison = {
-  /** In the order in which they were given. */
+  /** In the same order as the nodes passed in. */
   readonly nodes: readonly NodeVerdict[];
-  /** A proved block that all have which do not lag; null if no node has proved one. */
+  /** A proved block that every node that is not lagging has; null if no node has proved a block. */
   readonly block: ProvedBlock | null;
   /**
-   * The job as this client has folded it from a verified receipt; null without one. `root` is the SHA-256
-   * of its record, which has the roots of all lanes. A job that failed has no result.
+   * The job's result, folded locally from a verified receipt; null without such a receipt. `root` is the
+   * SHA-256 of the job record, which holds the roots of all lanes. A failed job has no result.
    */
   readonly job: { readonly root: string; readonly result: Uint8Array | null } | null;
 };
@@ -56,7 +59,7 @@ type ProvedBlock = {
   readonly timeMs: number;
 };
 
-/** One honest node is enough for the right answer, since proofs decide and no majority. */
+/** One honest node is enough for the right answer, because proofs decide, not a majority. */
 export async function compareNodes(
   nodes: readonly Client[],
   options: CompareOptions,
@@ -123,7 +126,7 @@ export async function compareNodes(
       return { root: hex(sha256(recordCodec.encode(audit.record!))), result };
     });
     const first = folded.find((one) => one !== null) ?? null;
-    // Only a quorum that signs two chains can do this, and then no proof tells which node is right.
+    // This takes a quorum that signs two chains, and then no proof can show which node is right.
     const isForked = folded.some((one) => one !== null && one.root !== first!.root);
     job = isForked ? null : first;
     await askAll(jobMsMax, async (node, at, signal) => {

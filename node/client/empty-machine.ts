@@ -1,4 +1,4 @@
-/** Deletes a machine with all its entries, which takes a message for each few. */
+/** Deletes a machine and all its entries, with one message for each small group of entries. */
 import { deletedKeyCountMax } from '../../protocol/ledger/machines/built-in.ts';
 import { valueCapabilityCountMax } from '../../protocol/machine/value.ts';
 import type { EntryView } from '../api-schema/schemas.ts';
@@ -6,10 +6,10 @@ import { awakeTimer, wait } from '../async.ts';
 import { MachineError } from '../program/machine.ts';
 import type { Client } from './http.ts';
 
-/** Longer than twelve waves of a turn. */
+/** Longer than a turn that takes twelve waves. */
 const turnMsMax = 240_000;
 const pauseMs = 200;
-/** Entries that are deleted at the same time. */
+/** Number of entries that are deleted concurrently. */
 const pageCount = 512;
 
 type Deletion = {
@@ -18,7 +18,7 @@ type Deletion = {
 };
 
 /**
- * @param remove - Sends `delete` with some keys, and returns its answer.
+ * @param remove - Sends `delete` with the given keys and returns the machine's answer.
  * @returns The names of the capabilities that came with the answers.
  */
 export async function emptyMachine(
@@ -49,7 +49,7 @@ export async function emptyMachine(
   return kept;
 }
 
-/** The keys of entries, in groups whose capabilities fit into one answer. */
+/** Groups the keys of entries so that the capabilities of each group fit into one answer. */
 function groupsOf(entries: readonly EntryView[]): readonly (readonly string[])[] {
   const groups: string[][] = [];
   let held = 0;

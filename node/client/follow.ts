@@ -12,7 +12,7 @@ import { awayMsMax } from './retry.ts';
 
 /** Milliseconds between two updates of the elapsed time. */
 const tickMs = 250;
-/** Default for milliseconds between two queries of the network's state. */
+/** Default interval between polls of the network's status, in milliseconds. */
 const defaultPulseMs = 2_000;
 
 /** The progress of a job, as reported by the node. */
@@ -27,15 +27,15 @@ export type FollowOptions = {
   readonly prepared: PreparedJob;
   readonly show: (sighting: JobProgress) => void;
   readonly signal: AbortSignal;
-  /** Milliseconds between two queries of the network's state. Default: 2000. */
+  /** Interval between polls of the network's status, in milliseconds. Default: 2000. */
   readonly pulseMs?: number;
-  /** Allows resubmission; without it, a job that expires has ended. */
+  /** Enables resubmission. Without it, an expired job is not retried. */
   readonly renewal?: ResubmitOptions;
 };
 
 /** How a job ended, and how long it took. */
 export type JobEnding = {
-  /** The job that ended: after a resubmission, not the one that was given. */
+  /** The job that ended. After a resubmission, this differs from the job passed in. */
   readonly prepared: PreparedJob;
   readonly record: JobRecord;
   readonly elapsedMs: number;
@@ -70,7 +70,7 @@ export async function followJob(options: FollowOptions): Promise<JobEnding> {
   }
 }
 
-/** A job whose seats cannot read its store is not submitted again: it would end in the same way. */
+/** Throws if the seats could not read the job's store: a resubmitted job would fail in the same way. */
 async function refuseStoreFailure({ id }: PreparedJob, { gateway, signal }: Way): Promise<void> {
   const reason = await gateway.storeFailure(id, signal);
   if (reason !== null) throw new ClientError({ code: 'OBJECT_UNAVAILABLE', job: hex(id), reason });
@@ -82,24 +82,24 @@ async function followOne(options: FollowOptions, startedAt: number): Promise<Job
   const over = new AbortController();
   const either = AbortSignal.any([signal, over.signal]);
   let job: JobSnapshot | null = null;
-  const tell = (): void => show({ job, elapsedMs: Date.now() - startedAt });
+  const report = (): void => show({ job, elapsedMs: Date.now() - startedAt });
   const awake = awakeClock();
   const ticks = setInterval(() => {
     awake();
-    tell();
+    report();
   }, tickMs);
-  tell();
+  report();
   try {
     const seeing = lastSighting(gateway, prepared, either, (seen) => {
       job = seen;
-      tell();
+      report();
     });
     const watching = watchNetwork({ ...options, signal: either }, awake, () => job);
     // The slower one is aborted by the signal; its rejection is ignored.
     for (const each of [seeing, watching]) each.catch(() => {});
     const last = await Promise.race([seeing, watching]);
     job = last;
-    tell();
+    report();
     const record = await gateway.record(prepared.id, either);
     if (record === null) throw notIncluded(prepared);
     return { prepared, record, elapsedMs: Date.now() - startedAt };
@@ -139,7 +139,7 @@ async function watchNetwork(
     await wait(pulseMs, signal);
     const pulse = await gateway.pulse(signal).catch((error: unknown) => {
       signal.throwIfAborted();
-      // Tolerates a short outage of the node. The stream of sightings reconnects by itself.
+      // Tolerates a short outage of the node. The stream of job updates reconnects by itself.
       if (awake() - heardAt < awayMsMax) return null;
       throw error;
     });
@@ -155,7 +155,7 @@ async function watchNetwork(
     }
     const open = (latest()?.includedHeight ?? null) === null;
     if (open && pulse.timeMs > prepared.signed.job.includeByMs) {
-      // Queried after the pulse, so that it covers all blocks up to that height.
+      // Queried after the network status, so that it covers all blocks up to that height.
       const seen = await gateway.look(prepared.id, signal);
       if (seen === null || seen.includedHeight === null) throw notIncluded(prepared);
     }
@@ -186,18 +186,18 @@ function noQuorum({ heard, quorum, seats }: NetworkStatus): ClientError {
 /** Maximum number of resubmissions. */
 export const renewalCountMax = 3;
 /** Maximum wait for the chain to catch up, in ms. */
-const calmMsMax = 300_000;
+const catchUpMsMax = 300_000;
 /** Clock difference that is ignored, in ms. */
-const calmLagMs = 10_000;
+const ignoredLagMs = 10_000;
 /** Minimum interval over which the pace of chain time is measured, in ms. */
-const calmLookMs = 8_000;
+const paceIntervalMs = 8_000;
 /** Maximum ratio of chain time to local time at which the chain has caught up. */
-const calmPace = 1.5;
+const caughtUpPace = 1.5;
 
 /** The error code of a node for a job that arrives after its deadline. */
 const lateCode = 'JOB_NOT_INCLUDED_IN_TIME';
 
-/** No block included it; or seats could not get its program or input. */
+/** Either no block included the job, or its seats could not get its program or input. */
 export type RenewalReason = 'NOT_INCLUDED' | 'INPUT_UNAVAILABLE';
 
 /** A resubmission: the lost job, and the one that replaces it, with a new id and nonce. */
@@ -238,7 +238,8 @@ export async function submitRenewing(
       const hasWaited = performance.now() - startedAt > jobLifeMsMax / 2;
       if (!isLate(error) || (job.renewals >= renewalCountMax && !hasWaited)) throw error;
       const next = await renewed(job, options);
-      // Waiting for an overloaded node does not count: its chain moves, or the job would not be late.
+      // Time lost at an overloaded node does not use up a resubmission. The chain is making progress, or
+      // the job would not be late.
       job = hasWaited ? { ...next, renewals: job.renewals } : next;
     }
   }
@@ -269,7 +270,7 @@ export async function isOver(
   if (renewals >= renewalCountMax) return false;
   const pulse = await gateway.pulse(signal);
   if (pulse.timeMs <= signed.job.includeByMs) return false;
-  // Queried after the pulse. A lower height means that the node was reset in between.
+  // Queried after the network status. A lower height means that the node was reset in between.
   const seen = await gateway.look(id, signal);
   if (seen === null || seen.at < pulse.height || seen.includedHeight !== null) return false;
   return seen.state === 'pending' || seen.state === 'expired';
@@ -293,14 +294,14 @@ export async function untilCaughtUp({
   let at = begunAt;
   let { timeMs } = await gateway.pulse(signal);
   for (;;) {
-    if (Math.abs(Date.now() - timeMs) <= calmLagMs) return;
+    if (Math.abs(Date.now() - timeMs) <= ignoredLagMs) return;
     await wait(pulseMs, signal);
     const pulse = await gateway.pulse(signal);
     const now = performance.now();
-    if (Math.abs(Date.now() - pulse.timeMs) <= calmLagMs || now - begunAt > calmMsMax) return;
+    if (Math.abs(Date.now() - pulse.timeMs) <= ignoredLagMs || now - begunAt > catchUpMsMax) return;
     // A shorter interval may contain only a single block.
-    if (now - at < calmLookMs) continue;
-    if (pulse.timeMs - timeMs <= calmPace * (now - at)) return;
+    if (now - at < paceIntervalMs) continue;
+    if (pulse.timeMs - timeMs <= caughtUpPace * (now - at)) return;
     timeMs = pulse.timeMs;
     at = now;
   }

@@ -22,36 +22,36 @@ import { plainText } from '../text.ts';
 import type { Client } from './http.ts';
 import { type Retrier, retryStreamWhileDown, retryWhileDown } from './retry.ts';
 
-/** One lane of a job as a person sees it. */
+/** The status of one lane of a job, for display. */
 export type LaneSnapshot = {
   readonly phase: LanePhase;
   readonly accepted: boolean;
   readonly votes: number;
   readonly needed: number;
-  /** Seats that the lane waits for, and the chain time until which it does. */
+  /** Seats that the lane is waiting for, and its deadline in chain time. */
   readonly awaited: readonly number[];
   readonly untilMs: number | null;
 };
 
-/** A job as one node sees it: provisional until it has ended, and its word even then. */
+/** A job as one node reports it: provisional until the job has ended, and never verified. */
 export type JobSnapshot = {
   readonly state: 'pending' | 'cancelled' | JobState;
-  /** Height of the final block that this is of. */
+  /** Height of the final block that this snapshot is based on. */
   readonly at: number;
-  /** The state is an end. */
+  /** Whether the job has ended. */
   readonly ended: boolean;
   readonly includedHeight: number | null;
   readonly lanes: readonly LaneSnapshot[];
-  /** Bound on the error so far, as text; null before there is one. */
+  /** The error bound so far, formatted; null until there is one. */
   readonly bound: string | null;
 };
 
-/** How a network is now, as one node sees it. */
+/** The current status of a network, as one node reports it. */
 export type NetworkStatus = {
   readonly height: number;
   /** Time of the last final header, in milliseconds since 1970. */
   readonly timeMs: number;
-  /** Seats that were heard lately, and how many a quorum takes. */
+  /** Seats that were heard from recently. `quorum` is the number of seats that a quorum needs. */
   readonly heard: readonly number[];
   readonly seats: number;
   readonly quorum: number;
@@ -62,34 +62,34 @@ export type Anchor = {
   readonly height: number;
   readonly hash: Uint8Array;
   readonly timeMs: number;
-  /** The least fee that a job can offer now; 0 in networks of version 1. */
+  /** The current minimum fee for a job; 0 in networks of version 1. */
   readonly leastFee: bigint;
-  /** About how long the work that waits will take, on the node's word. */
+  /** The node's estimate of how long the pending work will take. */
   readonly backlogMs?: number | undefined;
 };
 
 /**
- * A network, as whoever submits a job needs it: through a node in this process, or over HTTP.
- * Everything that waits takes a signal and rejects with its reason, and ends by itself.
+ * A submitter's interface to a network, through a node in this process or over HTTP. Every asynchronous
+ * operation takes a signal, rejects with its reason, and also ends without it.
  */
 export type Gateway = {
   readonly genesis: Genesis;
   readonly network: Uint8Array;
-  /** The version of its rules at the latest anchor, or when this was opened. It never falls. */
+  /** The rules version at the latest anchor, or when the gateway was opened. It never decreases. */
   readonly rules: number;
-  /** How many seats it had when this was opened. */
+  /** The number of seats when the gateway was opened. */
   readonly seats: number;
   readonly anchor: (signal: AbortSignal) => Promise<Anchor>;
-  /** Keeps bytes for the network. What the node has already is not sent again. */
+  /** Uploads a blob. Bytes that the node already has are not sent again. */
   readonly putBlob: (bytes: Uint8Array, signal: AbortSignal) => Promise<Cid>;
-  /** The same for many blobs of at most {@link smallBlobBytesMax} bytes. */
+  /** Like `putBlob`, for many blobs of at most {@link smallBlobBytesMax} bytes each. */
   readonly putBlobs: (blobs: readonly Uint8Array[], signal: AbortSignal) => Promise<readonly Cid[]>;
   readonly putList: (entries: readonly Uint8Array[], signal: AbortSignal) => Promise<Cid>;
-  /** Blobs that may be put at the same time. */
+  /** Maximum number of concurrent uploads. */
   readonly putsAtOnce: number;
-  /** A file that holds exactly this blob, for the sandbox to run or to read. */
+  /** Returns the path of a file that holds exactly this blob, for the sandbox to run or read. */
   readonly file: (cid: Cid, signal: AbortSignal) => Promise<string>;
-  /** Those of these blobs that have to be put; the others are kept as if they had just been put. */
+  /** Returns the blobs that must be uploaded. The node retains the others as if just uploaded. */
   readonly lacking: (cids: readonly Cid[], signal: AbortSignal) => Promise<readonly Cid[]>;
   /** Why the node would not read these objects for this account; null if it would. */
   readonly storeRefusal: (
@@ -97,46 +97,46 @@ export type Gateway = {
     submitter: Uint8Array,
     signal: AbortSignal,
   ) => Promise<string | null>;
-  /** Keeps where items lie in object stores: a place for each, null for those that were put. */
+  /** Uploads the locations of items in object stores: one per item, null for uploaded items. */
   readonly putPlaces: (
     places: readonly (StoredPlace | null)[],
     signal: AbortSignal,
   ) => Promise<Cid>;
-  /** @param places - What `putPlaces` has returned. @throws ClientError JOB_REFUSED */
+  /** @param places - The result of `putPlaces`. @throws ClientError JOB_REFUSED */
   readonly submit: (signed: SignedJob, signal: AbortSignal, places?: Cid) => Promise<void>;
-  /** Why seats could not read the objects of a job; null if it has no places, or none tells. */
+  /** Why seats could not read the job's objects; null if it uses no store or no seat reports a failure. */
   readonly storeFailure: (job: Uint8Array, signal: AbortSignal) => Promise<string | null>;
-  /** What is seen of a job now; null for one that the node does not know. */
+  /** The current snapshot of a job; null if the node does not know the job. */
   readonly look: (job: Uint8Array, signal: AbortSignal) => Promise<JobSnapshot | null>;
-  /** What is seen of a job, from now on, until it has ended. */
+  /** Streams snapshots of a job until it has ended. */
   readonly sightings: (job: Uint8Array, signal: AbortSignal) => AsyncIterable<JobSnapshot>;
   readonly pulse: (signal: AbortSignal) => Promise<NetworkStatus>;
-  /** What the state keeps of a job, on the node's word; null for one that was not ordered. */
+  /** The job's record in the state (not verified); null if the job was not ordered. */
   readonly record: (job: Uint8Array, signal: AbortSignal) => Promise<JobRecord | null>;
   readonly receipt: (job: Uint8Array, signal: AbortSignal) => Promise<Uint8Array>;
 };
 
-/** The version of the rules that a network has now. Older nodes know of no change. */
+/** The network's current rules version. Older nodes only know the version in the genesis. */
 export function rulesOf(status: Pick<Status, 'rules'>, genesis: Pick<Genesis, 'version'>): number {
   return status.rules ?? genesis.version;
 }
 
-/** Blobs under way at the same time: enough to hide the way there and back, few to hold. */
+/** Concurrent uploads: enough to hide the round trip, and few enough to hold in memory. */
 const putsAtOnce = 6;
 
 export type RemoteOptions = {
-  /** For blobs that come back to be measured. */
+  /** Stores the blobs that are downloaded again for the measurement. */
   readonly files: Pick<Files, 'write'>;
   readonly signal: AbortSignal;
-  /** What the node is to call the jobs that are submitted. */
+  /** The name under which the node lists the submitted jobs. */
   readonly jobName?: string | undefined;
-  /** While a job that it has is followed; not at all unless given. */
+  /** Retry policy for node outages while a submitted job is followed. Default: no retries. */
   readonly patience?: Omit<Retrier, 'signal'>;
 };
 
 /**
- * The network of a node. Its genesis is asked for once, and must be that of the network which the
- * node says it is of.
+ * Opens a gateway to a node's network. The genesis is fetched once and must match the network id that
+ * the node reports.
  * @throws ApiError, ClientError; the signal's reason
  */
 export async function remoteGateway(
@@ -224,7 +224,7 @@ const causeTexts: Readonly<Record<StoreCause, string>> = {
   changed: 'has changed or is gone',
 };
 
-/** Each cause with one of its objects; null if no seat tells of any. */
+/** Describes each cause with one example object; null if no seat reports a failure. */
 function failureText(failures: readonly StoreFailureView[]): string | null {
   const texts = Object.entries(causeTexts).flatMap(([cause, text]) => {
     const found = failures.filter((failure) => failure.cause === cause);
@@ -234,7 +234,7 @@ function failureText(failures: readonly StoreFailureView[]): string | null {
   return texts.length === 0 ? null : texts.join('; ');
 }
 
-/** The view of a node as a sighting. */
+/** Converts a node's view of a job to a snapshot. */
 export function seenJob(view: JobView): JobSnapshot {
   const { provisional } = view;
   return {

@@ -133,68 +133,68 @@ export {
   type WaitingView,
 };
 
-/** With `ifLacking`, the node is asked first whether it has these bytes, unless they are few. */
+/** With `ifLacking`, the client first asks whether the node has the bytes, unless they are small. */
 type Putting = Asking & { readonly ifLacking?: boolean };
 
 export type ClientOptions = TransportOptions;
 
 /**
- * A node, as its HTTP interface shows it. Every answer is checked for its shape, bytes against
- * their content id. What it says about jobs stays its word: the proof is a receipt.
+ * A client for a node's HTTP API. Every response is checked against its schema, and blobs against their
+ * content id. What the node reports about jobs is not verified: only a receipt is proof.
  *
- * All reject with {@link ApiError} where the node explains a refusal, with {@link ClientError}
- * where none answers or what answers is no node, and with a signal's reason.
+ * Methods reject with {@link ApiError} if the node refuses a request with a reason, with {@link
+ * ClientError} if the server is unreachable or is not a node, and with a signal's reason.
  */
 export type Client = StoreQuestions & {
   readonly url: string;
   readonly status: (asking?: Asking) => Promise<Status>;
-  /** The seats of now and those to come, with their owners and bonds. */
+  /** The current and upcoming seats, with their owners and bonds. */
   readonly epoch: (asking?: Asking) => Promise<EpochView>;
-  /** Also of a node that is not ready. */
+  /** Also succeeds if the node is not ready. */
   readonly health: (asking?: Asking) => Promise<Health>;
   readonly genesis: (asking?: Asking) => Promise<Genesis>;
   /** The text of the node's own trust file. */
   readonly trust: (asking?: Asking) => Promise<string>;
   readonly peers: (options?: PageOptions) => Promise<Page<Peer>>;
   /**
-   * The same job may be submitted again: it changes nothing. The node alone keeps its name. Waits while
-   * the node is overloaded; if the job's time runs out meanwhile, the refusal is JOB_NOT_INCLUDED_IN_TIME.
+   * Submits a job; this is idempotent. Only this node stores the job's name. Waits while the node is
+   * overloaded, and fails with JOB_NOT_INCLUDED_IN_TIME if the job expires in the meantime.
    */
   readonly submit: (
     signed: SignedJob,
     asking?: Asking & { readonly name?: string | undefined; readonly places?: Cid | undefined },
   ) => Promise<AcceptedJob>;
-  /** By id, 64 hexadecimal digits. */
+  /** Looks up a job by its id of 64 hexadecimal digits. */
   readonly job: (id: string, asking?: Asking) => Promise<JobView>;
   readonly jobs: (options?: PageOptions & { readonly state?: string }) => Promise<Page<JobView>>;
-  /** What is seen of a job, from now until it has ended; reconnects by itself. */
+  /** Streams the events of a job until it has ended. Reconnects automatically. */
   readonly events: (id: string, options?: EventOptions) => AsyncIterable<JobEvent>;
-  /** The rendered result on the node's word. To believe it, audit the receipt. */
+  /** The rendered result as reported by the node. To verify it, audit the receipt. */
   readonly result: (id: string, asking?: Asking) => Promise<Uint8Array>;
   readonly receipt: (id: string, asking?: Asking) => Promise<Uint8Array>;
   /** The value of a subtask that holds output files, by its SHA-256 in the receipt. Not checked. */
   readonly output: (id: string, hash: string, asking?: Asking) => Promise<Uint8Array>;
   /** Whether the node and its peers are new enough to keep the output files of a job. */
   readonly keepsOutputs: (asking?: Asking) => Promise<boolean>;
-  /** The node announces the job no more; it may be ordered all the same. */
+  /** Stops the node from announcing the job. The job may still be ordered. */
   readonly cancel: (id: string, asking?: Asking) => Promise<void>;
-  /** An account by its public key: its tokens, on the node's word. */
+  /** Looks up an account and its balance by public key (not verified). */
   readonly account: (key: Uint8Array, asking?: Asking) => Promise<AccountView>;
-  /** Machines by their addresses, on the node's word. */
+  /** Lists machines by address (not verified). */
   readonly machines: (options?: PageOptions) => Promise<Page<MachineView>>;
   readonly machine: (address: Uint8Array, asking?: Asking) => Promise<MachineView>;
   /** Entries with a capability to use or administer a machine. */
   readonly holders: (address: Uint8Array, options?: PageOptions) => Promise<Page<HolderView>>;
   /** Batches in the inbox of a machine. */
   readonly waiting: (address: Uint8Array, options?: PageOptions) => Promise<Page<WaitingView>>;
-  /** The latest first. */
+  /** The turns of a machine, newest first. */
   readonly turns: (address: Uint8Array, options?: PageOptions) => Promise<Page<TurnView>>;
   /** Entries of an account or machine; optionally by the prefix of their key. */
   readonly entries: (
     address: Uint8Array,
     options?: PageOptions & { readonly prefix?: string },
   ) => Promise<Page<EntryView>>;
-  /** Messages to an account, the oldest first. If there is none, the node may wait `waitMs` for one. */
+  /** Messages to an account, oldest first. If there are none, the node may wait `waitMs` for one. */
   readonly inbox: (
     address: Uint8Array,
     options?: PageOptions & {
@@ -203,45 +203,48 @@ export type Client = StoreQuestions & {
       readonly waitMs?: number;
     },
   ) => Promise<Page<EntryView>>;
-  /** The same transaction may be submitted again: it changes nothing. Waits as `submit` does. */
+  /** Submits a transaction; this is idempotent. Waits under overload, as `submit` does. */
   readonly submitTransaction: (
     signed: SignedTransaction,
     asking?: Submitting,
   ) => Promise<TransactionView>;
-  /** What became of a transaction, by its id of 64 hexadecimal digits. */
+  /** The status of a transaction, by its id of 64 hexadecimal digits. */
   readonly transaction: (id: string, asking?: Asking) => Promise<TransactionView>;
-  /** Stores bytes, or a stream of them that is read once, and never held whole. */
+  /** Uploads bytes or a stream. A stream is read once and never fully buffered. */
   readonly putBlob: (source: BlobSource, asking?: Putting) => Promise<Cid>;
-  /** Stores many blobs of at most 16 KiB, in one request if the node can do that. */
+  /** Uploads many blobs of at most 16 KiB each, in one request if the node supports that. */
   readonly putBlobs: (blobs: readonly Uint8Array[], asking?: Putting) => Promise<readonly Cid[]>;
   readonly putList: (entries: readonly Uint8Array[], asking?: Putting) => Promise<Cid>;
   /** Whether the node has a blob or list. */
   readonly hasBlob: (cid: Cid, asking?: Asking) => Promise<boolean>;
   /**
-   * A blob or list in pieces. The last piece comes only when all are what the id names, so who
-   * reads to the end has checked bytes, and who stops before has nothing.
+   * Streams a blob or list. The last chunk is held back until the whole content matches the id, so the
+   * bytes are verified only if you read to the end.
    * @throws ClientError CLIENT_BLOB_MISMATCH
    */
   readonly getBlob: (cid: Cid, asking?: Asking) => AsyncIterable<Uint8Array>;
   readonly block: (name: BlockName, asking?: Asking) => Promise<BlockView>;
-  /** Final blocks, highest first; the cursor is the height from which they go down. */
+  /** Final blocks, highest first. The cursor is the height to start from. */
   readonly blocks: (options?: PageOptions) => Promise<Page<BlockView>>;
   readonly header: (name: BlockName, asking?: Asking) => Promise<HeaderView>;
-  /** What the state holds under a key, on the node's word. */
+  /** The state value under a key (not verified). */
   readonly state: (key: Uint8Array, asking?: Asking) => Promise<StateEntry>;
   /** The node's proof of what the state holds under a key. */
   readonly stateProof: (key: Uint8Array, asking?: Asking) => Promise<Uint8Array>;
   readonly duties: (options?: PageOptions) => Promise<Page<DutyView>>;
   readonly dutySummary: (asking?: Asking) => Promise<DutySummaryView>;
-  /** How often seats and programs have dissented, on the node's word. `program` is a content id. */
+  /** How often seats and programs have dissented (not verified). `program` is a content id. */
   readonly dissent: (asking?: Asking & { readonly program?: string }) => Promise<DissentView>;
 };
 
 const proofBytesMax = 16 * 1024 * 1024;
-/** A receipt is gathered from peers before it is sent. */
+/** Long, because the node gathers a receipt from its peers before it responds. */
 const receiptAnswerMs = 120_000;
 
-/** A client of one node. Opens nothing before it is asked. @throws ClientError CLIENT_URL */
+/**
+ * Creates a client for one node. It connects only on the first request.
+ * @throws ClientError CLIENT_URL
+ */
 export function createClient(options: ClientOptions): Client {
   const transport = createTransport(options);
   const idleMs = options.answerMs ?? 60_000;
@@ -273,7 +276,7 @@ function chainQuestions(
       return shaped(statusSchema, value, transport.url);
     },
     epoch: (asking) => get(transport, 'v1/epoch', epochSchema, asking),
-    // A node that is not ready says so with 503, and with the same document.
+    // A node that is not ready responds with status 503 and the same document.
     health: async (asking) =>
       shaped(
         healthSchema,
@@ -418,11 +421,11 @@ function blobQuestions(
 ): Part<'putBlob' | 'putBlobs' | 'putList' | 'hasBlob' | 'getBlob'> {
   const { url } = transport;
   const named = (value: unknown, cid: Cid): Cid => {
-    const said = shaped(blobSchema, value, url).cid;
-    if (said !== formatCid(cid)) throw mismatch(cid, `${plainText(said, 80)}, as the node says`);
+    const reported = shaped(blobSchema, value, url).cid;
+    if (reported !== formatCid(cid)) throw mismatch(cid, `${plainText(reported, 80)}, as the node says`);
     return cid;
   };
-  /** Names of those that have to be sent. */
+  /** The content ids, in hexadecimal, of the blobs that have to be uploaded. */
   const wanted = async (cids: readonly Cid[], bytes: number, putting: Putting | undefined) => {
     const isAsked = putting?.ifLacking === true && bytes > smallBlobBytesMax;
     return new Set((isAsked ? await lacking(cids, putting) : cids).map(hex));
@@ -439,7 +442,7 @@ function blobQuestions(
     const [value, cid] = await explained(transport, put, asking);
     return named(value, cid);
   };
-  /** Whether the node is older than such requests. */
+  /** Whether the node is too old to support blob sets. */
   let takesNoSets = false;
   return {
     putBlob,
@@ -486,8 +489,8 @@ function blobQuestions(
 }
 
 /**
- * An upload. A node that refuses one in the middle closes the connection, and its reason may be
- * lost with it: whether it is a refusal of everything, such as of the token, it says again.
+ * Runs an upload. A node that rejects an upload midway closes the connection, which can lose its reason.
+ * A status request then reveals a refusal that applies to all requests, such as a bad token.
  */
 async function explained<T>(
   transport: Transport,
@@ -507,7 +510,7 @@ async function explained<T>(
   }
 }
 
-/** A stream can be read once: what breaks is not tried again, the caller may. */
+/** A stream can only be read once, so a failed upload is not retried here. The caller may retry. */
 async function putStream(
   transport: Transport,
   source: BlobSource,

@@ -2,8 +2,9 @@
  * Finds out what 32 bytes identify, before tokens or rights are given to them.
  *
  * Keys, addresses and ids are all written as 64 hexadecimal digits, and one hash in 16 is also a valid
- * public key. So a key that the chain does not know is looked up as every other kind of identifier.
- * The answers are the node's word, and a lookup that fails finds nothing: this catches mistakes only.
+ * public key. So a key that the chain does not know is looked up as every other kind of identifier. The
+ * node's responses are not verified, and a failed lookup counts as no match, so this only catches
+ * mistakes.
  */
 
 import type { Action } from '../../protocol/account/transaction.ts';
@@ -54,7 +55,7 @@ export type IdentifierOptions = {
   readonly own?: Uint8Array | undefined;
 };
 
-/** What the bytes are, other than the key of an account; null if nothing is found. */
+/** What the bytes identify, if not an account; null if nothing is found. */
 async function otherKind(
   bytes: Uint8Array,
   { node, signal, own }: IdentifierOptions,
@@ -69,8 +70,9 @@ async function otherKind(
     const { tokens, seats } = await node.account(bytes, asking);
     return tokens !== '0' || seats.length > 0;
   };
-  // This comes first, so that the node does not see it. Other secret keys cannot be recognized by
-  // their tokens: anybody could then block a key by funding the account that has it as its secret.
+  // Check this first, so that the secret key is never sent to the node. Other secret keys cannot be
+  // recognized by their balance: anybody could then block a key by funding the account that has that key
+  // as its secret.
   if (own !== undefined && sameBytes(own, portableKeys(bytes).publicKey)) return 'secret';
 
   let isDeleted = false;
@@ -100,7 +102,10 @@ async function otherKind(
   return questions[answers.indexOf(true)]?.[0] ?? null;
 }
 
-/** For a question about an account or machine, which may not exist. @throws IdentifierError */
+/**
+ * Checks the subject of a query: an account or machine, which need not exist.
+ * @throws IdentifierError
+ */
 export async function checkOwner(bytes: Uint8Array, options: IdentifierOptions): Promise<void> {
   const kind = await otherKind(bytes, options);
   if (kind !== null && kind !== 'machine' && kind !== 'deleted-machine')
@@ -135,7 +140,7 @@ async function isLiveMachine(address: Uint8Array, { node, signal }: IdentifierOp
   }
 }
 
-/** Checks the keys that some actions give something to. @throws IdentifierError */
+/** Checks the recipients of the actions. @throws IdentifierError */
 export async function checkActions(
   actions: readonly Action[],
   options: IdentifierOptions,

@@ -1,4 +1,4 @@
-/** Entry of the package `anwansi/client`: the HTTP client, jobs, queries, machines, tables and the verifier. */
+/** Entry point of `anwansi/client`: the HTTP client, jobs, queries, machines, tables and the verifier. */
 export type { FiledExecutor } from '../executor/thread.ts';
 export { type Adapter, type Delivery, MachineError } from '../program/machine.ts';
 export { SqlError } from '../sql/error.ts';

@@ -1,8 +1,9 @@
 /**
- * The text of an invitation, to paste: `anwansi:ADDRESS/SECRET.USE`.
+ * Formats and parses invitations, which users paste as `anwansi:ADDRESS/SECRET.USE`.
  *
- * Only the ledger moves a capability, so no text can be one. This one has the seed of an account in
- * whose inbox the capability waits, and a digest by which it is told from what strangers send there.
+ * Only the ledger can move a capability, so a string cannot be one. An invitation holds the seed of a
+ * temporary account with the capability in its inbox, and a digest that distinguishes the capability
+ * from anything that strangers send to that account.
  */
 import { concatBytes, hex, sameBytes, unhex } from '../../protocol/brand.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
@@ -17,10 +18,10 @@ import { MachineError, machineOf } from '../program/machine.ts';
 import { base64Url, base64UrlBytes } from './base64.ts';
 import type { Client, EntryView } from './http.ts';
 
-/** Against a second capability with the same digest, and against errors of typing. */
+/** The pin guards against another capability with the same digest, the checksum against typos. */
 const pinBytes = 16;
 const checkBytes = 6;
-/** Pages of messages that strangers may have put before the gift. */
+/** Maximum number of inbox pages to search: strangers' messages may precede the capability. */
 const pageCountMax = 100;
 
 export type Invitation = {
@@ -42,7 +43,7 @@ export function formatInvitation({ address, use, seed, pin }: Invitation): strin
   return `anwansi:${hex(address)}/${base64Url(concatBytes(seed, pin, check))}.${use}`;
 }
 
-/** @throws MachineError INVITATION_MALFORMED, which does not repeat the secret */
+/** @throws MachineError INVITATION_MALFORMED, whose message does not include the secret */
 export function parseInvitation(text: string): Invitation {
   const [, address = '', secret = '', suffix] =
     /^anwansi:([0-9a-f]{64})\/(.*)\.(\w+)$/.exec(text) ?? [];
@@ -58,8 +59,8 @@ export function parseInvitation(text: string): Invitation {
 }
 
 /**
- * The message in the inbox of an invitation's account that has its capability; null once it is taken.
- * @param invitation - Without it, the oldest message.
+ * Finds the message with the capability in the inbox of an invitation's account; null once redeemed.
+ * @param invitation - If omitted, the oldest message is returned.
  */
 export async function giftOf(
   { node, signal }: { readonly node: Client; readonly signal: AbortSignal },

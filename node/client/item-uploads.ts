@@ -1,4 +1,4 @@
-/** Uploads items as they come: a few at a time, and small ones together. */
+/** Uploads items as they are produced, a few at a time, and batches the small ones. */
 import type { Cid } from '../../protocol/merkle/cid.ts';
 import { smallBlobBytesMax } from '../../protocol/params.ts';
 import { blobSetCountMax } from '../api-schema/blob-set.ts';
@@ -9,11 +9,11 @@ import type { Gateway } from './gateway.ts';
 const heldBytesMax = 1024 * 1024;
 
 export type ItemUploads = {
-  /** Returns once there is room for the next. @throws the first failure */
+  /** Resolves when there is room for the next item. @throws the first failure */
   readonly add: (bytes: Uint8Array, stored?: (cid: Cid) => void) => Promise<void>;
-  /** Returns when all that were added are stored. @throws the first failure */
+  /** Resolves when all added items are stored. @throws the first failure */
   readonly finish: () => Promise<void>;
-  /** Waits only for those under way, and never fails. */
+  /** Waits only for the uploads in flight, and never rejects. */
   readonly settled: () => Promise<void>;
 };
 

@@ -49,38 +49,38 @@ import { trySmallerCut } from '../program/smaller-cut.ts';
 import type { Anchor, Gateway } from './gateway.ts';
 import { itemUploads } from './item-uploads.ts';
 
-/** What a submitter asks for. */
+/** The submitter's options for a job. */
 export type JobOptions = {
   readonly program: Program;
   /** JSON text, passed to the program unchanged; empty without parameters. */
   readonly parameters: string;
   readonly input: JobInput | null;
-  /** The items of the job, or some of them; then `input` is not read. */
+  /** All or some of the job's items, already prepared. If set, `input` is not read. */
   readonly supplied?: SuppliedInput | undefined;
   readonly subtasks: number | null;
   readonly lossExponent: number;
-  /** `none`: one seat a lane runs the job, and nothing is checked. `exact` if it is left out. */
+  /** `none` runs the job on one seat per lane, without any check. Default: `exact`. */
   readonly tier?: 'none' | 'exact';
   readonly adversary: AdversaryName;
-  /** Seats of a lane that may be silent without a further wave. Default: 0. */
+  /** How many seats of a lane may stay silent without causing another wave. Default: 0. */
   readonly spare?: number | undefined;
-  /** Cores that work for each seat: deadlines are so many times shorter. */
+  /** Expected number of cores per seat. Deadlines are shortened by this factor. */
   readonly expectWorkers?: number | undefined;
-  /** Tokens per million units of fuel of one execution; more if the network asks for more. */
+  /** Tokens per million units of fuel of one execution. Raised if the network requires more. */
   readonly fee: bigint;
-  /** The most that the network may ask for. Default: {@link defaultFeeFactor} times its least fee. */
+  /** The highest acceptable fee. Default: {@link defaultFeeFactor} times the network's minimum fee. */
   readonly feeMax?: bigint | undefined;
   /** Requested fuel limits; the others are chosen by the measurement. */
   readonly fuel?: Partial<FuelLimits>;
-  /** Limits in place of measured ones, as far as they cost nothing. */
+  /** Limits that replace the measured ones, as long as they add no cost. */
   readonly freeFuel?: Partial<FuelLimits>;
-  /** Subtasks of a job that names none; more if it pays less then. */
+  /** Number of subtasks if `subtasks` is null. It is raised if that makes the job cheaper. */
   readonly defaultSubtasks?: number | undefined;
   /** Submit the job even if the measurement predicts a failure. */
   readonly unchecked?: boolean;
-  /** Anwansi made the program's `combine`, and the cut is part of the question: neither is tested. */
+  /** Anwansi generated the program's `combine`, and the cut is part of the query, so neither is tested. */
   readonly isLawful?: boolean;
-  /** Asks whether the network keeps outputs that do not fit into the result. Default: it does not. */
+  /** Asks whether the network stores outputs that do not fit into the result. Default: it does not. */
   readonly keepsOutputs?: () => Promise<boolean>;
 };
 
@@ -92,16 +92,16 @@ export type PreparedJob = {
   readonly inputBytes: number;
   /** Notes about the input for the submitter. */
   readonly notes: readonly string[];
-  /** Which line of a table was taken for its titles. */
+  /** Says which line of a table was used as the header row. */
   readonly reading?: string | null;
   /** How a smaller cut of the input changed the result; null if it did not, or was not tried. */
   readonly cutFault?: string | null;
   readonly programCid: Uint8Array;
-  /** Its bytes, for the audit of a receipt that lacks them. */
+  /** The program's bytes, for auditing a receipt that does not include them. */
   readonly program?: Uint8Array;
-  /** Where its items lie in object stores. */
+  /** The locations of the job's items in object stores. */
   readonly places?: Cid | undefined;
-  /** The most that it may offer when it is submitted again. */
+  /** The highest fee that a resubmission may offer. */
   readonly feeMax: bigint;
   /** How many earlier submissions it replaces. */
   readonly renewals: number;
@@ -132,24 +132,24 @@ export type Submitter = {
 
 /** Uploads program and input to a network and signs the job. */
 export async function prepareJob(
-  wish: JobOptions,
+  options: JobOptions,
   { gateway, executor, files, keys }: Submitter,
   signal: AbortSignal,
 ): Promise<PreparedJob> {
-  const { program, input } = wish;
-  const generated = isGenerated(wish);
-  const given = checkParameters(wish.parameters);
+  const { program, input } = options;
+  const generated = isGenerated(options);
+  const given = checkParameters(options.parameters);
   const ofRewriter = rewriterFields(program, gateway.rules);
   const programCid = await gateway.putBlob(program.bytes, signal);
   const programPath = await gateway.file(programCid, signal);
-  const wished = { ...wish.freeFuel, ...wish.fuel };
+  const requested = { ...options.freeFuel, ...options.fuel };
   const measure = async (read: CutInput | null) => {
     const parameters = read?.parameters ?? given;
     const sandboxed = { program, programPath, parameters, executor, files, signal };
     const items = await jobItems(read, { gateway, files }, signal, () => countItems(sandboxed));
-    const measured = await measureJob(sandboxed, items, wished);
-    // Their own tests show that the example programs do not depend on the cut.
-    const isTried = read !== null && !(program.bundled || wish.unchecked || wish.isLawful);
+    const measured = await measureJob(sandboxed, items, requested);
+    // The example programs have their own tests that show that they do not depend on the cut.
+    const isTried = read !== null && !(program.bundled || options.unchecked || options.isLawful);
     const cutFault = isTried ? await trySmallerCut(sandboxed, items, measured) : null;
     return { parameters, items, measured, cutFault };
   };
@@ -157,7 +157,7 @@ export async function prepareJob(
   const list =
     generated || input === null
       ? null
-      : (wish.supplied ??
+      : (options.supplied ??
         (await storeInput(
           input,
           { program: program.bytes, parameters: given, signal },
@@ -166,8 +166,8 @@ export async function prepareJob(
         )));
   const { parameters, items, measured, cutFault } = await (measuring ?? measure(list));
   const anchor = await gateway.anchor(signal);
-  const fees = { fee: wish.fee, feeMax: feeMaxOf(wish, gateway) };
-  const limits = chooseLimits(wished, measured);
+  const fees = { fee: options.fee, feeMax: feeMaxOf(options, gateway) };
+  const limits = chooseLimits(requested, measured);
   const unpaid: Job = {
     version: protocolVersion,
     rewriter: rewriterVersion,
@@ -183,53 +183,53 @@ export async function prepareJob(
         : { kind: 'list', root: cidDigest(list.list), items: items.count },
     cut: list === null ? 'generated' : program.manifest.cut.kind,
     parameters,
-    tier: wish.tier ?? 'exact',
-    lossExponent: wish.lossExponent,
-    adversary: wish.adversary,
-    spare: wish.spare ?? defaultSpare(wish, gateway),
+    tier: options.tier ?? 'exact',
+    lossExponent: options.lossExponent,
+    adversary: options.adversary,
+    spare: options.spare ?? defaultSpare(options, gateway),
     fuelItem: limits.item,
     fuelCombine: limits.combine,
     fuelFold: limits.fold,
     fuelRender: limits.render,
     ...sharedAmongWorkers({
-      isOfDataSet: wish.supplied !== undefined,
+      isOfDataSet: options.supplied !== undefined,
       items: items.count,
-      subtasks: wish.subtasks ?? wish.defaultSubtasks ?? null,
+      subtasks: options.subtasks ?? options.defaultSubtasks ?? null,
       seats: gateway.seats,
       keptSubtasks: keptSubtasks(program.bytes, items, measured),
       slowItemMs: slowItemMs(measured, fetcherCount(gateway)),
-      expectWorkers: wish.expectWorkers,
+      expectWorkers: options.expectWorkers,
     }),
     ...anchored(anchor, fees),
     waves: waveCountMin,
   };
   const job = featuresOf(gateway.rules).paidCombines
-    ? withPaidCombines(unpaid, wish, { measured, items }, gateway.seats)
+    ? withPaidCombines(unpaid, options, { measured, items }, gateway.seats)
     : unpaid;
   const named = signJob(underLoad(withOpening(job, gateway), anchor, gateway), gateway, keys);
   const inputBytes = list?.bytes ?? 0;
-  const notes = [...(list?.notes ?? []), ...feeNotes(job.fee, wish.fee)];
-  const told = { notes, reading: list?.reading ?? null, cutFault };
+  const notes = [...(list?.notes ?? []), ...feeNotes(job.fee, options.fee)];
+  const remarks = { notes, reading: list?.reading ?? null, cutFault };
   const rest = {
-    ...told,
+    ...remarks,
     programCid,
     program: program.bytes,
     measured,
     feeMax: fees.feeMax,
     renewals: 0,
   };
-  return { ...named, items: items.count, inputBytes, places: wish.supplied?.places, ...rest };
+  return { ...named, items: items.count, inputBytes, places: options.supplied?.places, ...rest };
 }
 
-/** The job in version 2, with subtasks and limits that keep its price low. */
-function withPaidCombines(job: Job, wish: JobOptions, found: MeasuredJob, seats: number): Job {
+/** Converts the job to version 2, with subtasks and limits that keep its price low. */
+function withPaidCombines(job: Job, options: JobOptions, found: MeasuredJob, seats: number): Job {
   const { subtasks } = job;
   const terms = paidTerms({
     ...found,
     limits: limitsOf(job),
-    wished: wish.fuel ?? {},
+    wished: options.fuel ?? {},
     subtasks,
-    isNamed: wish.subtasks !== null,
+    isNamed: options.subtasks !== null,
     seats,
     lanes: planOf({ ...job, subtasks: subtaskCountMax }, seats, 0).lanes,
   });
@@ -253,10 +253,10 @@ export async function renewJob(
   return { ...before, ...named, renewals: before.renewals + 1 };
 }
 
-/** Bytes of a program that a seat opens in a millisecond; a busy one, or hostile code, is slower. */
+/** Program bytes that a seat loads per millisecond. A busy seat or hostile code is slower. */
 const openedBytesPerMs = 4_096;
 
-/** Declares the time in which seats fetch and compile a program for rewriter 2, once a lane. */
+/** Adds the time that seats need, once per lane, to fetch and compile a program for rewriter 2. */
 function withOpening(job: Job, gateway: Gateway): Job {
   const { programBytes: bytes } = job;
   if (bytes === undefined) return job;
@@ -266,29 +266,29 @@ function withOpening(job: Job, gateway: Gateway): Job {
   return { ...job, slowItemMs: Math.min(each, slowItemMsMax) };
 }
 
-/** The most of a backlog that is believed, in milliseconds: a silent seat delays the job twice as long. */
+/** Cap on the backlog that a node reports, in milliseconds. A silent seat delays the job twice as long. */
 const backlogMsMax = 5_000;
 
 /**
- * Declares that a lane takes at least as long as the work before it. Else further seats are drawn for
- * those that are only busy, which adds to the load. The price does not depend on it.
+ * Declares that a lane takes at least as long as the backlog ahead of it. Otherwise more seats would be
+ * drawn to replace seats that are merely busy, which adds to the load. The price is not affected.
  */
 export function underLoad(
   job: Job,
   { backlogMs = 0 }: Pick<Anchor, 'backlogMs'>,
   { rules, seats }: Pick<Gateway, 'rules' | 'seats'>,
 ): Job {
-  // The wide windows of version 1 allow for it.
+  // The long deadlines of version 1 already allow for a backlog.
   if (backlogMs <= 0 || !featuresOf(rules).shortWindows) return job;
   const itemsOfLane = Math.ceil(job.input.items / planOf(job, seats, 0).lanes);
-  const least = Math.floor(Math.min(backlogMs, backlogMsMax) / itemsOfLane);
-  return { ...job, slowItemMs: Math.max(job.slowItemMs, least) };
+  const backlogPerItemMs = Math.floor(Math.min(backlogMs, backlogMsMax) / itemsOfLane);
+  return { ...job, slowItemMs: Math.max(job.slowItemMs, backlogPerItemMs) };
 }
 
 /**
- * One where a lane has no more than K seats: there a further draw, which one silent seat would cause,
- * weakens the bound of the receipt (V81). Version 1 has no spare seats, and needs none; nor do rules
- * whose waves walk one order.
+ * One spare seat if a lane has no more than K seats. In that case a single silent seat would cause
+ * another draw, which weakens the receipt's bound (V81). Version 1 has no spare seats and needs none,
+ * and neither do rules whose waves all follow one order.
  */
 export function defaultSpare(
   { tier, lossExponent, adversary }: Pick<JobOptions, 'tier' | 'lossExponent' | 'adversary'>,
@@ -300,10 +300,13 @@ export function defaultSpare(
   return planFor({ seats, adversarial, lossExponent, skippedViews: 0 }).certain ? 0 : 1;
 }
 
-/** Beyond so many, seats are taken to fetch an input from each other. */
+/** Beyond this number, seats are assumed to fetch the input from each other. */
 const fetcherCountMax = 8;
 
-/** Seats that share the line of the submitter's node. The wide windows of version 1 allow for them. */
+/**
+ * Number of seats that share the uplink of the submitter's node. The long deadlines of version 1 already
+ * allow for them.
+ */
 function fetcherCount({ rules, seats }: Gateway): number {
   return featuresOf(rules).shortWindows ? Math.min(seats, fetcherCountMax) : 1;
 }
@@ -313,27 +316,28 @@ export function freshNonce(): bigint {
 }
 
 function feeMaxOf({ fee, feeMax }: JobOptions, { genesis }: Gateway): bigint {
-  const usual = defaultFeeFactor * (genesis.leastFee ?? 0n);
-  return feeMax ?? (usual > fee ? usual : fee);
+  const defaultMax = defaultFeeFactor * (genesis.leastFee ?? 0n);
+  return feeMax ?? (defaultMax > fee ? defaultMax : fee);
 }
 
 /**
- * The fields that depend on the latest block. The fee is the wished one, or what the network asks for.
+ * The fields that depend on the latest block. The fee is the higher of the requested fee and the
+ * network's minimum.
  * @throws ClientError FEE_TOO_HIGH
  */
 function anchored(
   { height, hash, timeMs, leastFee }: Anchor,
-  { fee: wished, feeMax }: { readonly fee: bigint; readonly feeMax: bigint },
+  { fee: requested, feeMax }: { readonly fee: bigint; readonly feeMax: bigint },
 ) {
-  const fee = wished > leastFee ? wished : leastFee;
+  const fee = requested > leastFee ? requested : leastFee;
   if (fee > feeMax)
     throw new ClientError({ code: 'FEE_TOO_HIGH', fee: `${fee}`, feeMax: `${feeMax}` });
   return { anchorHeight: height, anchorHash: hash, includeByMs: timeMs + jobLifeMsMax, fee };
 }
 
-function feeNotes(fee: bigint, wished: bigint): readonly string[] {
-  if (fee === wished) return [];
-  return [`the network now takes ${fee} tokens for a million units of fuel, and not ${wished}`];
+function feeNotes(fee: bigint, requested: bigint): readonly string[] {
+  if (fee === requested) return [];
+  return [`the network now takes ${fee} tokens for a million units of fuel, and not ${requested}`];
 }
 
 function signJob(
@@ -377,7 +381,7 @@ export type ItemList = CutInput & {
   readonly list: Cid;
 };
 
-/** An input whose items the node has, or can find by the blob of their `places`. */
+/** An input whose items the node already has, or can locate through the `places` blob. */
 export type SuppliedInput = ItemList & {
   readonly places?: Cid | undefined;
   /** Whether the input has further items, which other jobs run. */
@@ -386,27 +390,28 @@ export type SuppliedInput = ItemList & {
 
 /** An input that was read to its end. */
 type CutInput = ReadInput & {
-  /** Those of the first items may still be missing. */
+  /** Content ids of the items. The ids of the first items may still be missing. */
   readonly cids: readonly Cid[];
   /** Index of the largest item. */
   readonly largest: number;
-  /** Offset of each item in the data that was read, in bytes, and of their end. */
+  /** Byte offset of each item in the data that was read, followed by the end offset. */
   readonly starts: readonly number[];
-  /** An item that need not come back from the node to be measured. */
+  /** Returns an item that is available locally, so that measuring it needs no download. */
   readonly held: (index: number) => Promise<Uint8Array | undefined>;
   /** Line of the file in which each item begins. */
   readonly lines: readonly number[];
-  /** That file, where there are several. */
+  /** The file of each item, if the input has several files. */
   readonly paths: readonly (string | undefined)[];
 };
 
-/** Bytes of the first items that are kept. */
+/** How many bytes of the first items are kept in memory. */
 const firstBytesMax = 8 * 1024 * 1024;
 
 /**
  * Cuts a file into items and uploads them. Memory holds only the items of one chunk and those that
  * are being uploaded.
- * @param meanwhile - Runs while the first items are uploaded: they are held anyway, and go last.
+ * @param meanwhile - Runs while the first items are uploaded. They stay in memory anyway, so they are
+ *   uploaded last.
  * @throws ClientError, InputError, errors of the gateway and of `meanwhile`
  */
 export async function storeInput(
@@ -451,7 +456,7 @@ export async function storeInput(
     beside.catch(() => undefined); // Awaited below.
     for (const at of postponed) await upload(at, first[at]!);
   } finally {
-    // Also after a failure, so that no upload outlives this call.
+    // Wait even after a failure, so that no upload outlives this call.
     await Promise.allSettled([uploads.settled(), beside]);
   }
   await uploads.finish();

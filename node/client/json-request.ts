@@ -1,4 +1,4 @@
-/** Requests with JSON answers, which are checked against the schemas of the API. */
+/** Makes requests with JSON responses and checks the responses against the API's schemas. */
 import { createParser, type EventSourceMessage } from 'eventsource-parser';
 import type { z } from 'zod';
 import { unhex } from '../../protocol/brand.ts';
@@ -8,15 +8,15 @@ import { ClientError } from '../program/error.ts';
 import { plainText } from '../text.ts';
 import { type Asking, isPassing, parseJson, type Transport, triesAfter } from './transport.ts';
 
-/** Bytes of the longest JSON answer. */
+/** Maximum size of a JSON response, in bytes. */
 export const jsonBytesMax = 16 * 1024 * 1024;
 
-/** A page of a list; `next` is the cursor of the next one, null at the end. */
+/** A page of a list. `next` is the cursor of the next page, or null on the last page. */
 export type Page<T> = { readonly data: readonly T[]; readonly next: string | null };
 
 export type PageOptions = Asking & {
   readonly cursor?: string | undefined;
-  /** Entries of the page; the node gives fewer if it wants. */
+  /** Maximum number of entries. The node may return fewer. */
   readonly limit?: number | undefined;
 };
 
@@ -32,7 +32,10 @@ type JsonRequest = {
   readonly expected?: number;
 };
 
-/** The JSON of an answer. @throws ClientError CLIENT_NOT_ANWANSI, and those of the transport */
+/**
+ * Sends a request and parses the JSON response.
+ * @throws ClientError CLIENT_NOT_ANWANSI; errors of the transport
+ */
 export async function json(
   transport: Transport,
   request: JsonRequest,
@@ -51,7 +54,7 @@ export async function json(
   }, asking);
 }
 
-/** The JSON of an answer, in the shape that it should have. */
+/** Sends a GET request and checks the JSON response against a schema. */
 export async function get<T>(
   transport: Transport,
   path: string,
@@ -61,7 +64,7 @@ export async function get<T>(
   return shaped(schema, await json(transport, { path }, asking), transport.url);
 }
 
-// Making a schema costs more than checking a page with it.
+// Cached, because building a schema costs more than checking a page with it.
 const pageSchemas = new WeakMap<z.ZodType, z.ZodType>();
 
 /** A page of a list. */
@@ -83,7 +86,7 @@ export async function page<T extends z.ZodType>(
   return shaped(schema, value, transport.url) as Page<z.infer<T>>;
 }
 
-/** A value of a shape. @throws ClientError CLIENT_ANSWER_MALFORMED */
+/** Checks a value against a schema. @throws ClientError CLIENT_ANSWER_MALFORMED */
 export function shaped<T>(schema: z.ZodType<T>, value: unknown, url: string): T {
   const read = schema.safeParse(value);
   if (read.success) return read.data;
@@ -92,7 +95,7 @@ export function shaped<T>(schema: z.ZodType<T>, value: unknown, url: string): T 
   throw malformed(url, `${plainText(where, 80)}: ${plainText(issue?.message ?? '', 160)}`);
 }
 
-/** Tells another version, and what is no node at all, from a node with a fault. */
+/** Throws a specific error if the server speaks another protocol version or is not a node at all. */
 export function refuseStrangers(value: unknown, url: string): void {
   const protocol =
     typeof value === 'object' && value !== null ? (value as { protocol?: unknown }).protocol : null;
@@ -108,12 +111,12 @@ export function refuseStrangers(value: unknown, url: string): void {
   throw new ClientError({ code: 'CLIENT_NOT_ANWANSI', url, reason });
 }
 
-/** The error of an answer that breaks the contract. */
+/** The error for a response that violates the API contract. */
 export function malformed(url: string, reason: string): ClientError {
   return new ClientError({ code: 'CLIENT_ANSWER_MALFORMED', url, reason });
 }
 
-/** The text of UTF-8 bytes. @throws ClientError CLIENT_ANSWER_MALFORMED */
+/** Decodes UTF-8 bytes. @throws ClientError CLIENT_ANSWER_MALFORMED */
 export function textOf(bytes: Uint8Array, url: string): string {
   try {
     return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
@@ -122,13 +125,13 @@ export function textOf(bytes: Uint8Array, url: string): string {
   }
 }
 
-/** @throws RangeError for what is no id */
+/** @throws RangeError if the id is invalid */
 export function jobPath(id: string): string {
   if (unhex(id)?.length !== 32) throw new RangeError('a job id has 64 hexadecimal digits');
   return id;
 }
 
-/** @throws RangeError for what names no block */
+/** @throws RangeError if the block name is invalid */
 export function blockPath(name: BlockName): string {
   const good =
     typeof name === 'number'
@@ -138,23 +141,23 @@ export function blockPath(name: BlockName): string {
   return String(name);
 }
 
-/** Times in a row that a stream may end, break or stay silent before it is given up. */
+/** How many times in a row a stream may end, break or stay silent before the client gives up. */
 export const eventTriesMax = 8;
-/** Milliseconds without a byte, comments included, after which a stream is opened again. */
+/** The stream is reopened after this many milliseconds without a byte (comments count as bytes). */
 const silenceMs = 30_000;
-/** Characters that one event may have. */
+/** Maximum length of one event, in characters. */
 const eventLengthMax = 4 * 1024 * 1024;
-/** Events of one chunk that may wait for their reader. */
+/** Maximum number of events from one chunk that are buffered for the reader. */
 const waitingCountMax = 65_536;
 
 export type EventOptions = Asking & {
-  /** Height of the last event that is known already. */
+  /** Height of the last event that was already received. */
   readonly lastEventId?: string | undefined;
 };
 
 /**
- * The events of a job until it has ended. A stream that breaks is opened again where it broke,
- * at most {@link eventTriesMax} times in a row without anything new.
+ * Streams the events of a job until it has ended. A broken stream is resumed where it stopped, at most
+ * {@link eventTriesMax} times in a row without a new event.
  * @throws ApiError, ClientError; the signal's reason
  */
 export async function* jobEvents(
@@ -168,7 +171,7 @@ export async function* jobEvents(
       for await (const message of messagesOf(transport, path, last, signal)) {
         const event = eventOf(message, transport.url);
         if (event === null) continue;
-        // A server that repeats itself for ever makes no progress.
+        // A repeated event is not progress, or a server could repeat itself forever.
         if (message.id !== undefined && message.id !== last) {
           last = message.id;
           tries = 0;
@@ -231,7 +234,7 @@ async function* messagesOf(
   }
 }
 
-/** The event of a message; null for kinds that a later server may have. */
+/** Parses an SSE message; null for event kinds that a newer server may send. */
 function eventOf({ event: kind, data }: EventSourceMessage, url: string): JobEvent | null {
   if (kind !== 'seen' && kind !== 'ended') return null;
   const job = jobSchema.safeParse(parseJson(new TextEncoder().encode(data)));

@@ -1,4 +1,4 @@
-/** The loop of every adapter: handles the messages to an endpoint, and takes each with its answer. */
+/** The main loop of an adapter: handles each message to an endpoint, then removes and answers it. */
 import { unhex, utf8 } from '../../protocol/brand.ts';
 import { reserveOf } from '../../protocol/machine/update.ts';
 import {
@@ -25,14 +25,14 @@ import { sentJson } from '../program/machine-json.ts';
 import type { Client, EntryView } from './http.ts';
 import { type Retrier, retryWhileDown } from './retry.ts';
 
-/** Milliseconds that the node is asked to wait for a message, and between questions if it does not. */
+/** How long the node is asked to wait for a message, and the polling interval if it does not (in ms). */
 const waitMs = 5_000;
 const pauseMs = 200;
-/** Messages that are fetched at once after one that was for another endpoint. */
+/** How many messages are fetched at once after a message that was for another endpoint. */
 const skippedCountMax = 64;
-/** Transactions for one answer: one can run out of time while the network stands still. */
+/** Maximum transactions per answer: a transaction can expire while the network is stalled. */
 const tryCountMax = 5;
-/** What the account adds to the deposit of an answer, in prices: enough for about 1 KiB. */
+/** What the account adds to an answer's deposit, as a multiple of the price: enough for about 1 KiB. */
 const freePrices = 12n;
 
 export type InboxParts = {
@@ -43,7 +43,7 @@ export type InboxParts = {
 
 type InboxFilter = { readonly context?: string; readonly from?: string; readonly cursor?: string };
 
-/** The oldest messages that fit; none if none has come for some seconds. */
+/** Returns the oldest messages that match the filter; empty if none arrives within a few seconds. */
 export async function nextMessages(
   { node, address, patience }: InboxParts,
   filter: InboxFilter & { readonly limit: number },
@@ -55,7 +55,7 @@ export async function nextMessages(
   return data;
 }
 
-/** The oldest of them, with its key. */
+/** Returns the oldest message that matches the filter, with its key. */
 export async function nextMessage(
   parts: InboxParts,
   filter: InboxFilter,
@@ -64,15 +64,15 @@ export async function nextMessage(
   return found === undefined ? null : [found.key, ownedEntryCodec.decode(unhex(found.bytes)!)];
 }
 
-/** What an adapter returns to leave a message in the inbox, until `hasChanged` says so. */
+/** An adapter returns this to leave a message in the inbox until `hasChanged` returns true. */
 export const notYet = Symbol('not yet');
 
 export type ListenOptions = {
-  /** Is asked before each message, and at least every five seconds. See {@link notYet}. */
+  /** Called before each message, and at least every five seconds. See {@link notYet}. */
   readonly hasChanged?: ((signal: AbortSignal) => Promise<boolean>) | undefined;
-  /** Ends after so many messages. Default: only by the account's signal. */
+  /** Stop after this many messages. Default: run until the account's signal fires. */
   readonly count?: number | undefined;
-  /** Hears of a message that failed, or that stays in the inbox. */
+  /** Called for a message that failed or that stays in the inbox. */
   readonly trouble?: (key: string, reason: string) => void;
 };
 
@@ -82,10 +82,13 @@ type ListenParts = InboxParts & {
   readonly update: (update: Update) => Promise<void>;
 };
 
-/** What a context adds to a delivery; null if it is not of this endpoint. */
+/** Returns the fields that a context adds to a delivery; null if it belongs to another endpoint. */
 type OpenContext = (context: string) => Promise<Pick<Delivery, 'context'> | null>;
 
-/** A message is taken and answered exactly once. It is handled again if the process ends in between. */
+/**
+ * Each message is removed and answered exactly once. If the process exits before that, the adapter
+ * handles the message again.
+ */
 export async function listenTo(
   parts: ListenParts,
   open: OpenContext,
@@ -93,20 +96,20 @@ export async function listenTo(
   { count = Number.POSITIVE_INFINITY, trouble, hasChanged }: ListenOptions = {},
 ): Promise<void> {
   const { signal } = parts.patience;
-  let least = 0;
+  let nextSerial = 0;
   let limit = 1;
-  /** The node cannot tell which sealed contexts are of this endpoint. */
+  /** Filters locally, because the node cannot tell which sealed contexts belong to this endpoint. */
   const nextOwn = async () => {
-    for (const { key, bytes } of await nextMessages(parts, { cursor: `${least}`, limit })) {
+    for (const { key, bytes } of await nextMessages(parts, { cursor: `${nextSerial}`, limit })) {
       const entry = ownedEntryCodec.decode(unhex(bytes)!);
       const opened = await open(entry.envelope!.context);
-      [least, limit] = [serialOf(key) + 1, opened === null ? skippedCountMax : 1];
+      [nextSerial, limit] = [serialOf(key) + 1, opened === null ? skippedCountMax : 1];
       if (opened !== null) return { key, opened, ...entry };
     }
     return null;
   };
   for (let handled = 0; handled < count; ) {
-    if (await hasChanged?.(signal)) least = 0;
+    if (await hasChanged?.(signal)) nextSerial = 0;
     const found = await nextOwn();
     if (found === null) continue;
     const { key, opened, value, envelope } = found;
@@ -131,7 +134,7 @@ export async function listenTo(
   }
 }
 
-/** The sender pays for a long answer, whose deposit it gets, and for the steps that follow. */
+/** The sender pays for a long answer (and receives its deposit), and for the steps that follow. */
 function funded(answer: Message, tokens: bigint, price: bigint): Message {
   const reserve = (one: Message): bigint => reserveOf([{ ...one, budget: 2n ** 63n }], price);
   const own = lesser(reserve(answer), freePrices * price);
@@ -153,7 +156,7 @@ function failure(code: string, detail: string): Pick<Message, 'method' | 'value'
 async function answerOf(
   handle: () => unknown,
   signal: AbortSignal,
-  tell: (reason: string) => void,
+  report: (reason: string) => void,
 ): Promise<Pick<Message, 'method' | 'value'> | null> {
   try {
     const data = await handle();
@@ -163,8 +166,8 @@ async function answerOf(
     throw new MachineError('ADAPTER_FAILED', `the answer has more than ${textBytesMax} bytes`);
   } catch (error) {
     signal.throwIfAborted();
-    tell(error instanceof Error ? error.message : String(error));
-    // The answer is public, and other errors name paths and hosts.
+    report(error instanceof Error ? error.message : String(error));
+    // Only a MachineError is passed on: the answer is public, and other errors reveal paths and hosts.
     return error instanceof MachineError
       ? failure(error.code, error.message)
       : failure('ADAPTER_FAILED', '');

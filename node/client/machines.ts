@@ -63,38 +63,39 @@ import { contextSealer } from './sealed-context.ts';
 import type { TransactionRequest } from './transaction.ts';
 
 const invitationPrices = 64n;
-/** Longer than twelve waves of a turn. */
+/** Longer than a turn that takes twelve waves. */
 const answerMsMax = 240_000;
-/** Unanswered messages to one machine: three full turns, and room for others in its inbox. */
+/** Maximum unanswered messages to one machine: three full turns, which leaves inbox room for others. */
 const unansweredCountMax = 3 * turnBatchCountMax;
-/** The same from rules 4 on, where one sender gets up to 768 places. */
+/** The same limit from rules 4 on, where one sender gets up to 768 inbox slots. */
 const sharedUnansweredMax = 512;
-/** Milliseconds after which a message counts no more among them: a machine may answer much later. */
+/** After this many milliseconds a message frees its slot, because a machine may answer much later. */
 const unansweredMsMax = 10_000;
-/** Names whose capabilities are remembered. */
+/** Maximum number of names whose capabilities are cached. */
 const rememberedCountMax = 4_096;
-/** Programs that are kept for `ask`, of at most 4 MiB each. */
+/** Maximum number of programs cached for `ask`. Each has at most 4 MiB. */
 const programCountMax = 8;
-/** Refusals of an update that uses a name which has changed. */
+/** Error codes for an update that uses a name whose entry has changed. */
 const staleCodes: readonly string[] = ['UPDATE_ENTRY_MISSING', 'CAPABILITY_NOT_HELD'];
-/** Of one name from one account. */
+/** How often one name can be revoked from one account. */
 const revocationCountMax = 10_000;
 
 export type SendOptions = Pick<RunOptions, 'trust' | 'executor'> & {
-  /** For the receiver. */
+  /** Tokens to transfer to the receiver. */
   readonly tokens?: bigint | undefined;
-  /** The most that the message and all that follows may cost. The rest comes back. */
+  /** The maximum cost of the message and everything that it triggers. The rest is refunded. */
   readonly budget?: bigint | undefined;
-  /** Names that the value may hand over. Default: none, since it may hold a stranger's JSON. */
+  /** Capabilities that the value may hand over. Default: none, since the JSON may be untrusted. */
   readonly capabilities?: readonly string[] | 'any' | undefined;
-  /** Names for the capabilities in the answer; those without one get a number. */
+  /** Names for the capabilities in the answer. Any further capabilities get numbered names. */
   readonly keep?: readonly string[] | undefined;
   /**
-   * A message that only reads may be answered as by `ask`, with `trust` and `executor`, and without a
-   * turn. The state then has all that this account was answered before, but may lack others' writes.
+   * Allows a read-only message to be answered without a turn, as `ask` does, using `trust` and
+   * `executor`. The state then reflects every answer that this account has received, but may lack writes
+   * by others.
    */
   readonly mayAsk?: boolean | undefined;
-  /** Hears of an answer that had no turn, with its height and its proof. */
+  /** Called with an answer that needed no turn, including its height and proof. */
   readonly asked?: ((answer: AskedAnswer) => void) | undefined;
 };
 
@@ -103,13 +104,14 @@ export type AskOptions = Pick<SendOptions, 'trust' | 'executor' | 'capabilities'
 export type GiveOptions = {
   readonly methods?: readonly string[] | undefined;
   readonly forMs?: number | undefined;
-  /** The receiver is the key of an invitation, which needs tokens to pass it on. */
+  /** The receiver is an invitation's temporary account, which needs tokens to forward the capability. */
   readonly isInvitation?: boolean;
 };
 
 /**
- * Capabilities are known by names, which are entries of the account; in JSON, `{"$capability": NAME}`.
- * All of it is on the node's word. Functions reject with {@link MachineError}, or as `transact` does.
+ * Capabilities are referred to by name. Each name is an entry of the account, written in JSON as
+ * `{"$capability": NAME}`. The node's responses are not verified. Functions reject with {@link
+ * MachineError}, or as `transact` does.
  */
 export type MachineAccount = {
   readonly address: Uint8Array;
@@ -117,8 +119,9 @@ export type MachineAccount = {
   /** The address of the machine that a name stands for. */
   readonly locate: (name: string) => Promise<Uint8Array>;
   /**
-   * Creates a machine, and keeps NAME and NAME.admin. Returns its address in hexadecimal. If the same
-   * call made a machine before and did not learn of it, this one takes that machine.
+   * Creates a machine and saves its capabilities as NAME and NAME.admin. Returns its address in
+   * hexadecimal. If an identical earlier call created a machine but missed the answer, that machine is
+   * reused.
    */
   readonly create: (
     name: string,
@@ -127,8 +130,8 @@ export type MachineAccount = {
   ) => Promise<string>;
   readonly upgrade: (name: string, program: Uint8Array) => Promise<void>;
   /**
-   * Ends a machine for good, by NAME.admin: its tokens and deposits come to this account. Returns the
-   * names of the capabilities without copies that it held. If it is interrupted, call it again.
+   * Permanently deletes a machine, using NAME.admin. Its tokens and deposits go to this account. Returns
+   * the names of the non-copyable capabilities that it held. If interrupted, call it again.
    */
   readonly delete: (name: string) => Promise<readonly string[]>;
   /**
@@ -141,41 +144,41 @@ export type MachineAccount = {
     value?: unknown,
     options?: SendOptions,
   ) => Promise<unknown>;
-  /** Runs a step here, on state whose proofs are audited. It changes and costs nothing. */
+  /** Runs a step locally, on state with audited proofs. It changes nothing and costs nothing. */
   readonly ask: (
     name: string,
     method: string,
     value?: unknown,
     options?: AskOptions,
   ) => Promise<AskedAnswer>;
-  /** Keeps under a name a capability to this account, unless the name has it already. */
+  /** Saves a capability to this account under a name, unless the name already holds it. */
   readonly endpoint: (name: string) => Promise<void>;
-  /** Keeps under a name a capability to an endpoint, with JSON that only its adapter gets to see. */
+  /** Saves a capability to an endpoint under a name, with JSON that only the adapter can read. */
   readonly seal: (endpoint: string, context: unknown, name: string) => Promise<void>;
-  /** Handles and answers what comes by an endpoint, in order, also what came while nobody listened. */
+  /** Handles and answers an endpoint's messages in order, including any that arrived earlier. */
   readonly listen: (name: string, adapter: Adapter, options?: ListenOptions) => Promise<void>;
-  /** Sends another account a copy that can be revoked; or the capability itself, if it has no copies. */
+  /** Sends another account a revocable copy, or the capability itself if it cannot be copied. */
   readonly give: (name: string, to: Uint8Array, options?: GiveOptions) => Promise<void>;
   /**
-   * Gives to whoever first redeems the text that it returns, which is a secret. `before` gets the text
-   * before anything is sent: without it, a crash loses a capability that has no copies.
+   * Returns a secret string that gives the capability to the first account that redeems it. `before`
+   * receives the string before anything is sent. Without it, a crash loses a non-copyable capability.
    */
   readonly invite: (
     name: string,
     options?: Omit<GiveOptions, 'isInvitation'> & { readonly before?: (text: string) => void },
   ) => Promise<string>;
-  /** Ends all copies of a name that were given to an account, and all copies of these. */
+  /** Revokes all copies of a capability that were given to an account, and all copies of those. */
   readonly revoke: (name: string, from: Uint8Array) => Promise<void>;
-  /** Keeps the capabilities of a received or returned entry under names, which it returns. */
+  /** Saves the capabilities of a received or returned entry, and returns their names. */
   readonly accept: (key: string, names?: readonly string[]) => Promise<readonly string[]>;
-  /** Takes what was given to the text or the keys of an invitation, once, and keeps it under a name. */
+  /** Redeems an invitation (its string or its keys) once, and saves the capability under a name. */
   readonly redeem: (
     invitation: string | NonNullable<TransactionRequest['keys']>,
     name: string,
   ) => Promise<void>;
   /** Signs any update, and waits until it is final. */
   readonly update: (update: Update) => Promise<void>;
-  /** Deletes the answers that were read, for their deposits. Each later transaction does so too. */
+  /** Deletes answers that were read, to reclaim their deposits. Every later transaction does this too. */
   readonly sweep: () => Promise<void>;
 };
 
@@ -220,9 +223,9 @@ export async function openAccount(
     });
     checked.set(to, true);
   });
-  const update = async (wished: Update): Promise<void> => {
-    checkLimits(wished);
-    await outbox.update(wished);
+  const update = async (requested: Update): Promise<void> => {
+    checkLimits(requested);
+    await outbox.update(requested);
   };
   const checkFree = async (
     names: readonly string[],
@@ -238,10 +241,10 @@ export async function openAccount(
         throw new MachineError('MACHINE_NAME', `the name ${name} is taken`);
     }
   };
-  const accept: MachineAccount['accept'] = async (key, wished = []) => {
+  const accept: MachineAccount['accept'] = async (key, requested = []) => {
     const found = isReserved(key) ? await entry(key) : null;
     if (found === null) throw new MachineError('MACHINE_NAME', `nothing was received as ${key}`);
-    const names = heldIn(found).map((_, at) => wished[at] ?? `kept-${key.split('/')[1]}.${at}`);
+    const names = heldIn(found).map((_, at) => requested[at] ?? `kept-${key.split('/')[1]}.${at}`);
     await checkFree(names);
     await update(unpacking(key, found, names));
     return names;
@@ -254,26 +257,26 @@ export async function openAccount(
         if (found !== null) return found;
       }
     });
-  /** Waits until a further message would not overflow the inbox of a machine. Returns what frees its place. */
-  const placeAt = async (target: Uint8Array): Promise<() => void> => {
+  /** Waits until another message would not overflow a machine's inbox. Returns a release function. */
+  const takeSlot = async (target: Uint8Array): Promise<() => void> => {
     if (builtInAt(target) !== null) return () => undefined;
     const name = hex(target);
-    const places =
+    const slots =
       unanswered.get(name) ??
       semaphore(featuresOf(rules).sharedLanes ? sharedUnansweredMax : unansweredCountMax);
-    unanswered.set(name, places);
-    let give: (() => void) | null = await places.take(signal);
+    unanswered.set(name, slots);
+    let give: (() => void) | null = await slots.take(signal);
     return () => {
       give?.();
       give = null;
-      if (places.count() === 0 && unanswered.get(name) === places) unanswered.delete(name);
+      if (slots.count() === 0 && unanswered.get(name) === slots) unanswered.delete(name);
     };
   };
-  /** Sends an update with one message, which has a reply, and returns its answer. */
+  /** Sends an update with one message that expects a reply, and returns the answer. */
   const exchange = async (sending: Update): Promise<ReceivedEntry> => {
     checkLimits(sending);
     const { to, reply } = sending.sends[0]!;
-    const free = await placeAt(to.to);
+    const free = await takeSlot(to.to);
     try {
       const { answer, forget } = await awaitAnswer(reply!.context);
       let timer: ReturnType<typeof setTimeout> | undefined;
@@ -289,7 +292,7 @@ export async function openAccount(
       free();
     }
   };
-  /** What an answer says, once its capabilities are kept. */
+  /** Saves the capabilities of an answer and returns its content. */
   const open = async (key: string, answer: OwnedEntry, keep: readonly string[]) => {
     reader.saw(key);
     const names = heldIn(answer).length > 0 ? await accept(key, keep) : [];
@@ -298,7 +301,7 @@ export async function openAccount(
       ? { notice: noticeOf(answer.value) }
       : { data: dataOf(answer.value, names) };
   };
-  /** @param label - Begins the context of the reply, by which the answer can be found later. */
+  /** @param label - Prefix of the reply's context, so that the answer can be found later. */
   const call = async (
     label: string,
     ...[
@@ -325,7 +328,8 @@ export async function openAccount(
       );
       return sending;
     };
-    // With a second name, the ledger could find the capability under that one.
+    // Use the cache only if no other name is involved: the ledger could find the capability under that
+    // name.
     const known = (capabilities.length === 0 && remembered.get(name)) || null;
     const received = await exchange(
       await drafted(known === null ? entry : async () => known),
@@ -349,7 +353,7 @@ export async function openAccount(
     programs,
     trust: trust ?? parseTrust(await node.trust({ signal })),
   });
-  /** A message as `ask` runs it, and whether sending it would use up a capability. */
+  /** Builds a message as `ask` runs it, and reports whether sending it would consume a capability. */
   const question = async (name: string, method: string, data: unknown, options: AskOptions) => {
     const draft = draftUpdate(entry);
     const to = await draft.take(name);
@@ -375,22 +379,22 @@ export async function openAccount(
     program,
     { lossExponent, tokens = defaultBudgetFactor * price } = {},
   ) => {
-    const wish = { program: await upload(program), lossExponent };
-    const label = `create ${hex(hash('link', name, wish.program, `${lossExponent}`)).slice(0, 16)} `;
+    const creation = { program: await upload(program), lossExponent };
+    const label = `create ${hex(hash('link', name, creation.program, `${lossExponent}`)).slice(0, 16)} `;
     const keep = [name, `${name}.admin`];
-    // The answer of a built-in machine comes in the name of its caller.
+    // A built-in machine's answer has the caller as its sender.
     const from = hex(address);
     const earlier = (await node.inbox(address, { from, limit: 1_000, signal })).data.find(
       ({ envelope }) => envelope?.method === 'answer' && envelope.context.startsWith(label),
     );
     const made = earlier
       ? (await open(earlier.key, ownedEntryCodec.decode(unhex(earlier.bytes)!), keep)).data
-      : await call(label, 'create', 'create', wish, { tokens, keep });
+      : await call(label, 'create', 'create', creation, { tokens, keep });
     return (made as { readonly address: string }).address;
   };
-  /** The entry that has the tag of what was given to an account. */
+  /** The key of the entry that holds the tag of a capability given to an account. */
   const givenKey = (name: string, to: Uint8Array): string => `given/${hex(hash('link', to, name))}`;
-  /** Derived, so that copies which are given at the same time share it. */
+  /** The tag is deterministic, so that copies that are given concurrently share it. */
   const liveTag = async (key: string): Promise<string> => {
     for (let revocations = 0; revocations < revocationCountMax; revocations++) {
       const tag = `${key.slice(-32)}.${revocations}`;
@@ -505,7 +509,8 @@ export async function openAccount(
       const invitation = typeof secret === 'string' ? parseInvitation(secret) : undefined;
       const keys = typeof secret === 'string' ? portableKeys(invitation!.seed) : secret;
       await checkFree([name]);
-      // Without a text the oldest is the gift, unless a stranger saw its transaction and overtook it.
+      // Without an invitation string, take the oldest message. That is the right one unless a stranger
+      // saw the transaction and front-ran it.
       const first = await giftOf({ node, signal }, keys.publicKey, invitation);
       if (invitation !== undefined && first?.capabilities[0]?.revoked)
         throw new MachineError('CAPABILITY_REVOKED', 'the invitation was revoked');
@@ -534,9 +539,9 @@ export async function openAccount(
 }
 
 /**
- * Whether the ledger refuses a message by the capability of this entry once the name stands for anything
- * else, so that it need not be read again. It takes public and own ones from anybody, and a narrow copy
- * where a wider one is held.
+ * Whether the entry can be cached: if the name later refers to anything else, the ledger refuses a
+ * message that uses the old capability. That does not hold for public capabilities and the account's
+ * own, which the ledger always accepts, or for a narrowed copy, which it accepts if a wider one is held.
  */
 function isCheckedByLedger(entry: OwnedEntry | null, account: Uint8Array): boolean {
   const [one, another] = heldIn(entry);
@@ -545,7 +550,7 @@ function isCheckedByLedger(entry: OwnedEntry | null, account: Uint8Array): boole
   return !isNarrow && !sameBytes(one.links.at(-1)!.maker, account);
 }
 
-/** Runs a wait, whose signal fires with MACHINE_NO_ANSWER when it has taken too long. */
+/** Runs `receive` with a signal that fires with MACHINE_NO_ANSWER after the timeout. */
 async function inAnswerTime<T>(receive: (over: AbortSignal) => Promise<T>): Promise<T> {
   const over = new AbortController();
   const timer = awakeTimer(answerMsMax, () =>

@@ -1,10 +1,10 @@
-/** Fetches the program that a receipt only names. */
+/** Fetches a program that a receipt refers to but does not include. */
 import { joinBytes } from '../../protocol/brand.ts';
 import type { Cid } from '../../protocol/merkle/cid.ts';
 import { largeProgramBytesMax } from '../../protocol/params.ts';
 import type { Client } from './http.ts';
 
-/** Null if the node does not give it; the audit then says what is missing. */
+/** Returns null if the node does not provide the program. The audit then reports what is missing. */
 export async function fetchProgram(
   node: Client,
   cid: Cid,

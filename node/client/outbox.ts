@@ -7,22 +7,22 @@ import { ApiError } from '../program/error.ts';
 import { MachineError } from '../program/machine.ts';
 import { type TransactionRequest, transactOn } from './transaction.ts';
 
-/** Answers that one transaction deletes. */
+/** Maximum number of answers that one transaction deletes. */
 const sweptCountMax = 64;
-/** One action deletes the answers that were read. */
+/** One action is reserved for deleting the answers that were read. */
 const joinedCountMax = actionCountMax - 1;
 /** Leaves room for these deletions, and for the fields of a transaction. */
 const joinedBytesMax = ledgerValueBytesMax - 4_096;
-/** More than an update needs around its messages, and around a key that it uses. */
+/** Upper bound on an update's encoding overhead, for the update itself and for each key that it uses. */
 const partBytesMax = 96;
-/** Milliseconds within which most answers come: then nobody need ask about their transaction. */
+/** Most answers arrive within this many milliseconds, which makes polling the transaction unnecessary. */
 const defaultAnswerMs = 1_000;
 
-/** Its functions return when the update is final, and reject as those of an account do. */
+/** These functions resolve when the update is final, and reject as the functions of an account do. */
 export type AccountOutbox = {
-  /** In a transaction of its own. */
+  /** Sends the update in its own transaction. */
   readonly update: (update: Update) => Promise<void>;
-  /** @param answer - Resolves with the answer to its message, which shows that it is final. */
+  /** @param answer - Resolves with the answer to the update's message, which shows that it is final. */
   readonly send: (update: Update, answer: Promise<unknown>) => Promise<void>;
   /** Keys of answers that were read. Each transaction deletes some. */
   readonly read: string[];
@@ -50,7 +50,7 @@ export function openOutbox(
     const answered = new AbortController();
     answer?.then(
       () => answered.abort(null),
-      () => undefined, // Its sender hears of that.
+      () => undefined, // The sender of the message handles this error.
     );
     try {
       const { id, state, reason } = await transactOn(
@@ -86,7 +86,8 @@ export function openOutbox(
     read,
     update: (update) => order([update]),
     send: (update, answer) =>
-      // One that moves a capability may lose it to another, and would then hold up its whole group.
+      // An update that moves a capability may conflict with another one and hold up its whole group, so
+      // it is sent alone.
       update.writes.length > 0
         ? order([update], answer)
         : new Promise((resolve) => {
@@ -96,7 +97,7 @@ export function openOutbox(
   };
 }
 
-/** As few groups as fit into transactions, in the same order. */
+/** Packs the updates, in order, into as few transactions as possible. */
 function groupsOf(waiting: readonly Outgoing[]): readonly (readonly Outgoing[])[] {
   const groups: Outgoing[][] = [];
   let bytes = 0;
@@ -116,14 +117,17 @@ function groupsOf(waiting: readonly Outgoing[]): readonly (readonly Outgoing[])[
   return groups;
 }
 
-/** Whether the error of an update shows that it has changed nothing, and never will. */
+/** Whether an error shows that the update has not taken effect and never will. */
 export function isRefusal(error: unknown): error is ApiError | MachineError {
   if (error instanceof ApiError) return error.detail.status === 422;
   const inDoubt = ['TRANSACTION_FATE_UNKNOWN', 'TRANSACTION_REPLAYED'];
   return error instanceof MachineError && !inDoubt.includes(error.code);
 }
 
-/** Asks equal questions of one turn of the event loop once, after it, so that no answer is stale. */
+/**
+ * Merges identical queries made in one turn of the event loop. The query is sent after that turn, so
+ * that no caller gets a stale response.
+ */
 export function sharing<T>(ask: (key: string) => Promise<T>): (key: string) => Promise<T> {
   const open = new Map<string, Promise<T>>();
   return (key) => {

@@ -1,4 +1,4 @@
-/** Brings the files of a verified result to a folder or a store: those that are not there yet. */
+/** Writes the files of a verified result to a folder or a store, skipping files that are already there. */
 import { type Hex, hex } from '../../protocol/brand.ts';
 import { subtaskItems } from '../../protocol/job/split.ts';
 import type { Receipt } from '../../protocol/receipt/receipt.ts';
@@ -19,25 +19,25 @@ export type OutputSource = {
 };
 
 export type FileDelivery = {
-  /** Files that were there before. */
+  /** Number of files that were already present. */
   readonly present: number;
-  /** Files that no seat gave. */
+  /** Files that no seat provided. */
   readonly missing: readonly OutputFile[];
-  /** Of these, how many no seat ever had, because their subtask put out too much. */
+  /** How many of the missing files no seat ever had, because their subtask's output was too large. */
   readonly overflowed: number;
   /** Why files could not be written, one reason for each. */
   readonly refusals: readonly string[];
 };
 
-/** Values of 16 MiB at most that are held. */
+/** Number of values fetched concurrently. Each takes up to 16 MiB of memory. */
 const fetchedAtOnce = 3;
 const defaultLagMs = 10_000;
 const retryMs = 500;
 
 /**
  * Each file is checked against its hash in the result before it is written.
- * @param source - Null where there is no node to ask: only a listing is written then.
- * @param done - Told of the number of files that are in their place.
+ * @param source - Null if there is no node to fetch from. Only a listing is written then.
+ * @param done - Called with the number of files that are in place so far.
  * @throws errors of the node and of the sink; the signal's reason
  */
 export async function deliver(
@@ -82,7 +82,7 @@ export async function deliver(
   return { present, missing: [...wanted.values()], overflowed, refusals };
 }
 
-/** The hash of the value of each subtask that has wanted files, and their number. */
+/** For each subtask that has wanted files: the hash of its value, and the number of those files. */
 function subtasksWith(
   wanted: ReadonlyMap<string, OutputFile>,
   { job: { job }, lanes }: OutputSource['receipt'],
@@ -101,7 +101,7 @@ function subtasksWith(
   );
 }
 
-/** Asks the node for values; null for one that nobody gives. */
+/** Returns a function that fetches a value from the node, or returns null if no seat provides it. */
 function valueFetcher({ job, node, patience, lagMs = defaultLagMs }: OutputSource) {
   const { signal } = patience;
   let until: number | null = null;

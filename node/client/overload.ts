@@ -1,33 +1,33 @@
-/** Waits with jobs and transactions while a node is overloaded. */
+/** Queues and retries jobs and transactions while a node is overloaded. */
 import { type AwakeTimer, awakeTimer, semaphore, wait } from '../async.ts';
 import type { ApiError } from '../program/error.ts';
 import { awayMsMax } from './retry.ts';
 import { isOverload, type Repeating } from './transport.ts';
 
-/** Submissions under way. A refused one keeps its place, so that a long queue causes few refusals. */
+/** Maximum submissions in flight. A refused one keeps its slot, so a long queue causes few refusals. */
 const submittingCountMax = 16;
-/** Bounds for the milliseconds that a node asks to wait. */
+/** Bounds on the retry delay that a node asks for, in milliseconds. */
 const pauseMs = { least: 10, usual: 1_000, most: 30_000 } as const;
 
 /** Asks the node to refuse at once, instead of holding the request. */
 export const refusalPreferred = { prefer: 'wait=0' } as const;
 
 export type Submitting = Repeating & {
-  /** Hears each refusal for lack of room. If it returns true, the refusal is thrown. */
+  /** Called for each refusal due to overload. If it returns true, the refusal is thrown. */
   readonly givesUp?: (refusal: ApiError) => Promise<boolean>;
-  /** Submits at once, ahead of those that wait, and throws any refusal. */
+  /** Submits immediately, bypassing the queue, and throws any refusal. */
   readonly once?: boolean;
 };
 
 /**
  * Repeats a submission until the node has room for it.
- * @throws its other errors; the refusal, if the node has taken nothing for five minutes
+ * @throws any other error of the submission; the refusal, if the node accepts nothing for five minutes
  */
 export type SubmissionQueue = <T>(submit: () => Promise<T>, options?: Submitting) => Promise<T>;
 
-/** Submissions have their turn in the order in which they came. */
+/** Submissions are served in arrival order. */
 export function submissionQueue(): SubmissionQueue {
-  const places = semaphore(submittingCountMax);
+  const slots = semaphore(submittingCountMax);
   let stalled: AwakeTimer | null = null;
   const reset = (): void => {
     stalled?.clear();
@@ -35,7 +35,7 @@ export function submissionQueue(): SubmissionQueue {
   };
   return async (submit, { signal, givesUp, once = false } = {}) => {
     if (once) return submit();
-    const give = await places.take(signal);
+    const release = await slots.take(signal);
     try {
       for (;;)
         try {
@@ -51,8 +51,8 @@ export function submissionQueue(): SubmissionQueue {
           await wait(ms * (1 + Math.random() / 2), signal);
         }
     } finally {
-      give();
-      if (places.count() === 0) reset();
+      release();
+      if (slots.count() === 0) reset();
     }
   };
 }

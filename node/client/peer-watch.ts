@@ -1,20 +1,20 @@
 /**
- * The adapter that tells machines of the loss and return of a node's peers.
+ * The adapter that notifies machines when a node's peers disconnect or reconnect.
  *
- * A subscription is a message `watch [PEER, …]` with the peers that its sender takes to be connected. It
- * stays in the inbox until that is wrong. So the adapter keeps nothing, and after a crash it still tells
- * each subscriber what that one lacks.
+ * A subscription is a message `watch [PEER, …]` that lists the peers that its sender believes to be
+ * connected. It stays in the inbox until that list is out of date. The adapter therefore stores nothing,
+ * and after a crash it still sends each subscriber the changes that it has missed.
  */
 import { type Adapter, MachineError } from '../program/machine.ts';
 import type { Client } from './http.ts';
 import { type ListenOptions, notYet } from './listen.ts';
 import { retryWhileDown } from './retry.ts';
 
-/** Milliseconds between two questions to the node, however many messages come. */
-const lookMsMin = 1_000;
-/** Changes in one answer, which then is short enough for the adapter to pay. */
-const toldCountMax = 8;
-/** A node has at most 256 connections, and knows some hundred other peers. */
+/** Minimum interval between requests to the node, in milliseconds, however many messages arrive. */
+const pollMsMin = 1_000;
+/** Maximum changes per answer, which keeps the answer short enough for the adapter to pay for it. */
+const changeCountMax = 8;
+/** A node has at most 256 connections, and knows a few hundred other peers. */
 const pageCountMax = 4;
 
 export function peerWatch(node: Pick<Client, 'peers'>): {
@@ -22,10 +22,10 @@ export function peerWatch(node: Pick<Client, 'peers'>): {
   readonly hasChanged: NonNullable<ListenOptions['hasChanged']>;
 } {
   let connected: readonly string[] = [];
-  let lookedMs = Number.NEGATIVE_INFINITY;
+  let polledMs = Number.NEGATIVE_INFINITY;
   return {
     hasChanged: async (signal) => {
-      if (performance.now() - lookedMs < lookMsMin) return false;
+      if (performance.now() - polledMs < pollMsMin) return false;
       const before = connected;
       const now = [] as string[];
       let cursor: string | undefined;
@@ -37,7 +37,7 @@ export function peerWatch(node: Pick<Client, 'peers'>): {
         if (page.next === null) break;
         cursor = page.next;
       }
-      [connected, lookedMs] = [now, performance.now()];
+      [connected, polledMs] = [now, performance.now()];
       return now.join() !== before.join();
     },
     adapter: ({ method, value }) => {
@@ -46,10 +46,10 @@ export function peerWatch(node: Pick<Client, 'peers'>): {
         value.every((id) => typeof id === 'string' && /^\w{1,64}$/.test(id));
       if (method !== 'watch' || !isList)
         throw new MachineError('MESSAGE_INVALID', 'expected watch [PEER, …], with peer ids');
-      const lost = value.filter((id) => !connected.includes(id)).slice(0, toldCountMax);
+      const lost = value.filter((id) => !connected.includes(id)).slice(0, changeCountMax);
       const found = connected.filter((id) => !value.includes(id));
       if (lost.length + found.length === 0) return notYet;
-      return { lost, found: found.slice(0, toldCountMax - lost.length) };
+      return { lost, found: found.slice(0, changeCountMax - lost.length) };
     },
   };
 }

@@ -1,4 +1,4 @@
-/** Tries a message on proved state, so that one which only reads needs no turn. */
+/** Tries a message on proved state first, so that a read-only message needs no turn. */
 import { hex, unhex } from '../../protocol/brand.ts';
 import { machineKeys, nextSerialOf } from '../../protocol/ledger/machines/store.ts';
 import { recent } from '../../protocol/lru.ts';
@@ -9,22 +9,22 @@ import { type AskedAnswer, type AskParts, askMachine } from './ask.ts';
 import type { Client } from './http.ts';
 import { sharing } from './outbox.ts';
 
-/** Methods whose history is kept. */
+/** Maximum number of methods whose history is kept. */
 const methodCountMax = 4_096;
-/** Useless tries in a row that are taken for chance, as of a lookup that sometimes creates. */
+/** Consecutive misses that are put down to chance, as for a lookup that sometimes creates an entry. */
 const missCountFree = 2;
-/** Messages that go untried between two tries: a method that has stopped writing is found again. */
+/** Maximum messages skipped between attempts, so that a method that stops writing is noticed. */
 const skipCountMax = 32;
-/** Codes that tell of the message or its machine. All others tell of a proof, which must not go unsaid. */
+/** Error codes about the message or its machine. All others concern a proof and must be reported. */
 const stepCodes = /^(STEP|UPDATE|CAPABILITY|MESSAGE|MACHINE|TURN|API_MACHINE)_/;
 
 export type TryHistory = {
-  /** Whether the next message of a kind is worth a try. */
+  /** Whether the next message of this kind should be tried locally. */
   readonly takeTry: (kind: string) => boolean;
   readonly record: (kind: string, wasRead: boolean) => void;
 };
 
-/** After three useless tries in a row, each further one doubles the messages that are not tried. */
+/** After three consecutive misses, each further miss doubles the number of messages that are skipped. */
 export function tryHistory(): TryHistory {
   const kinds = recent<{ readonly misses: number; skips: number }>(methodCountMax);
   return {
@@ -41,7 +41,7 @@ export function tryHistory(): TryHistory {
 }
 
 export type MachineReader = {
-  /** Notes an entry that the account has received: no later answer is from a state without it. */
+  /** Records an entry that the account has received. Later answers come from a state that includes it. */
   readonly saw: (key: string) => void;
   /** The answer to a message, or null if it needs a turn. @throws MachineError for a bad proof */
   readonly attempt: (
@@ -58,7 +58,7 @@ export function openReader(node: Client, signal: AbortSignal): MachineReader {
     const kind = JSON.stringify([hex(message.to.to), message.to.context, message.method]);
     if (!history.takeTry(kind)) return null;
     const before = { ...seen };
-    // A node can be behind what it has told: after a restart, or if its address leads to several.
+    // A node can lag behind its earlier responses: after a restart, or if one URL serves several nodes.
     const { height, value } = await counters('');
     if (value === null || nextSerialOf(unhex(value)!) <= before.serial) return null;
     const given = await parts();
@@ -77,7 +77,8 @@ export function openReader(node: Client, signal: AbortSignal): MachineReader {
     },
     attempt: (message, parts) =>
       attempt(message, parts).catch((error: unknown) => {
-        // Such as a node that lacks the program, or is away: sending waits for that one.
+        // For example, the node lacks the program or is down. Fall back to sending, which waits for the
+        // node.
         if (error instanceof ApiError || error instanceof ClientError) return null;
         throw error;
       }),

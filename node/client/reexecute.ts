@@ -45,7 +45,7 @@ export async function reexecute(
 }
 
 /**
- * The reader has noise of his own, and an encoding may fit a limit for some seeds only.
+ * The reader uses different noise, and an encoding may stay within a limit only for some seeds.
  * @see spec/protocol/four.md F56
  */
 function isUndecided(claimed: SubtaskResult, own: SubtaskResult, program: Uint8Array): boolean {

@@ -3,22 +3,22 @@ import { type AwakeTimer, awakeTimer, wait } from '../async.ts';
 import { ClientError } from '../program/error.ts';
 import { isPassing } from './transport.ts';
 
-/** Milliseconds that a node may be away before it is given up: enough for an upgrade, or a reboot. */
+/** How long a node may be down before the client gives up, in ms: enough for an upgrade or a reboot. */
 export const awayMsMax = 300_000;
-/** Milliseconds between two questions to one that is away. */
+/** Interval between retries while the node is down, in milliseconds. */
 const pauseMs = 1_000;
 
 export type Retrier = {
   readonly signal: AbortSignal;
-  /** Milliseconds that the node may be away, {@link awayMsMax} unless given; 0 gives up at once. */
+  /** How long the node may be down, in milliseconds. Default: {@link awayMsMax}. 0 disables retries. */
   readonly awayMs?: number;
-  /** Hears each time that the node begins to be away. */
+  /** Called at the start of each outage. */
   readonly away?: () => void;
 };
 
-/** Asks until there is an answer or a refusal. @throws the last error; the signal's reason */
-export async function retryWhileDown<T>(ask: () => Promise<T>, patience: Retrier): Promise<T> {
-  const { signal, awayMs = awayMsMax, away } = patience;
+/** Retries until the node responds or refuses. @throws the last error; the signal's reason */
+export async function retryWhileDown<T>(ask: () => Promise<T>, retryPolicy: Retrier): Promise<T> {
+  const { signal, awayMs = awayMsMax, away } = retryPolicy;
   let timer: AwakeTimer | undefined;
   try {
     for (;;)
@@ -36,10 +36,10 @@ export async function retryWhileDown<T>(ask: () => Promise<T>, patience: Retrier
   }
 }
 
-/** The same for a stream, which is opened again where the node went away. */
+/** Like {@link retryWhileDown} for a stream, which is reopened after the node was down. */
 export async function* retryStreamWhileDown<T>(
   open: () => AsyncIterable<T>,
-  patience: Retrier,
+  retryPolicy: Retrier,
 ): AsyncGenerator<T, void, undefined> {
   let stream = open()[Symbol.asyncIterator]();
   const next = (): Promise<IteratorResult<T>> =>
@@ -49,7 +49,7 @@ export async function* retryStreamWhileDown<T>(
     });
   try {
     for (;;) {
-      const { done, value } = await retryWhileDown(next, patience);
+      const { done, value } = await retryWhileDown(next, retryPolicy);
       if (done === true) return;
       yield value;
     }

@@ -6,12 +6,12 @@
  *
  * - *prepare* (`job.ts`): upload the program and its input, execute a few items in the executor, and
  *   derive the fuel limits from them. A job that would fail is refused here, before it costs anything.
- * - *submit*: sign the job and hand it to the node; wait while that is overloaded (`overload.ts`).
+ * - *submit*: sign the job and send it to the node; wait while the node is overloaded (`overload.ts`).
  * - *follow* (`follow.ts`): wait until the chain has ended the job; if it was lost, submit it again.
  * - *audit*: fetch the receipt and verify it on this machine, because the node is not trusted.
  *
- * Each step is reported as an event. Nothing here prints or imports anything of Node, so that the
- * command line and web pages use the same code.
+ * Each step is reported as an event. Nothing here prints or imports a Node module, so that the command
+ * line and web pages can use the same code.
  */
 
 import { hex } from '../../protocol/brand.ts';
@@ -56,20 +56,20 @@ export type OnStep = (step: JobStep) => void;
 
 /**
  * Prepares and submits a job.
- * @throws ClientError ITEM_FAILED, COMBINE_FAILED, RENDER_FAILED before anything is submitted, if an
- * item that was tried fails; others with a code
+ * @throws ClientError ITEM_FAILED, COMBINE_FAILED, RENDER_FAILED before anything is submitted, if a
+ *   sampled item fails; other errors with a code
  */
 export async function submitJob(
-  wish: JobOptions,
+  jobOptions: JobOptions,
   submitter: Submitter,
   signal: AbortSignal,
   onStep: OnStep,
 ): Promise<PreparedJob> {
-  const prepared = await prepareJob(wish, submitter, signal);
+  const prepared = await prepareJob(jobOptions, submitter, signal);
   onStep({ kind: 'prepared', prepared });
-  if (wish.unchecked !== true) {
+  if (jobOptions.unchecked !== true) {
     refuseForeseen(prepared.measured, limitsOf(prepared.signed.job));
-    await refuseUnkept(wish, { ...prepared, subtasks: prepared.signed.job.subtasks });
+    await refuseUnkept(jobOptions, { ...prepared, subtasks: prepared.signed.job.subtasks });
   }
   onStep({ kind: 'submitting', prepared });
   const renewing = (renewal: Renewal): void => {
@@ -84,7 +84,7 @@ export type Auditor = { readonly trust: Trust; readonly suite: CryptoSuite };
 
 /** How a job ended, and the audit of its receipt. */
 export type AuditedJob = {
-  /** The job that ended; not the one that was submitted first if that was lost and replaced. */
+  /** The job that ended. If the original job was lost, this is its replacement. */
   readonly prepared: PreparedJob;
   readonly record: JobRecord;
   readonly settleMs: number;
@@ -142,18 +142,18 @@ export type JobRequest = JobSettings & {
 
 export type JobSettings = {
   /**
-   * Accepted probability of a wrong result: a power of ten, 1e-15 to 0.1 (default: 1e-9). `none`
-   * runs the job on one seat a lane, without any check; networks of rules 1 cannot do that.
+   * Accepted probability of a wrong result: a power of ten, 1e-15 to 0.1 (default: 1e-9). `none` runs
+   * the job on one seat per lane, without any check; networks with rules 1 do not support it.
    */
   readonly loss?: number | 'none' | undefined;
   /** Share of seats that may collude (default: 0.2, in small networks `max`). */
   readonly adversary?: 0.05 | 0.1 | 0.2 | 'max' | undefined;
   /**
-   * The most tokens to offer for a million units of fuel. A busy network asks for more than usual
-   * (default: 8 times its least fee).
+   * The highest fee to offer, in tokens per million units of fuel. A busy network requires a higher fee
+   * (default: 8 times the network's minimum fee).
    */
   readonly feeMax?: number | bigint | undefined;
-  /** What the node calls the job in its lists: a line of at most 100 characters. */
+  /** The name under which the node lists the job: one line of at most 100 characters. */
   readonly name?: string | undefined;
 };
 
@@ -177,7 +177,7 @@ export type RunEvent =
       readonly job: string;
       readonly items: number;
       readonly notes: readonly string[];
-      /** Which line of a table was taken for its titles; absent for other inputs. */
+      /** Says which line of a table was used as the header row; absent for other inputs. */
       readonly reading?: string;
     }
   | { readonly kind: 'submitting'; readonly job: string }
@@ -186,7 +186,7 @@ export type RunEvent =
       readonly kind: 'progress';
       readonly job: string;
       readonly state: 'pending' | 'cancelled' | JobState;
-      /** Number of lanes, and of those whose result is accepted. */
+      /** Number of lanes, and number of lanes with an accepted result. */
       readonly lanes: number;
       readonly accepted: number;
     }
@@ -221,7 +221,7 @@ export async function* runJob(
     // A copy, because the slices of a Node Buffer share its memory.
     program: admittedProgram(new Uint8Array(request.program)),
     parameters: parametersOf(request.params),
-    // Errors name it: “the input of the job is empty”.
+    // This name appears in errors: “the input of the job is empty”.
     input: input === undefined ? null : filesInput([memoryFile('of the job', input)]),
   };
   yield* jobEvents(work, request, options);
@@ -253,7 +253,7 @@ export async function* jobEvents(
     isOver = true;
     wake();
   });
-  // After a `break` nobody awaits it.
+  // If the caller breaks out of the loop, nothing awaits this promise.
   running.catch(() => undefined);
   try {
     for (;;) {
@@ -286,7 +286,7 @@ async function runToEnd(
   const gateway = await remoteGateway(node, { files, signal, jobName, patience: {} });
   const { genesis } = gateway;
   const { seats } = await gateway.pulse(signal);
-  const wish: JobOptions = {
+  const jobOptions: JobOptions = {
     ...work,
     subtasks: null,
     lossExponent,
@@ -303,12 +303,12 @@ async function runToEnd(
     suite: portableSuite,
   };
   const onStep = stepEvents(emit);
-  const submitted = await submitJob(wish, submitter, signal, onStep);
+  const submitted = await submitJob(jobOptions, submitter, signal, onStep);
   const ended = await finishJob(submitted, { ...submitter, ...auditor }, signal, onStep);
   emit({ kind: 'ended', job: hex(ended.prepared.id), ...outcomeOf(ended) });
 }
 
-/** Whoever asked for a job without checks accepts its result; a reader's policy does not. */
+/** A submitter who requested an unchecked job accepts its result, although a reader's policy does not. */
 export function trustFor({ tier }: { readonly tier?: string }, trust: Trust): Trust {
   if (tier !== 'none') return trust;
   const tiers = [...trust.policy.tiers, 'none' as const];
@@ -334,7 +334,7 @@ function stepEvents(emit: (event: RunEvent) => void): OnStep {
       }
       case 'seen': {
         const { job: seen } = step.sighting;
-        // Of an ended job the node no longer reports lanes; the last event has its state.
+        // The node reports no lanes for a job that has ended. The last event carries its state.
         if (seen === null || seen.ended) return;
         const accepted = seen.lanes.filter((lane) => lane.accepted).length;
         const progress = { state: seen.state, lanes: seen.lanes.length, accepted };

@@ -1,8 +1,9 @@
 /**
- * Contexts that only their adapter can read: AES-256-GCM, under a key for each endpoint.
+ * Encrypts contexts so that only their adapter can read them: AES-256-GCM, with one key per endpoint.
  *
- * The key comes from the account's seed, the network and the endpoint's name, so nothing is stored, and
- * a context opens nowhere else. All are padded to one length, which thus tells nothing.
+ * The key is derived from the account's seed, the network and the endpoint's name, so nothing is stored,
+ * and a context cannot be decrypted anywhere else. All contexts are padded to the same length, so the
+ * length reveals nothing.
  */
 import { concatBytes, utf8 } from '../../protocol/brand.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
@@ -13,15 +14,15 @@ import { sentJson } from '../program/machine-json.ts';
 import { base64Url, base64UrlBytes } from './base64.ts';
 
 const prefix = 'sealed ';
-/** With nonce and tag, and in Base64, as much as the 256 bytes of a context hold. */
+/** The most plaintext that fits into the 256 bytes of a context, with nonce and tag, in Base64. */
 const plainBytes = 158;
 const nonceBytes = 12;
 const tagBytes = 16;
 
 export type ContextSealer = {
-  /** @throws MachineError MESSAGE_INVALID if it is too long, or no JSON */
+  /** @throws MachineError MESSAGE_INVALID if the data is too long or is not JSON */
   readonly seal: (data: unknown) => Promise<string>;
-  /** Null for a context that this sealer has not made. */
+  /** Returns null for a context that this sealer did not create. */
   readonly open: (context: string) => Promise<{ readonly context: unknown } | null>;
 };
 

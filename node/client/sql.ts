@@ -13,17 +13,17 @@ import {
 
 export type SqlRequest = JobSettings &
   TableOptions & {
-    /** One SELECT, as SQLite takes it. */
+    /** One SELECT statement, in SQLite's dialect. */
     readonly query: string;
     /** The content of the file, or of the files, of each table that the query names. */
     readonly tables: Readonly<Record<string, InputData | readonly InputData[]>>;
-    /** In a web page: the bytes that `sqlEngine()` gave in Node. */
+    /** In a web page: the bytes that `sqlEngine()` returned in Node. */
     readonly engine?: Uint8Array | undefined;
   };
 
 type EndedEvent = Extract<RunEvent, { readonly kind: 'ended' }>;
 
-/** As those of `runJob`. The last has the `table` of the result, if its receipt is verified. */
+/** The events of `runJob`. The last one has the result `table` if its receipt is verified. */
 export type SqlEvent =
   | Exclude<RunEvent, EndedEvent>
   | (EndedEvent & { readonly table: SqlResult | null });
@@ -33,7 +33,7 @@ export async function sqlEngine(): Promise<Uint8Array> {
   return (await import('../sql/engine.ts')).sqlEngine();
 }
 
-/** @throws SqlError with a code; what `runJob` throws */
+/** @throws SqlError with a code; the errors of `runJob` */
 export async function* runSql(
   request: SqlRequest,
   options: RunOptions,

@@ -1,4 +1,4 @@
-/** Asks a node which blobs it lacks, and about object stores. Nodes of earlier releases cannot tell. */
+/** Asks a node which blobs it lacks, and about object stores. Older nodes lack these routes. */
 import { concatBytes, hex, utf8 } from '../../protocol/brand.ts';
 import type { Cid } from '../../protocol/merkle/cid.ts';
 import { bytesType } from '../api-schema/schemas.ts';
@@ -15,7 +15,7 @@ import { get, jobPath, json, shaped } from './json-request.ts';
 import type { Asking, Transport } from './transport.ts';
 
 export type StoreQuestions = {
-  /** Those of these blobs that the node has not got. It keeps the others like fresh uploads. */
+  /** Returns the blobs that the node lacks. The node retains the others like fresh uploads. */
   readonly lacking: (cids: readonly Cid[], asking?: Asking) => Promise<readonly Cid[]>;
   /** Why the node would not read these objects for this account; null if it would. */
   readonly storeRefusal: (
@@ -23,7 +23,7 @@ export type StoreQuestions = {
     submitter: Uint8Array,
     asking?: Asking,
   ) => Promise<string | null>;
-  /** Why the node and its peers could not read the objects of a job, on their word. */
+  /** Why the node and its peers could not read the objects of a job (not verified). */
   readonly storeFailures: (id: string, asking?: Asking) => Promise<readonly StoreFailureView[]>;
 };
 
@@ -50,8 +50,8 @@ export function storeQuestions(transport: Transport): StoreQuestions {
       const lacking: Cid[] = [];
       for (const asked of piecesOf(cids)) {
         const value = await post('v1/blob-checks', bytesType, concatBytes(...asked), asking);
-        const places = value === null ? null : shaped(lackingSchema, value, transport.url).lacking;
-        lacking.push(...(places?.flatMap((at) => asked.slice(at, at + 1)) ?? asked));
+        const indexes = value === null ? null : shaped(lackingSchema, value, transport.url).lacking;
+        lacking.push(...(indexes?.flatMap((at) => asked.slice(at, at + 1)) ?? asked));
       }
       return lacking;
     },

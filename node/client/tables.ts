@@ -1,4 +1,7 @@
-/** Tables for their users: creates them, applies batches, and reads rows with proofs. `tables/apply.ts` has the overview. */
+/**
+ * The tables API: creates tables, applies batches, and reads rows with proofs.
+ * See `tables/apply.ts` for an overview.
+ */
 import { hex, unhex } from '../../protocol/brand.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 import { adversaryDenominator, adversaryWords } from '../../protocol/job/job.ts';
@@ -50,11 +53,14 @@ import type { TransactionRequest } from './transaction.ts';
 
 export { TableError };
 
-/** Of one edit of a load. Each rewrites most pages, so fewer are faster; each is held in memory. */
+/**
+ * Size of one edit during a load. Each edit rewrites most pages, so fewer edits are faster, but each is
+ * held in memory.
+ */
 const loadBatchBytes = 16 * 1024 * 1024;
 
 export type TablesOptions = Omit<TransactionRequest, 'actions' | 'sending'> & {
-  /** Default: the node's trust file, with any loss and adversary that a table has. */
+  /** Default: the node's trust file, relaxed to accept any loss and adversary that a table has. */
   readonly trust?: Trust | undefined;
   /** Opens the sandbox in which samples run. Default: this thread. */
   readonly executor?: (() => Promise<FiledExecutor>) | undefined;
@@ -63,7 +69,7 @@ export type TablesOptions = Omit<TransactionRequest, 'actions' | 'sending'> & {
 export type TableSettings = {
   /** An admitted program of rewriter 1; null for none. */
   readonly program?: Uint8Array | null | undefined;
-  /** The accounts that may write beside the owner. Default: none. */
+  /** The accounts that may write in addition to the owner. Default: none. */
   readonly writers?: readonly Uint8Array[] | 'anybody' | undefined;
 };
 
@@ -78,20 +84,20 @@ export type NewTable = TableSettings & {
 export type LoadedRows = { readonly done: number; readonly total: number };
 
 /**
- * A table is named by NAME if it is the account's own, by OWNER/NAME, or by its address; both in
- * hexadecimal. Functions reject with {@link TableError}, or as the HTTP client does.
+ * A table is identified by NAME if this account owns it, by OWNER/NAME, or by its address. OWNER and the
+ * address are hexadecimal. Functions reject with {@link TableError}, or as the HTTP client does.
  */
 export type TableAccount = {
   readonly account: Uint8Array;
   readonly address: (table: string) => Uint8Array;
-  /** If the load fails, the table exists with the rows of the edits before (TABLE_LOAD_FAILED). */
+  /** If the load fails (TABLE_LOAD_FAILED), the table exists with the rows of the completed edits. */
   readonly create: (name: string, options?: NewTable) => Promise<TableView>;
   /** One atomic transition. Returns when its record is final. */
   readonly apply: (
     table: string,
     options: TransitionOptions & { readonly messages?: Streamed<TableMessage> | undefined },
   ) => Promise<AppliedBatch>;
-  /** Waits for the end of a batch that was sent before. Null if it was not taken, and never will be. */
+  /** Waits for the outcome of a batch sent earlier. Null if it was not ordered and never will be. */
   readonly outcome: (ticket: BatchTicket) => Promise<AppliedBatch | null>;
   /** `value` is null if there is no such row; `proof` is a file for `anwansi verify`. */
   readonly get: (
@@ -107,15 +113,15 @@ export type TableAccount = {
     table: string,
     number: number,
   ) => Promise<{ transition: TransitionView; receipt: Uint8Array }>;
-  /** The latest first. */
+  /** The table's transitions, newest first. */
   readonly log: (table: string, page?: PageOptions) => Promise<Page<TransitionView>>;
   readonly status: (table: string) => Promise<TableView>;
   readonly holdings: (table: string) => Promise<readonly TableHoldingView[]>;
-  /** Of one owner, or all. */
+  /** Lists the tables of one owner, or all tables. */
   readonly list: (owner?: Uint8Array, page?: PageOptions) => Promise<Page<TableView>>;
-  /** What is not given stays. */
+  /** Omitted settings keep their values. */
   readonly configure: (table: string, settings: TableSettings) => Promise<TableView>;
-  /** Ends a batch that waits or runs. The owner can cancel those of other writers. */
+  /** Cancels a queued or running batch. The owner can also cancel the batches of other writers. */
   readonly cancel: (table: string, tag: bigint, writer?: Uint8Array) => Promise<void>;
   readonly delete: (table: string) => Promise<void>;
 };
@@ -132,9 +138,9 @@ export async function openTables(options: TablesOptions): Promise<TableAccount> 
   return {
     account,
     address,
-    create: (name, wished = {}) => createTable(session, name, wished),
-    apply: async (table, { messages = [], ...wished }) =>
-      applyBatch(session, address(table), await oneBatch(messages), wished),
+    create: (name, requested = {}) => createTable(session, name, requested),
+    apply: async (table, { messages = [], ...requested }) =>
+      applyBatch(session, address(table), await oneBatch(messages), requested),
     outcome: (ticket) => outcomeOf(session, ticket),
     get: async (table, key) => {
       const { head, text, proof } = await provedRow(session, address(table), key);
@@ -142,8 +148,8 @@ export async function openTables(options: TablesOptions): Promise<TableAccount> 
       const loss = `1e-${head.lossExponent}`;
       return { value: parseJson(text ?? 'null'), version: head.version, root, loss, proof };
     },
-    rows: async (table, wished) => {
-      const opened = await provedVersion(session, address(table), wished);
+    rows: async (table, requested) => {
+      const opened = await provedVersion(session, address(table), requested);
       const { version, root, pages } = opened;
       return {
         version,
@@ -166,10 +172,10 @@ export async function openTables(options: TablesOptions): Promise<TableAccount> 
     status: (table) => liveTable(session, address(table)),
     holdings: (table) => ofKnownTable(ask.holdings(address(table))),
     list: (owner, page) => ask.tables(page, owner && hex(owner)),
-    configure: async (name, wished) => {
+    configure: async (name, requested) => {
       const table = address(name);
       const now = await liveTable(session, table);
-      const settings = await settingsOf(session, wished, {
+      const settings = await settingsOf(session, requested, {
         program: now.program === null ? null : parseCid(now.program),
         writers: now.writers?.map((one) => unhex(one)!) ?? null,
       });
@@ -211,7 +217,7 @@ export async function openSession(options: TablesOptions): Promise<TableSession>
   };
 }
 
-/** The policy of a node's trust file is not the reader's wish. */
+/** Relaxes the policy in a node's trust file, since the reader did not choose that policy. */
 function anyTerms(trust: Trust): Trust {
   return { ...trust, policy: { ...trust.policy, loss: '0.1', adversary: '1/20' } };
 }
@@ -242,7 +248,7 @@ async function createTable(
     batchBytes = loadBatchBytes,
     lossExponent = defaultLossExponent,
     onProgress,
-    ...wished
+    ...requested
   }: NewTable,
 ): Promise<TableView> {
   const { node, signal, network, account } = session;
@@ -252,10 +258,10 @@ async function createTable(
   const { rows: total, bytes } = await checkRows(open);
   if (bytes > tableBytesMax)
     throw new TableError('TABLE_TOO_LARGE', `a table has at most ${tableBytesMax} bytes`);
-  const usual = defaultAdversary((await node.status({ signal })).seats);
+  const defaultDenominator = defaultAdversary((await node.status({ signal })).seats);
   const adversary =
-    wished.adversary ?? adversaryWords.find((word) => adversaryDenominator(word) === usual)!;
-  const settings = await settingsOf(session, wished, { program: null, writers: [] });
+    requested.adversary ?? adversaryWords.find((word) => adversaryDenominator(word) === defaultDenominator)!;
+  const settings = await settingsOf(session, requested, { program: null, writers: [] });
   await orderChange(session, { kind: 'create', name, ...settings, lossExponent, adversary });
   const table = tableAddress(network, account, name);
   let done = 0;

@@ -10,13 +10,13 @@ import { checkActions } from './identifiers.ts';
 import { type Retrier, retryWhileDown } from './retry.ts';
 import { isOverload } from './transport.ts';
 
-/** Milliseconds between two questions of what became of it: first about a block's, then longer. */
+/** Polling interval in milliseconds. It starts at about the block time and then grows. */
 const pauseMs = { first: 100, most: 1_000 } as const;
-/** Milliseconds after which a network that does not move is waited for no longer. */
+/** How long to wait for a stalled network, in milliseconds. */
 const waitMsMax = 120_000;
-/** Times that it is signed again because an overloaded node let its time run out: five minutes. */
+/** How often a transaction is signed again after it expired at an overloaded node: five minutes in all. */
 const renewalCountMax = 10;
-/** Milliseconds before a bid is raised: longer than work waits at a node that is merely busy. */
+/** Milliseconds before a bid is raised: longer than the wait at a node that is merely busy. */
 const rebidMs = 3_000;
 const lateCode = 'TRANSACTION_NOT_INCLUDED_IN_TIME';
 
@@ -25,28 +25,29 @@ export type TransactionRequest = BidTerms & {
   /** Stops waiting. A transaction that was submitted may still be ordered. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Hears of the transaction before it is sent, and of each that replaces it: a higher bid, or a new
-   * transaction after its time ran out at an overloaded node. `id` has 64 hexadecimal digits.
+   * Called before the transaction is sent, and for each replacement: a higher bid, or a new transaction
+   * after the old one expired at an overloaded node. `id` has 64 hexadecimal digits.
    */
   readonly sending?: (transaction: { readonly id: string; readonly price: bigint }) => void;
-  /** For a node that is away for a while. */
+  /** Retry policy for when the node is temporarily down. */
   readonly patience?: Omit<Retrier, 'signal'>;
 };
 
-/** What became of a transaction, on the node's word. */
+/** The outcome of a transaction, as reported by the node. */
 export type TransactionOutcome = {
   readonly id: string;
   /**
-   * `ordered`: it is final. `gone`: none of its actions counts, or ever will. Its time is over, or
-   * from rules 4 on it has a height, where it failed and paid its price.
-   * `unknown`: the network did not move, or the node was away for too long. The balance tells.
+   * - `ordered`: the transaction is final.
+   * - `gone`: none of its actions was applied or ever will be. Either it expired, or (from rules 4 on)
+   *   it failed at `height` and paid its price.
+   * - `unknown`: the network stalled, or the node was down for too long. Check the balance.
    */
   readonly state: 'ordered' | 'gone' | 'unknown';
-  /** Height of the block that ordered it; null if there is none, or the node was restarted meanwhile. */
+  /** Height of the block that ordered it; null if there is none, or if the node has restarted since. */
   readonly height: number | null;
-  /** Tokens that it costs if it is ordered, beside what it sends. */
+  /** Its cost in tokens if it is ordered, not counting the tokens that it transfers. */
   readonly price: bigint;
-  /** Code of why it is gone; null otherwise. */
+  /** The error code if the state is `gone`; otherwise null. */
   readonly reason: string | null;
 };
 
@@ -61,17 +62,17 @@ export async function transact(request: TransactionRequest): Promise<Transaction
   return transactOn({ status, genesis }, request);
 }
 
-/** What a transaction is signed on. */
+/** The network information needed to sign a transaction. */
 export type TransactionBasis = {
   readonly genesis: Genesis;
   readonly status: Status;
-  /** Milliseconds before the first question of what became of it. */
+  /** Milliseconds before the first poll of the transaction's status. */
   readonly firstPauseMs?: number;
 };
 
 /**
- * {@link transact} for a caller who knows the network. A refusal with status 422 is thrown only if no
- * node can have taken the transaction, so that its actions may safely be signed again.
+ * {@link transact} for a caller that already has the genesis and status. A refusal with status 422 is
+ * thrown only if no node can have accepted the transaction, so its actions can safely be signed again.
  */
 export async function transactOn(
   { genesis, status: first, firstPauseMs = pauseMs.first }: TransactionBasis,
@@ -87,7 +88,7 @@ export async function transactOn(
 }
 
 type Followed = TransactionOutcome & {
-  /** It has spent much of its time before the node took it, or all. */
+  /** Whether much or all of the transaction's lifetime passed before the node accepted it. */
   readonly isHeldUp: boolean;
 };
 
@@ -118,7 +119,7 @@ async function follow(
     reason: view.reason?.code ?? null,
     isHeldUp,
   });
-  /** A block may have ordered another bid than the current one. */
+  /** A block may have ordered a bid other than the current one. */
   const orOtherBid = async (own: Followed): Promise<Followed> => {
     let isInDoubt = false;
     for (const other of own.height === null ? bids.others() : []) {
@@ -143,13 +144,13 @@ async function follow(
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
         const { code } = error;
-        // A node that was restarted has forgotten it, but not that its nonce was used.
+        // A restarted node has forgotten the transaction, but still knows that its nonce was used.
         if (code === 'TRANSACTION_REPLAYED') return await orOtherBid(ended('ordered'));
         if (code === lateCode)
           return bids.isFirstSubmission()
             ? { ...ended('gone', code), isHeldUp: true }
             : await orOtherBid(ended('unknown'));
-        // Whatever refuses it now: an earlier submission may still be ordered.
+        // Whatever the reason for this refusal, an earlier submission may still be ordered.
         const isInDoubt = error.detail.status === 422 && !bids.isFirstSubmission();
         if (!isInDoubt && code !== 'API_TRANSACTION_UNKNOWN') throw error;
         isKnown = isInDoubt;
@@ -177,9 +178,9 @@ function nullIfUnknown(error: unknown): null {
 
 type TrackedBids = {
   readonly current: () => SignedTransaction;
-  /** The other bids that the node may have taken. */
+  /** The other bids that the node may have accepted. */
   readonly others: () => readonly SignedTransaction[];
-  /** Whether no request but the last one can have brought a bid to the node. */
+  /** Whether the last request is the only one that can have delivered a bid to the node. */
   readonly isFirstSubmission: () => boolean;
   /** Submits the current bid, and raises it while the node has no room for it. */
   readonly submit: () => Promise<TransactionView>;

@@ -1,4 +1,4 @@
-/** HTTP requests to a node, each with a timeout and a limit on the size of its answer. */
+/** Makes HTTP requests to a node, each with a timeout and a limit on the size of the response. */
 
 import { parseJson as parseText } from '../../protocol/json.ts';
 import { problemSchema } from '../api-schema/schemas.ts';
@@ -6,26 +6,26 @@ import { type AwakeTimer, abortable, awakeTimer, wait } from '../async.ts';
 import { ApiError, ClientError } from '../program/error.ts';
 import { plainText } from '../text.ts';
 
-/** `fetch` as the host has it; tests and pages may bring their own. */
+/** The runtime's `fetch`. Tests and web pages may supply their own. */
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 
 /** Lets a caller give up; the promise then rejects with the signal's reason. */
 export type Asking = { readonly signal?: AbortSignal | undefined };
 
-/** `repeating` hears that a request is sent again, which may have arrived the first time. */
+/** `repeating` is called when a request is resent. The earlier attempt may have reached the node. */
 export type Repeating = Asking & { readonly repeating?: () => void };
 
 export type TransportOptions = {
   /** Base of all paths, such as `http://127.0.0.1:26922`. */
   readonly url: string;
-  /** Bearer token for what not everybody may ask. */
+  /** Bearer token for the routes that require authorization. */
   readonly token?: string | undefined;
   readonly fetch?: Fetch | undefined;
-  /** Milliseconds until an answer begins, and between any two pieces of it. */
+  /** Timeout in milliseconds for the start of a response, and between any two of its chunks. */
   readonly answerMs?: number | undefined;
-  /** Times that what may be asked twice is asked again after a broken connection; 0: nor if the node is busy. */
+  /** Retries of an idempotent request after a broken connection. 0 also disables retries when busy. */
   readonly retries?: number | undefined;
-  /** Milliseconds before the first retry; the later ones wait longer, up to 80 times that. */
+  /** Milliseconds before the first retry. Later retries wait longer, up to 80 times as long. */
   readonly pauseMs?: number | undefined;
 };
 
@@ -37,23 +37,23 @@ export type Request = {
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array | ReadableStream<Uint8Array>;
   readonly contentType?: string;
-  /** Where it takes longer than usual to begin the answer. */
+  /** Overrides the timeout for the start of the response. */
   readonly answerMs?: number;
-  /** Where nothing may come for longer in the middle of the answer. */
+  /** Overrides the timeout between chunks of the response. */
   readonly idleMs?: number;
-  /** A status that is an answer like any other, such as 404. */
+  /** An error status that is treated as a normal response, such as 404. */
   readonly expected?: number;
-  /** True for streams that may be slow for ever, because nothing happens. */
+  /** True for event streams, which may stay slow indefinitely when nothing happens. */
   readonly endless?: boolean;
   readonly signal?: AbortSignal | undefined;
 };
 
-/** An answer that has begun. `chunks` must be read to its end, or `close` be called. */
+/** A response whose headers have arrived. Read `chunks` to the end, or call `close`. */
 export type Answer = {
   readonly status: number;
   readonly type: string;
   readonly header: (name: string) => string | null;
-  /** Once. @throws ClientError CLIENT_TIMEOUT, CLIENT_BROKEN_OFF; the signal's reason */
+  /** Can be called once. @throws ClientError CLIENT_TIMEOUT, CLIENT_BROKEN_OFF; the signal's reason */
   readonly chunks: () => AsyncGenerator<Uint8Array, void, undefined>;
   readonly close: () => void;
 };
@@ -62,15 +62,15 @@ export type Transport = {
   readonly url: string;
   /** @throws ApiError, ClientError; the signal's reason */
   readonly open: (request: Request) => Promise<Answer>;
-  /** The whole answer. @throws ClientError CLIENT_ANSWER_TOO_LARGE and those of `open` */
+  /** Reads the whole response. @throws ClientError CLIENT_ANSWER_TOO_LARGE; the errors of `open` */
   readonly bytes: (request: Request, bytesMax: number) => Promise<Uint8Array>;
-  /** Again, if the connection broke and the retries allow it. */
+  /** Runs `attempt`, and retries it after a transient error, up to the retry limit. */
   readonly again: <T>(attempt: () => Promise<T>, asking: Repeating | undefined) => Promise<T>;
   /** Waits before the next try, longer after each. @throws the signal's reason */
   readonly pause: (tries: number, signal: AbortSignal | undefined) => Promise<void>;
 };
 
-/** Where a client keeps its transport, for requests that are no part of its released type. */
+/** The key of a client's transport, for requests that are not part of the public `Client` type. */
 export const transportKey = Symbol('transport');
 
 export function transportOf(client: object): Transport {
@@ -79,13 +79,13 @@ export function transportOf(client: object): Transport {
 
 const answerMsDefault = 30_000;
 const retriesDefault = 2;
-/** Bytes a second below which an answer is given up, after twice the time for its first byte. */
+/** A response slower than this is aborted, after a grace period of twice the first-byte timeout. */
 const bytesPerSecondMin = 4_096;
 const problemBytesMax = 64 * 1024;
 const pauseMsDefault = 100;
 const pauseFactorMax = 80;
 const busyTriesMax = 56;
-/** Times that the wait for an answer begins again because the node answers other requests. */
+/** How often the response timeout is extended because the node is answering other requests. */
 const extensionCountMax = 3;
 
 /** @throws ClientError CLIENT_URL */
@@ -121,11 +121,11 @@ type Shared = {
   readonly send: Fetch;
   readonly answerMs: number;
   readonly token: string | undefined;
-  /** Answers that have begun so far. */
+  /** Number of responses that have started so far. */
   answers: number;
 };
 
-/** The base without a slash at its end. @throws ClientError CLIENT_URL */
+/** The base URL without a trailing slash. @throws ClientError CLIENT_URL */
 function baseOf(url: string): string {
   const refuse = (reason: string): never => {
     throw new ClientError({ code: 'CLIENT_URL', url: plainText(url, 200), reason });
@@ -140,26 +140,26 @@ function baseOf(url: string): string {
   return `${parsed.origin}${parsed.pathname.replace(/\/+$/, '')}`;
 }
 
-/** A wait of at most so long, and at least half of it: those who broke off together spread out. */
+/** Waits between half of `most` and `most` ms, so that clients that failed together spread out. */
 async function pause(most: number, signal: AbortSignal | undefined): Promise<void> {
   await wait(most / 2 + (Math.random() * most) / 2, signal);
 }
 
-/** How often to try: as usual, but for about five minutes where a node has all its places taken. */
-export function triesAfter(error: unknown, usual: number): number {
+/** The retry limit: `defaultTries`, or enough for about five minutes if the node has no free slot. */
+export function triesAfter(error: unknown, defaultTries: number): number {
   const isBusy = error instanceof ApiError && error.code === 'API_BUSY';
-  return isBusy ? Math.max(usual, busyTriesMax) : usual;
+  return isBusy ? Math.max(defaultTries, busyTriesMax) : defaultTries;
 }
 
-/** Whether a node has no room for a job or a transaction just now, and has not taken it. */
+/** Whether the node refused a job or transaction because it currently has no room for it. */
 export function isOverload(error: unknown): error is ApiError {
   return error instanceof ApiError && ['API_OVERLOADED', 'POOL_FULL'].includes(error.code);
 }
 
-/** Whether the same request may well succeed in a moment. An overload has its own wait (`overload.ts`). */
+/** Whether an error is transient, so a retry may succeed. Overload is handled in `overload.ts`. */
 export function isPassing(error: unknown): boolean {
   if (isOverload(error)) return false;
-  // 408: this process had no processor while it sent a body.
+  // 408 means that this process got no CPU time while it was sending a body.
   if (error instanceof ApiError)
     return error.detail.retryable && [408, 429, 502, 503, 504].includes(error.detail.status);
   const code = error instanceof ClientError ? error.code : null;
@@ -183,7 +183,8 @@ async function openAnswer(shared: Shared, request: Request): Promise<Answer> {
   };
   const ms = request.answerMs ?? shared.answerMs;
   let timer: AwakeTimer | undefined;
-  // A node that answers others is only slow. But not for ever: this connection may be dead.
+  // A node that is answering other requests is merely slow, so extend the timeout. Extensions are
+  // limited, because this connection may be dead.
   const awaitAnswer = (extensions: number): void => {
     const { answers } = shared;
     timer = awakeTimer(ms, () => {
@@ -191,7 +192,7 @@ async function openAnswer(shared: Shared, request: Request): Promise<Answer> {
       else control.abort(timeout((extensions + 1) * ms, 'no answer came'));
     });
   };
-  // An upload takes as long as it takes: its own chunks have deadlines.
+  // A streamed upload has no overall timeout: each of its chunks has its own.
   if (!(request.body instanceof ReadableStream)) awaitAnswer(0);
   try {
     const sent = send(`${base}/${request.path}`, requestInit(shared, request, control.signal));
@@ -220,7 +221,7 @@ function requestInit(shared: Shared, request: Request, signal: AbortSignal): Req
   return {
     method,
     signal,
-    // A node never redirects; a token must not follow one to somewhere else.
+    // A node never redirects, and following a redirect could leak the token.
     redirect: 'error',
     credentials: 'omit',
     cache: 'no-store',
@@ -261,8 +262,8 @@ async function* chunksOf(
       if (read?.done !== false) return;
       received += read.value.length;
       elapsedMs += timer.elapsedMs();
-      const least = ((elapsedMs - 2 * answerMs) / 1_000) * bytesPerSecondMin;
-      if (request.endless !== true && received < least)
+      const minBytes = ((elapsedMs - 2 * answerMs) / 1_000) * bytesPerSecondMin;
+      if (request.endless !== true && received < minBytes)
         throw new ClientError({
           code: 'CLIENT_TIMEOUT',
           url: base,
@@ -303,14 +304,14 @@ async function readAll(answer: Answer, base: string, bytesMax: number): Promise<
   return all;
 }
 
-/** The error of an answer that is not a success. */
+/** The error for an unsuccessful response. */
 async function refusal(answer: Answer, url: string): Promise<Error> {
   const { status } = answer;
   const unexplained = (reason: string): ClientError =>
     new ClientError({
       code: status >= 500 ? 'CLIENT_ANSWER_MALFORMED' : 'CLIENT_NOT_ANWANSI',
       url,
-      // A proxy in front of a node says so too.
+      // A proxy in front of a node also responds with 5xx.
       reason: `status ${status}, ${reason}${status >= 500 ? '; a proxy, or no node at all' : ''}`,
     });
   if (!/^application\/(problem\+)?json$/.test(answer.type)) {
@@ -337,7 +338,7 @@ async function refusal(answer: Answer, url: string): Promise<Error> {
   );
 }
 
-/** The value of JSON bytes; undefined for bytes that are none. */
+/** Parses JSON bytes; undefined if they are not valid JSON. */
 export function parseJson(bytes: Uint8Array): unknown {
   try {
     return parseText(new TextDecoder('utf-8', { fatal: true }).decode(bytes));
@@ -346,7 +347,7 @@ export function parseJson(bytes: Uint8Array): unknown {
   }
 }
 
-/** What was thrown, as one of ours. */
+/** Converts a thrown value to one of this client's errors. */
 function failureOf(error: unknown, signal: AbortSignal, url: string, otherwise?: string): unknown {
   if (error instanceof ApiError || error instanceof ClientError) return error;
   if (signal.aborted) return signal.reason;
@@ -364,14 +365,14 @@ function failureOf(error: unknown, signal: AbortSignal, url: string, otherwise?:
   return new ClientError({ code: 'CLIENT_UNREACHABLE', url, reason }, { cause: error });
 }
 
-/** Whether bytes came that are no answer in HTTP: as from a server of another protocol. */
+/** Whether the response was not HTTP, for example from a server of another protocol. */
 function speaksNoHttp(error: unknown): boolean {
   for (let at = error; at instanceof Error; at = at.cause)
     if (at.name === 'HTTPParserError') return true;
   return false;
 }
 
-/** `fetch failed` says nothing; its cause does. */
+/** The message of the innermost cause, because `fetch failed` alone is not informative. */
 function innermost(error: unknown): string {
   let at = error;
   while (at instanceof Error && at.cause instanceof Error) at = at.cause;

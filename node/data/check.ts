@@ -1,4 +1,4 @@
-/** Looks at the manifests of a data set, and compares what seats would fetch with them. */
+/** Summarizes the manifests of a data set, and checks the data that seats would fetch against them. */
 import { hex } from '../../protocol/brand.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { boundedWork } from '../async.ts';
@@ -10,7 +10,7 @@ import { packedObjects, packedUrl, readPacked } from './supply.ts';
 
 const readAtOnce = 8;
 
-/** Each manifest, with the entries of the files as they are listed now. */
+/** Yields each manifest, with only the entries for the currently listed file versions. */
 async function* currentManifests({ files }: DataSet, folder: string) {
   const versions = new Set(files.map(versionKey));
   for (const { form, file } of await manifestsIn(folder)) {
@@ -32,7 +32,7 @@ export async function formsOf(set: DataSet, folder: string): Promise<readonly Da
 }
 
 /**
- * Reads all ranges and packed copies. A file whose content has changed under the same tag is
+ * Reads all byte ranges and compressed copies. A file whose content has changed under the same tag is
  * dropped from its manifest, so that the next job cuts it again.
  * @returns How many items were compared, and the files and copies that differ.
  */

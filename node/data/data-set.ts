@@ -1,16 +1,16 @@
 /**
- * Data sets: files under a name, on this machine or in an object store, that many jobs run on.
+ * Data sets: named groups of files, local or in an object store, that many jobs run on.
  *
- * - A *data set* is the list of its files, each with its size and the tag of its version. It changes
- *   only by `data update`. Its name is known to this client alone (`registry.ts`).
- * - A *manifest* has the content ids of the items that one input form cuts each file into. It is made
- *   on first use, and later only for files that are new (`manifest.ts`, `items.ts`).
- * - An item that is a range of an object stays where it is, and seats get its place. Any other is
- *   *copied*: packed into the store of the data set, or else uploaded to the node (`supply.ts`).
- * - A *segment* is a part of the items that has a job of its own, so that a later run can take its
- *   receipt again (`segments.ts`).
+ * - A *data set* is a list of files, each with its size and version tag. Only `data update` changes it.
+ *   Its name is local to this client (`registry.ts`).
+ * - A *manifest* lists the content ids of the items that one input form cuts each file into. It is
+ *   created on first use, and afterwards extended only for new files (`manifest.ts`, `items.ts`).
+ * - An item that is a byte range of an object stays where it is, and seats get its location. Any other
+ *   item is *copied*: compressed into the data set's store, or uploaded to the node (`supply.ts`).
+ * - A *segment* is a group of items with its own job, so that a later run can reuse its receipt
+ *   (`segments.ts`).
  *
- * A job signs the root of its items, as with any input. Nothing here has to be believed by anybody.
+ * A job signs the root of its items, as with any input, so nobody has to trust anything in this folder.
  */
 import { stat } from 'node:fs/promises';
 import { joinBytes } from '../../protocol/brand.ts';
@@ -25,17 +25,17 @@ import { DataError } from './error.ts';
 export type DataFile = {
   /** Its URL, or its absolute path. */
   readonly url: string;
-  /** Its path below the source. */
+  /** Its path relative to the source. */
   readonly name: string;
   readonly bytes: number;
-  /** Of a file on this machine, the time of its last change. */
+  /** The version tag. For a local file, the time of its last change. */
   readonly etag: string;
 };
 
 export type DataSource = {
   /** A file, a folder or a pattern; an object, or the prefix of many. */
   readonly source: string;
-  /** The prefix below which items are packed that must be copied; null to upload them. */
+  /** The store prefix for compressed copies of items; null to upload the copies to the node instead. */
   readonly to: string | null;
   readonly endpoint: string | null;
   readonly credentialsFile: string | null;
@@ -48,7 +48,7 @@ export type DataSet = DataSource & {
   readonly listed: string;
 };
 
-/** The stores of a data set; null for one that it does not have. */
+/** The stores of a data set; each is null if the data set has no such store. */
 export type DataStores = { readonly source: ObjectStore | null; readonly to: ObjectStore | null };
 
 export async function openStores(
@@ -65,7 +65,7 @@ export async function openStores(
   return { source: await open(source), to: await open(to) };
 }
 
-/** The files that the source has now, in the order that `--input` gives to a copy of them. */
+/** Lists the source's current files, in the order that `--input` would use for a local copy. */
 export async function listFiles(
   { source, to }: DataSource,
   stores: DataStores,
@@ -95,7 +95,7 @@ export async function listFiles(
   return files.sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-/** Tools that copy a file keep its time of modification, but not that of its inode. */
+/** Includes ctime, because tools that copy a file can preserve its mtime but not its ctime. */
 async function diskTag(path: string): Promise<string> {
   const { mtimeNs, ctimeNs } = await stat(path, { bigint: true });
   return `${mtimeNs}-${ctimeNs}`;
@@ -121,7 +121,7 @@ export function changedError({ name }: DataSet, what: string): DataError {
   return new DataError('DATA_SET_CHANGED', reason);
 }
 
-/** The files for reading. None of them gives bytes of another version without failing. */
+/** The files of a data set as job input. Reading a file fails if its version has changed. */
 export function inputFiles(
   set: DataSet,
   { source: store }: DataStores,

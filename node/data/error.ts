@@ -1,4 +1,4 @@
-/** The error of a data set. */
+/** The error type of data sets. */
 import { ProtocolError } from '../../protocol/errors.ts';
 
 export class DataError extends ProtocolError<{ readonly code: string; readonly reason: string }> {

@@ -1,4 +1,4 @@
-/** The items of a data set in the form of a job: from its manifest, or by cutting the files that it lacks. */
+/** Lists a data set's items for a job's input form, from the manifest or by cutting new files. */
 import { hex, utf8 } from '../../protocol/brand.ts';
 import { InputError } from '../../protocol/input/error.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
@@ -26,7 +26,7 @@ export type OpenDataSet = {
 
 export type DataItem = ManifestItem & {
   readonly file: InputFile;
-  /** Its place among the items of its file. */
+  /** Its index among the items of its file. */
   readonly place: number;
   readonly isLast: boolean;
 };
@@ -37,13 +37,13 @@ export type ItemSink = (item: CutItem, bytes: Uint8Array) => Promise<void>;
 
 export type DataItems = ReadInput & {
   readonly items: readonly DataItem[];
-  /** Reads some of them from their files. @throws DataError DATA_SET_CHANGED */
+  /** Reads the given items from their files. @throws DataError DATA_SET_CHANGED */
   readonly read: (items: readonly DataItem[], sink: ItemSink) => Promise<void>;
 };
 
 /**
- * @param input - Over files of the data set.
- * @param sink - Gets each item that is cut now.
+ * @param input - An input made of files of the data set.
+ * @param sink - Receives each newly cut item.
  * @returns Null if the job needs its files read together.
  */
 export async function listItems(
@@ -66,7 +66,7 @@ export async function listItems(
   for (const file of input.files) {
     const { url, etag, bytes: size } = versions.get(file.path)!;
     const version = { url, bytes: size, etag, context: shortHash(cutter.context(file)) };
-    // Nothing tells that a file without a tag is still the same.
+    // Without a tag, there is no way to know that the file is unchanged.
     let entry = etag === '' ? undefined : byKey.get(keyOf(version));
     if (entry === undefined) {
       entry = { ...version, ...(await cutFile(cutter, file, sink)) };
@@ -82,7 +82,7 @@ export async function listItems(
       throw new InputError({ code: 'INPUT_TOO_MANY_ITEMS', itemCountMax });
   }
   if (known.length + cutCount > entries.length) await writeManifest(path, entries);
-  const told = cutter.finish();
+  const finished = cutter.finish();
   const read: DataItems['read'] = async (wanted, keep) => {
     const checked = (item: DataItem, content: Uint8Array) => {
       if (hex(blobCid(content)) === item.cid) return keep(item, content);
@@ -109,10 +109,10 @@ export async function listItems(
       again.take(file, entries[at]!.summary, entries[at]!.items.length);
     }
   };
-  return told && { ...told, bytes, items, read };
+  return finished && { ...finished, bytes, items, read };
 }
 
-/** An item that is a range of its file. */
+/** Reads an item that is a byte range of its file. */
 export async function rangeOf(file: InputFile, item: ManifestItem): Promise<Uint8Array> {
   const head = utf8(item.head ?? '');
   const range = await file.slice!(item.start!, item.start! + item.bytes - head.length);
@@ -139,12 +139,12 @@ async function cutFile(
 }
 
 const byteOrderMark = Uint8Array.of(0xef, 0xbb, 0xbf);
-/** A reader that has taken so much of a file without giving an item is changing it. */
+/** A reader that consumes this much of a file without producing an item is transforming the file. */
 const heldBytesMax = 4 * itemBytesMax;
 
-/** Tells items that are ranges of a file by comparing them with the bytes that were read. */
+/** Detects items that are byte ranges of a file by comparing them with the bytes that were read. */
 function rangeFinder(file: InputFile) {
-  /** The bytes from `offset` on; null once an item was no range. */
+  /** The bytes from `offset` on; null once an item has turned out not to be a range. */
   let held: Uint8Array[] | null = [];
   let offset = 0;
   let heldBytes = 0;

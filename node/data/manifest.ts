@@ -13,13 +13,13 @@ export type ManifestItem = {
   readonly cid: string;
   readonly bytes: number;
   readonly line: number;
-  /** Where it begins in its file, behind its `head`; absent if it is no range of the file. */
+  /** Offset of the bytes after `head` in the file; absent if the item is not a byte range of it. */
   readonly start?: number;
   readonly head?: string;
 };
 
 export type ManifestEntry = Pick<DataFile, 'url' | 'bytes' | 'etag'> & {
-  /** A hash of what the files before it decided of its items. */
+  /** A hash of the state from earlier files that affects this file's items. */
   readonly context: string;
   readonly summary: unknown;
   readonly items: readonly ManifestItem[];
@@ -28,7 +28,7 @@ export type ManifestEntry = Pick<DataFile, 'url' | 'bytes' | 'etag'> & {
 export const shortHash = (text: string): string =>
   createHash('sha256').update(text).digest('hex').slice(0, 32);
 
-/** The number in it changes if a fault in the reading of a form is corrected. */
+/** Increase the number when a bug in reading an input form is fixed. */
 const suffix = '.manifest-1';
 
 export function manifestFile(folder: string, form: FileCutter['form']): string {
@@ -42,7 +42,7 @@ export async function manifestsIn(
   return names.map((name) => ({ form: name.split('-')[0]!, file: join(folder, name) }));
 }
 
-/** A line that a crash or the disk has damaged is left out: its file is cut again. */
+/** Skips lines damaged by a crash or the disk. Their files are cut again. */
 export async function readManifest(file: string): Promise<readonly ManifestEntry[]> {
   const opened = await open(file).catch((error: unknown) => {
     if (isMissing(error)) return null;
@@ -56,7 +56,7 @@ export async function readManifest(file: string): Promise<readonly ManifestEntry
   return entries;
 }
 
-/** The line end comes first, since the line before may lack its own. */
+/** The newline comes first, because the previous line may be incomplete. */
 function lineOf(entry: ManifestEntry): string {
   const text = JSON.stringify(entry);
   return `\n${shortHash(text)} ${text}`;

@@ -23,7 +23,7 @@ const setSchema = z.object({
   ),
 });
 
-/** Names are the same in any letter case, as in SQL. @throws DataError DATA_SET_NAME */
+/** Names are case-insensitive, as in SQL. @throws DataError DATA_SET_NAME */
 export function setFolder(root: string, name: string): string {
   if (namePattern.test(name)) return join(root, name.toLowerCase());
   throw new DataError(
@@ -81,7 +81,7 @@ export function replaceSet(root: string, set: DataSet): Promise<void> {
   return writeWhole(setFile(root, set.name), textOf(set));
 }
 
-/** Also one that is damaged. @throws DataError DATA_SET_NOT_FOUND */
+/** Removes a data set, even a damaged one. @throws DataError DATA_SET_NOT_FOUND */
 export async function removeSet(root: string, name: string): Promise<void> {
   if (!(await setNames(root)).includes(name.toLowerCase())) throw await notFound(root, name);
   await rm(setFolder(root, name), { recursive: true, force: true });

@@ -1,24 +1,24 @@
-/** Divides the items of a data set into segments, and finds the earlier ones that it still has. */
+/** Divides the items of a data set into segments, and finds the earlier segments that can be reused. */
 import { segmentCountMax } from '../../protocol/receipt/bundle.ts';
 
-/** Into so many segments the items are cut, so that one change spoils about that share of them. */
+/** Target number of segments. One change invalidates about one segment's share of the items. */
 const targetSegmentCount = 16;
-/** Fewer items are not worth a job of their own. */
+/** Fewer items are not worth a separate job. */
 const segmentItemsMin = 64;
-/** What is left when there are too many, so that the next runs have room again. */
+/** How many earlier segments are kept when there are too many, which leaves room for later runs. */
 const mergedCount = 75;
 
 export type SegmentPlan<Item> = {
-  /** The earlier segments that count again, by their places. */
+  /** Indexes of the earlier segments that are reused. */
   readonly kept: readonly number[];
   /** All other items. */
   readonly fresh: readonly (readonly Item[])[];
 };
 
 /**
- * Each item is in exactly one segment. An earlier one is kept if the data has all its items, wherever
- * they are now: their order means nothing to a program.
- * @param earlier - The content ids of the items of each.
+ * Assigns each item to exactly one segment. An earlier segment is reused if the data still has all its
+ * items, in any position, because a program's result does not depend on their order.
+ * @param earlier - The content ids of the items of each earlier segment.
  */
 export function planSegments<Item extends { readonly cid: string; readonly isLast: boolean }>(
   items: readonly Item[],
@@ -37,7 +37,8 @@ export function planSegments<Item extends { readonly cid: string; readonly isLas
       kept.push(at);
     }
     const rest = items.filter(({ cid }) => free.set(cid, free.get(cid)! - 1).get(cid)! >= 0);
-    // The last item of a file changes when the file grows, and the last file is the likeliest to.
+    // Group last items separately: a file's last item changes when the file grows, and the last file is
+    // the most likely to grow.
     const kinds = Map.groupBy(rest, (item) => (item === items.at(-1) ? 'end' : item.isLast));
     const fresh = [...kinds.values()].flatMap((some) =>
       Array.from({ length: Math.ceil(some.length / size) }, (_, at) =>

@@ -1,4 +1,4 @@
-/** Brings the items of a data set within reach of the seats: by their places, or by copies. */
+/** Makes the items of a data set available to the seats, either by location or by copying them. */
 import { promisify } from 'node:util';
 import { constants, zstdCompress, zstdDecompressSync } from 'node:zlib';
 import { hex, unhex, utf8 } from '../../protocol/brand.ts';
@@ -14,19 +14,19 @@ import { wholeOf } from './data-set.ts';
 import { DataError } from './error.ts';
 import type { CutItem, DataItem, DataItems, ItemSink, OpenDataSet } from './items.ts';
 
-/** Items that are packed and written at the same time. */
-const packedAtOnce = 8;
+/** Number of items that are compressed and written concurrently. */
+const compressedAtOnce = 8;
 
 const compress = promisify(zstdCompress);
-const quickly = { params: { [constants.ZSTD_c_compressionLevel]: 1 } };
+const fastCompression = { params: { [constants.ZSTD_c_compressionLevel]: 1 } };
 
 export type SupplyOptions = {
   readonly gateway: Gateway;
   /** The public key of the account that pays. */
   readonly submitter: Uint8Array;
-  /** Whether all items are uploaded, whatever the node may read. */
+  /** Whether to upload all items, even if the node could read them from the store. */
   readonly uploads: boolean;
-  /** Told before anything is copied. */
+  /** Called before anything is copied. */
   readonly warn: (line: string) => void;
   readonly signal: AbortSignal;
 };
@@ -34,9 +34,9 @@ export type SupplyOptions = {
 export type DataSupply = {
   /** Copies an item that was just cut, if it must be copied. */
   readonly offer: ItemSink;
-  /** Waits for the copies under way. */
+  /** Waits for the copies in progress. */
   readonly settle: () => Promise<void>;
-  /** Copies those of the items that are still missing. */
+  /** Copies any of the given items that are still missing. */
   readonly complete: (all: DataItems, items: readonly DataItem[]) => Promise<void>;
   /** The input of a job over these items. */
   readonly inputOf: (all: DataItems, items: readonly DataItem[]) => Promise<SuppliedInput>;
@@ -48,7 +48,7 @@ export function packedUrl(to: string, item: Pick<CutItem, 'cid'>): string {
   return `${to}${formatCid(cidOf(item))}.zst`;
 }
 
-/** The items that were packed into the store of a data set, by their URLs. */
+/** The compressed items in a data set's store, by URL. */
 export async function packedObjects(
   { set, stores }: OpenDataSet,
   signal: AbortSignal,
@@ -97,13 +97,13 @@ export async function openSupply(data: OpenDataSet, options: SupplyOptions): Pro
     stores.source !== null &&
     sourceRefusal === null &&
     isPlaceable(file.path);
-  // Whoever names files of his own disk, and no store, knows that they are uploaded.
-  let isTold = options.uploads || (stores.source === null && set.to === null);
-  const tell = ({ file, start, place }: CutItem, bytes: number): void => {
-    // Such as the last line of a file, which lacks its line end.
+  // A user who gives local files and no store already expects an upload, so needs no warning.
+  let isWarned = options.uploads || (stores.source === null && set.to === null);
+  const warnOfCopy = ({ file, start, place }: CutItem, bytes: number): void => {
+    // A small remainder, such as a file's last line without a newline, is not worth a warning.
     const isRest = start === undefined && place > 0 && bytes < file.bytes! / (place + 1);
-    if (isTold || isRest || file.bytes === 0) return;
-    isTold = true;
+    if (isWarned || isRest || file.bytes === 0) return;
+    isWarned = true;
     const why =
       start === undefined
         ? `the program does not take ${file.path} as it is, but unpacked or rewritten`
@@ -117,17 +117,17 @@ export async function openSupply(data: OpenDataSet, options: SupplyOptions): Pro
     warn(`items of ${set.name} must be copied: ${why}. They are ${how}`);
   };
 
-  const packing = boundedWork(packedAtOnce, signal);
+  const packing = boundedWork(compressedAtOnce, signal);
   const uploads = itemUploads(gateway, signal);
   const begun = new Set<string>();
   const offer: ItemSink = async (item, bytes) => {
     if (staysWhereItIs(item) || begun.has(item.cid)) return;
     if (to !== null && packed.has(packedUrl(to, item))) return;
-    tell(item, bytes.length);
+    warnOfCopy(item, bytes.length);
     begun.add(item.cid);
     if (to === null) return uploads.add(bytes);
     await packing.add(async (stop) =>
-      stores.to!.put(packedUrl(to, item), await compress(bytes, quickly), stop),
+      stores.to!.put(packedUrl(to, item), await compress(bytes, fastCompression), stop),
     );
   };
   const settle = async (): Promise<void> => {

@@ -1,14 +1,14 @@
 /**
- * Entry of the package `anwansi/embedded`: a development network in this process, for `runJob`.
+ * Entry point of `anwansi/embedded`: an in-process development network for `runJob`.
  *
- * This folder is the one place where a client meets a node:
+ * This folder is the only place that connects a client directly to a node:
  *
- * - `../runtime/embedded.ts` starts the validators, with keys that are public.
- * - `local-node.ts` makes the HTTP API of the first one, and a client that calls it without a socket.
+ * - `../runtime/embedded.ts` starts the validators, with publicly known keys.
+ * - `local-node.ts` creates the first validator's HTTP API, and a client that calls it without a socket.
  *
- * So a job on an embedded network takes the same way as one on a remote node, with the same checks.
- * Its receipts show that a program works, and prove nothing to others: anyone can sign with these
- * keys. All data lies in a temporary folder, which `stop` removes.
+ * A job on an embedded network therefore takes the same path as one on a remote node, with the same
+ * checks. Its receipts show that a program works, but prove nothing to others, because anyone can sign
+ * with these keys. All data is stored in a temporary folder, which `stop` removes.
  */
 import { randomBytes } from 'node:crypto';
 import { isKnownVersion, latestRules, usualRules } from '../../protocol/versions.ts';
@@ -32,7 +32,7 @@ export type EmbeddedNetwork = {
 };
 
 /**
- * Starts validators with public keys, connected over loopback.
+ * Starts validators with publicly known keys, connected over loopback.
  * @throws RangeError; NODE_TOO_OLD; ExecutorError if this machine cannot run the sandbox
  */
 export async function startNetwork({

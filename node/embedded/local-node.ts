@@ -43,7 +43,7 @@ export function localNode({
   return { node: createClient({ url: 'http://localhost', fetch }), failed: failure.signal };
 }
 
-/** A request copies a body of bytes twice, and takes a stream as it is. */
+/** Wraps a byte body in a stream, because `Request` copies bytes twice but does not copy a stream. */
 function uncopied(init: RequestInit): RequestInit {
   const { body } = init;
   return body instanceof Uint8Array
@@ -51,7 +51,7 @@ function uncopied(init: RequestInit): RequestInit {
     : init;
 }
 
-/** What the seats of this process have executed of a job. */
+/** How much of a job the seats in this process have executed. */
 export type Executed = {
   readonly items: number;
   /** Share of all executions, 0 to 1; null before seats are drawn. */

@@ -1,15 +1,15 @@
 /**
- * Makes a program, which has no imports, of a module that others have compiled.
+ * Turns a third-party WebAssembly module into a program, which has no imports.
  *
- * An *engine* is such a module as its authors publish it, with imports and with functions that may
- * nest deeper than a program's. Linking needs no compiler, and gives the same bytes everywhere.
+ * An *engine* is such a module as its authors publish it: it has imports, and its functions may nest
+ * more deeply than a program may. Linking needs no compiler and produces the same bytes everywhere.
  *
- * - `tree.ts` parses a function body into instructions and the blocks that they are in.
- * - `nesting.ts` makes a body shallower.
- * - This file writes a module of the engine, stubs in the place of its imports, functions of our
- *   own, and a memory.
+ * - `tree.ts` parses a function body into instructions and their enclosing blocks.
+ * - `nesting.ts` reduces the nesting depth of a body.
+ * - This file writes a module that consists of the engine, stubs in place of its imports, our own
+ *   functions, and a memory.
  *
- * Receipts name programs by their content, so the bytes that this folder writes must not change.
+ * Receipts identify programs by content, so the bytes that this folder writes must not change.
  */
 
 import { protocolLimits } from '../../protocol/wasm/limits.ts';
@@ -22,37 +22,37 @@ import { generous, readBody } from './tree.ts';
 
 export const pageBytes = 65_536;
 
-/** A function that is added to the engine's. */
+/** A function that is added to the engine. */
 export type OwnFunction = {
   /** The name of its export. */
   readonly name: string;
   /** Value types as in the binary format. */
   readonly parameters: readonly number[];
   readonly results: readonly number[];
-  /** Number of its locals of i32, besides its parameters. */
+  /** Number of i32 locals, not counting the parameters. */
   readonly locals: number;
   readonly code: readonly number[];
 };
 
 export type DataPiece = { readonly at: number; readonly bytes: Uint8Array };
 
-/** The engine with everything in it that is the same for each program. */
+/** An engine prepared for linking: the parts that are the same for every program. */
 export type LinkableEngine = {
   readonly bytes: Uint8Array;
-  /** The bodies of its functions, within the limits of programs. */
+  /** The bodies of its functions, rewritten to fit the limits for programs. */
   readonly bodies: readonly Uint8Array[];
-  /** Code for each imported function, in their order. */
+  /** Code for each imported function, in import order. */
   readonly stubs: readonly (readonly number[])[];
 };
 
-/** @param stubs - Code that takes the place of each imported function. */
+/** @param stubs - Code that replaces each imported function. */
 export function prepareEngine(bytes: Uint8Array, stubs: LinkableEngine['stubs']): LinkableEngine {
   const module = parseModule(bytes, generous, 'any');
   const { nesting } = protocolLimits;
   const bodies = module.bodies.map(({ start, end }, at) => {
     const body = readBody(bytes, module, at);
     const deepest = body.constructs.reduce((most, { depth }) => Math.max(most, depth), 0);
-    // What is moved is in one block more than before.
+    // The hoisted code ends up inside one extra block, hence the + 1.
     if (deepest <= nesting) return bytes.subarray(start, end);
     return flatten(bytes, body, deepest - nesting + 1);
   });
@@ -60,18 +60,18 @@ export function prepareEngine(bytes: Uint8Array, stubs: LinkableEngine['stubs'])
 }
 
 export type LinkOptions = {
-  /** Pages of memory at the start. */
+  /** Initial memory size in pages. */
   readonly pages: number;
   /** Functions of the engine to export, by their indexes. */
   readonly exported?: ReadonlyMap<string, number>;
   readonly own?: readonly OwnFunction[];
-  /** The content of the memory; by default what the engine begins with. */
+  /** The initial content of the memory. Default: the engine's own data. */
   readonly data?: readonly DataPiece[];
 };
 
 /**
- * A module without imports. Stubs take the place of the imported functions and own functions come
- * last, so that every index of the engine remains valid.
+ * Writes a module without imports. Stubs replace the imported functions, and added functions come last,
+ * so that all of the engine's indexes remain valid.
  */
 export function link(
   { bytes, bodies, stubs }: LinkableEngine,

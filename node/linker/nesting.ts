@@ -1,4 +1,4 @@
-/** Makes nested blocks shallower: compilers write a `switch` as one block inside another per case. */
+/** Reduces the nesting of blocks. Compilers emit a `switch` as one nested block per case. */
 import { form } from '../../protocol/wasm/opcodes.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';
 import type { Construct, ParsedBody, PlacedInstruction } from './tree.ts';
@@ -19,7 +19,7 @@ const op = {
   add: 0x6a,
 } as const;
 
-/** The longest chain of blocks, each of which begins right after the one around it. */
+/** The longest chain of blocks in which each block starts right after its enclosing block. */
 function longestChain({ constructs, instructions }: ParsedBody): Construct[] {
   let longest: Construct[] = [];
   for (const top of constructs) {
@@ -32,13 +32,13 @@ function longestChain({ constructs, instructions }: ParsedBody): Construct[] {
 }
 
 /**
- * The body, with the outermost `count` blocks of its longest chain moved behind what was inside them:
+ * Returns the body with the outermost `count` blocks of its longest chain moved after their content:
  *
  *     block c0 block c1 INSIDE end REST1 end REST0
  *     block H INSIDE' selector = 1 end  block c0 block c1 (br_table selector) end REST1 end REST0
  *
- * where INSIDE' leaves H with the number of its target in `selector` wherever INSIDE branched to c0
- * or c1.
+ * Wherever INSIDE branched to c0 or c1, INSIDE' stores the number of that target in `selector` and
+ * leaves H.
  */
 export function flatten(bytes: Uint8Array, body: ParsedBody, count: number): Uint8Array {
   const outer = longestChain(body).slice(0, count);
@@ -67,7 +67,7 @@ export function flatten(bytes: Uint8Array, body: ParsedBody, count: number): Uin
     out.byte(op.i32Const);
     out.signed(value);
   };
-  /** Where the selector leads behind the hoisted part, by its value. */
+  /** The branch target after the hoisted part, for each value of the selector. */
   const selected: Construct[] = [...outer];
 
   const table = (targets: readonly (Construct | null)[], aim: (t: Construct | null) => number) => {
@@ -89,7 +89,7 @@ export function flatten(bytes: Uint8Array, body: ParsedBody, count: number): Uin
     selected.push(...targets.map((target) => (isOuter(target) ? target! : top)));
     local(op.localTee, kept);
     if (isOuter(targets.at(-1)!)) {
-      // An index beyond the table has to be that of the default.
+      // Clamp an out-of-range index to the index of the default target.
       constant(targets.length - 1);
       local(op.localGet, kept);
       constant(targets.length - 1);

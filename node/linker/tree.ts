@@ -1,4 +1,4 @@
-/** Parses a function body into instructions and the blocks that they are in. */
+/** Parses a function body into instructions and their enclosing blocks. */
 
 import { passOver, readBlockType, readOpcode } from '../../protocol/wasm/immediates.ts';
 import { largeLimits } from '../../protocol/wasm/limits.ts';
@@ -8,7 +8,7 @@ import { Reader } from '../../protocol/wasm/reader.ts';
 
 /** A `block`, `loop` or `if`. */
 export type Construct = {
-  /** 1 for one that is in no other. */
+  /** 1 for an outermost construct. */
   readonly depth: number;
   /** Whether it is a `block` without parameters and results. */
   readonly plain: boolean;
@@ -23,7 +23,7 @@ export type PlacedInstruction = {
   readonly end: number;
   /** One of `form`. */
   readonly kind: number;
-  /** Targets of a branch, `null` for the function itself; the default of a table is the last. */
+  /** Targets of a branch; `null` is the function itself. The last target of a table is its default. */
   readonly targets?: readonly (Construct | null)[];
   readonly opens?: Construct;
 };
@@ -35,7 +35,7 @@ export type ParsedBody = {
   readonly constructs: readonly Construct[];
 };
 
-/** The limits of programs, without those that the published engine exceeds before it is changed. */
+/** The limits for programs, relaxed where the published engine exceeds them before it is rewritten. */
 export const generous = { ...largeLimits, nesting: 100_000, chainDepth: 1e9 };
 
 /** @param at - Index of the body in the module. */

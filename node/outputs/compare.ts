@@ -6,7 +6,7 @@ import type { OutputFile } from './files.ts';
 
 export type HashedFile = { readonly file: InputFile; readonly digest: Hex };
 
-/** What a reader has named: the files below a folder or a prefix, or a single file. */
+/** A reader's copy of the outputs: the files under a folder or prefix, or a single file. */
 export type OutputCopy = {
   readonly name: string;
   readonly isFolder: boolean;
@@ -14,12 +14,12 @@ export type OutputCopy = {
 };
 
 export type OutputComparison = {
-  /** The reader's files that are outputs, by their places. */
+  /** The reader's files that match outputs, by output path. */
   readonly proved: ReadonlyMap<string, InputFile>;
-  /** Places of outputs that a folder lacks, and of those that have other content. */
+  /** Paths of the outputs that are missing from a folder, and of those whose content differs. */
   readonly missing: readonly string[];
   readonly changed: readonly string[];
-  /** Names of files that the job did not put out. */
+  /** Names of files that the job did not output. */
   readonly foreign: readonly string[];
 };
 
@@ -31,17 +31,17 @@ export async function hashedFile(file: InputFile, signal?: AbortSignal): Promise
   return { file, digest: hex(hash.digest()) };
 }
 
-/** Inputs leave these out, so a folder may have them beside the outputs. */
+/** Such files are skipped as input, so a folder may contain them in addition to the outputs. */
 export function isPassedOver(path: string): boolean {
   return /(^|\/)\.|\.receipt(\/|$)/.test(path);
 }
 
-/** Outputs by their places, spelled as the names of files that are found. */
+/** Outputs by path, normalized in the same way as the names of files that are found. */
 export type OutputIndex = ReadonlyMap<string, OutputFile>;
 
 export function outputIndex(outputs: readonly OutputFile[]): OutputIndex {
   const places = new Set(outputs.map(({ place }) => place));
-  // Two outputs that differ in their spelling alone stay two.
+  // Two outputs whose paths differ only in Unicode normalization stay distinct.
   const nameOf = ({ place }: OutputFile): string =>
     places.has(place.normalize('NFC')) ? place : place.normalize('NFC');
   return new Map(outputs.map((one) => [nameOf(one), one]));
@@ -66,7 +66,10 @@ export function compareOutputs(
   return { proved, missing, changed: [...changed], foreign: [...foreign] };
 }
 
-/** A single file is the output with which its path ends. Only if there is none may it be renamed. */
+/**
+ * Matches a single file to the output that its path ends with. Only if there is none is it matched by
+ * hash, as a renamed file.
+ */
 function singleName({ file, digest }: HashedFile, outputs: OutputIndex): string {
   const names = file.path
     .normalize('NFC')

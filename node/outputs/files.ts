@@ -5,7 +5,7 @@ import { type SummedFile, summedFiles } from '../program/kept-outputs.ts';
 import { listedFiles } from '../program/output.ts';
 
 export type OutputFile = SummedFile & {
-  /** Its path below a folder. */
+  /** Its path relative to the output folder. */
   readonly place: string;
   /** Null if the result has only its hash. */
   readonly bytes: Uint8Array | null;
@@ -31,7 +31,7 @@ export function outputFiles(result: Uint8Array): readonly OutputFile[] | null {
       folders.add(path.slice(0, at));
   return files.map((file) => {
     if (!folders.has(file.path)) return { ...file, place: file.path };
-    // `a` cannot stand beside `a/b`.
+    // A file `a` cannot coexist with a file `a/b`.
     let place = `${file.path}~`;
     while (folders.has(place) || taken.has(place)) place += '~';
     taken.add(place);
@@ -39,22 +39,22 @@ export function outputFiles(result: Uint8Array): readonly OutputFile[] | null {
   });
 }
 
-/** What Windows takes for a separator, a drive, a device, or another spelling of a name. */
+/** Names that Windows treats as a separator, a drive, a device, or an alias of another name. */
 const windowsTraps = /[\\:]|[. ]$|^(con|prn|aux|nul|com\d|lpt\d)(\.|$)/i;
 
-/** Whether a stranger's path stays below a folder. */
+/** Whether an untrusted path stays inside a folder. */
 export function isPlainPath(path: string): boolean {
   const isPlain = (name: string): boolean =>
     !/^\.{0,2}$|\p{Cc}/u.test(name) && !(process.platform === 'win32' && windowsTraps.test(name));
   return path.split('/').every(isPlain);
 }
 
-/** Where files go. */
+/** A destination for output files. */
 export type FileSink = {
-  /** Files that may be written at the same time. */
+  /** Maximum number of concurrent writes. */
   readonly width: number;
-  /** Whether the file is there, with its content. */
+  /** Whether the file already exists with the right content. */
   readonly has: (file: OutputFile) => Promise<boolean>;
-  /** @returns Why this one file cannot be written; null if it was. */
+  /** @returns Why this file could not be written; null on success. */
   readonly write: (file: OutputFile, bytes: Uint8Array) => Promise<string | null>;
 };

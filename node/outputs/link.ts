@@ -1,19 +1,19 @@
 /**
- * Outputs as files: what the items of a job put out, beyond the 16 MiB that a result may have.
+ * Output files: lets the items of a job produce more than the 16 MiB that a result can hold.
  *
  * The *keeper* (`programs/outputs/`) is linked into a program whose result is a listing of files. It
- * hashes each file, and drops the contents from a value that would be too large. So a small result is
- * a listing, and a large one has the SHA-256 and the path of each file. The contents are then in the
- * values of the subtasks, which seats keep (`../storage/kept-outputs.ts`) and give out once the job is
- * settled (`../runtime/outputs.ts`). No rule of the network knows of this.
+ * hashes each file, and drops the contents from a value that would be too large. A small result is
+ * therefore a listing, and a large one has only the SHA-256 and path of each file. The contents are then
+ * in the values of the subtasks, which seats store (`../storage/kept-outputs.ts`) and serve once the job
+ * is settled (`../runtime/outputs.ts`). None of this is part of the protocol.
  *
  * - This file links the keeper. `../program/kept-outputs.ts` reads its values and results.
  * - `files.ts` says which files a result has, and where each is written.
- * - `../client/output-files.ts` brings them to a folder, or to a store (`store.ts`).
+ * - `../client/output-files.ts` writes the files to a folder, or to a store (`store.ts`).
  * - `compare.ts` compares a reader's files with them.
  *
- * Readers link their copy of a program again to compare it, so these bytes never change: not here and
- * not in the keeper. Other bytes need another kind in the section `anwansi.output`.
+ * Readers relink their copy of a program to compare it, so the output of this file and the keeper must
+ * never change. Different bytes need a new kind in the section `anwansi.output`.
  */
 import { assert } from '../../protocol/assert.ts';
 import { concatBytes, utf8 } from '../../protocol/brand.ts';
@@ -39,7 +39,7 @@ const needed = ['anw_alloc', 'anw_map', 'anw_combine', 'anw_render', 'explain_tr
 /** The sections of a module, in their order. */
 const sectionIds = [1, 2, 3, 4, 5, 6, 7, 8, 9, 12, 10, 11];
 
-/** The program with the keeper; as it is unless it turns each file into a listing. */
+/** Links the keeper into a program that turns each file into a listing. Other programs are unchanged. */
 export function withKeeper(program: Uint8Array, keeper: Uint8Array): Uint8Array {
   if (programOutput(program) !== 'files' || !takesFiles(program)) return program;
   try {
@@ -53,7 +53,7 @@ export function withKeeper(program: Uint8Array, keeper: Uint8Array): Uint8Array 
   }
 }
 
-/** A reader's copy of a program, as it is to be compared with the one that ran. */
+/** Prepares a reader's copy of a program for comparison with the program that ran. */
 export function keptLike(ran: Uint8Array, copy: Uint8Array, keeper: Uint8Array): Uint8Array {
   return programOutput(ran) === 'kept' ? withKeeper(copy, keeper) : copy;
 }
@@ -88,7 +88,7 @@ function assemble(inner: OpenedModule, keeper: OpenedModule): Uint8Array {
   const replaced = new Map([...keeper.exported].map(([name, at]) => [name, base + at]));
   replaced.set('explain_trap', base + bodies.length - 1);
 
-  /** A section with more entries. */
+  /** A section with entries appended. */
   const longer = (id: number, entries: readonly Instructions[]): Uint8Array => {
     const old = sectionOf(inner, id);
     const count = Uint8Array.from(unsigned(old.u32() + entries.length));

@@ -1,4 +1,4 @@
-/** Output files below a prefix of an object store, with the credentials of whoever runs the command. */
+/** Reads and writes output files under a prefix of an object store, with the user's credentials. */
 import { buffer } from 'node:stream/consumers';
 import { valueBytesMax } from '../../protocol/params.ts';
 import { eachOf } from '../async.ts';
@@ -13,12 +13,12 @@ type StoreUser = {
   readonly signal: AbortSignal;
 };
 
-/** Requests that are under way for a folder, or for a value. */
+/** Maximum number of concurrent requests for one folder or one value. */
 const requestsAtOnce = 6;
 
 const asPrefix = (url: string): string => url.replace(/\/?$/, '/');
 
-/** One object, or those below a prefix by their names there. */
+/** Lists one object, or the objects under a prefix with names relative to it. */
 async function storedFiles(store: ObjectStore, url: string, signal: AbortSignal) {
   return (await store.list(url, signal)).map(
     (object): InputFile => ({
@@ -32,7 +32,7 @@ async function storedFiles(store: ObjectStore, url: string, signal: AbortSignal)
   );
 }
 
-/** Reads an object, or all below a prefix. @throws StoreError */
+/** Hashes an object, or all objects under a prefix. @throws StoreError */
 export async function storedCopy(url: string, user: StoreUser): Promise<OutputCopy> {
   const found = await storedFiles(await openStore(url, user), url, user.signal);
   const files: OutputCopy['files'][number][] = [];
@@ -42,7 +42,7 @@ export async function storedCopy(url: string, user: StoreUser): Promise<OutputCo
   return { name: url, isFolder: found[0]!.path !== url, files };
 }
 
-/** Lists the prefix, so wrong credentials show before anything is written. @throws StoreError */
+/** Lists the prefix first, so that bad credentials fail before anything is written. @throws StoreError */
 export async function storeSink(url: string, user: StoreUser): Promise<FileSink> {
   const prefix = asPrefix(url);
   const store = await openStore(prefix, user);

@@ -1,4 +1,4 @@
-/** Links commands with the shim of this installation, into programs that are admitted. */
+/** Links commands with this installation's shim, and admits the resulting programs. */
 import { readFile, stat } from 'node:fs/promises';
 import { largeProgramBytesMax } from '../../protocol/params.ts';
 import { ProgramError, type ProgramErrorDetail } from '../../protocol/wasm/error.ts';
@@ -12,7 +12,7 @@ import { linkCommand } from './link.ts';
 import { moduleBytesMax } from './module.ts';
 import type { CommandSetting, SideFile } from './origin.ts';
 
-/** @param name - What messages call it. @throws ClientError PROGRAM_NOT_FOUND, CommandError */
+/** @param name - The command's name in messages. @throws ClientError PROGRAM_NOT_FOUND, CommandError */
 export async function readCommand(path: string, name: string): Promise<Uint8Array> {
   const missing = (reason: string, cause?: unknown): ClientError =>
     new ClientError({ code: 'PROGRAM_NOT_FOUND', program: name, reason, meant: null }, { cause });

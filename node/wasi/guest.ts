@@ -1,4 +1,4 @@
-/** Checks a command, and changes its functions so that they can end early and see less memory. */
+/** Validates a command, and rewrites its functions so that they can exit early and see less memory. */
 import { concatBytes } from '../../protocol/brand.ts';
 import { shownName } from '../../protocol/wasm/imports.ts';
 import { form } from '../../protocol/wasm/opcodes.ts';
@@ -38,7 +38,7 @@ export function openGuest(bytes: Uint8Array): Guest {
   return { ...module, pages: memory?.min ?? 0, entry };
 }
 
-/** A function by its index, or all that an indirect call of a type can reach, by its key. */
+/** A function index, or a type key that stands for every target of an indirect call of that type. */
 type Callee = number | string;
 
 function calleeOf(guest: Guest, kind: number, index: number): Callee | null {
@@ -46,7 +46,7 @@ function calleeOf(guest: Guest, kind: number, index: number): Callee | null {
   return kind === form.call ? index : null;
 }
 
-/** What can come to `proc_exit`. */
+/** The callees that can reach `proc_exit`. */
 function exiting(guest: Guest): ReadonlySet<Callee | null> {
   const callers = new Map<Callee, Callee[]>();
   const add = (callee: Callee, caller: Callee) =>
@@ -68,7 +68,7 @@ function exiting(guest: Guest): ReadonlySet<Callee | null> {
   return found;
 }
 
-/** A value of each type. */
+/** A zero value of each type. */
 const zeros: Readonly<Record<number, Instructions>> = {
   127: [0x41, 0],
   126: [0x42, 0],
@@ -83,15 +83,15 @@ const op = { block: 0x02, empty: 0x40, end: 0x0b, brIf: 0x0d, return: 0x0f, drop
 export type GuestLinks = {
   /** The global that is set once the command has called `proc_exit`. */
   readonly left: number;
-  /** The functions that take the places of `memory.size` and `memory.grow`. */
+  /** The functions that replace `memory.size` and `memory.grow`. */
   readonly size: number;
   readonly grow: number;
 };
 
 /**
- * Programs have no exceptions to leave by. So behind each call that can come to `proc_exit`, the
- * caller tests a flag and returns. Go has tens of thousands of such calls, so the test is short: a
- * branch out of a block around the body, behind which the function returns a zero.
+ * Programs cannot unwind with exceptions. So after each call that can reach `proc_exit`, the caller
+ * tests a flag and returns. Go emits tens of thousands of such calls, so the test is short: a branch out
+ * of a block that wraps the body, after which the function returns zero.
  */
 export function guestBodies(guest: Guest, { left, size, grow }: GuestLinks): Uint8Array[] {
   const exits = exiting(guest);
@@ -113,7 +113,7 @@ export function guestBodies(guest: Guest, { left, size, grow }: GuestLinks): Uin
       return [...(kind === form.call ? call(index) : old), ...leave(depth)];
     });
     if (!isWrapped) return concatBytes(locals, code);
-    // The inner block takes the place of the function for its branches, and is closed by its `end`.
+    // The inner block replaces the function as a branch target, and the function's `end` closes it.
     const before = Uint8Array.of(op.block, op.empty, op.block, ...results);
     return concatBytes(locals, before, code, Uint8Array.of(op.return, op.end, ...nothing, op.end));
   });

@@ -1,19 +1,19 @@
 /**
- * Makes a program of an unchanged command: a module for WASI preview 1.
+ * Turns an unmodified command, a module for WASI preview 1, into a program.
  *
  * A program has no imports, so the *shim* (`programs/wasi/`) is linked into the command, the *guest*.
- * It has the calls of WASI, over files in memory, and the functions of the ABI: `anw_map` runs the
- * guest on one item, and `anw_combine` is the *combiner* that the user chose.
+ * The shim implements the WASI calls on in-memory files, and the functions of the ABI: `anw_map` runs
+ * the guest on one item, and `anw_combine` is the *combiner* that the user chose.
  *
- * - `guest.ts` checks the guest and changes its functions; `shim.ts` changes the shim's. `module.ts`
- *   has the means for that.
- * - This file lays out the memory and writes the module. The guest keeps all its indexes: stubs take
- *   the places of its imports, and the shim's functions come last.
+ * - `guest.ts` validates the guest and rewrites its functions, and `shim.ts` rewrites those of the shim.
+ *   `module.ts` has the helpers for both.
+ * - This file lays out the memory and writes the module. The guest keeps all its indexes: stubs replace
+ *   its imports, and the shim's functions come last.
  * - `origin.ts` records what was linked, so that a reader can link the same module again and compare.
- * - `rows.ts` words that record for the reader of a receipt.
+ * - `rows.ts` formats that record for the reader of a receipt.
  *
- * Receipts are tied to modules by these bytes, so they never change: not here, not in the shim, and
- * not in `../linker/`. Other bytes need another `linkerVersion`, beside this one.
+ * The linked bytes tie receipts to modules, so the output of this folder, the shim and `../linker/` must
+ * never change. Different bytes need a new `linkerVersion`, alongside this one.
  */
 import { sameBytes, utf8 } from '../../protocol/brand.ts';
 import { packForm } from '../../protocol/input/form.ts';
@@ -51,11 +51,11 @@ const shimStackBytes = 65_536;
 /** `BASE` of the shim. */
 const shimBase = 2 ** 30;
 /**
- * Pages that the guest and the arena find free. Few enough that a host can reset the instance of a
- * small command for the next item, which is many times cheaper than a new one.
+ * Initially free pages for the guest and the arena. They are few enough that a host can reset a small
+ * command's instance for the next item, which is many times cheaper than creating a new one.
  */
 const sparePages = { guest: 8, arena: 4 };
-/** The errno of a call that the shim lacks. */
+/** The errno of a call that the shim does not implement. */
 const notImplemented = 52;
 const i32 = 0x7f;
 const end = 0x0b;
@@ -68,7 +68,7 @@ export type CommandParts = {
 };
 
 /**
- * The result may still exceed a limit of programs, or be invalid if the module is: admission tells.
+ * The result may still exceed a program limit, or be invalid if the module is. Admission checks that.
  * @throws CommandError, ProgramError
  */
 export function linkCommand({ module, shim, setting, files }: CommandParts): Uint8Array {
@@ -90,9 +90,9 @@ export function linkCommand({ module, shim, setting, files }: CommandParts): Uin
 }
 
 /**
- * What a reader's copy is to be compared with the program that ran: linked as that one claims to be.
- * It stays as it is if the program claims nothing, or it cannot be linked.
- * @throws CommandError if that would say nothing of the claim
+ * Links a reader's copy of a module with the settings that the program that ran claims, so that the two
+ * can be compared. Returns the module unchanged if there is no claim or linking fails.
+ * @throws CommandError if the comparison could not confirm or refute the claim
  */
 export function linkedAgain(module: Uint8Array, ran: Uint8Array, shim: Uint8Array): Uint8Array {
   const origin = programOrigin(ran);
@@ -108,12 +108,12 @@ export function linkedAgain(module: Uint8Array, ran: Uint8Array, shim: Uint8Arra
   }
 }
 
-/** A file at /dev/stdin would take the place of the input. */
+/** Whether a file name is reserved or unsafe. A file at /dev/stdin would shadow the input. */
 export function hidesDevice(name: string): boolean {
   return /^(dev|tmp)(\/|$)/.test(name) || name.split('/').some((part) => /^\.{0,2}$/.test(part));
 }
 
-/** The files in a program, where its origin says that they are: at the end of its data. */
+/** Extracts the files that a program's origin lists. They are at the end of its data section. */
 export function linkedFiles(program: Uint8Array, { files }: CommandOrigin): SideFile[] {
   let at = openModule(program).sections.get(11)?.end ?? 0;
   const backwards = files.toReversed().map(({ name, bytes }) => {
@@ -147,7 +147,7 @@ function stub(code: Instructions): Uint8Array {
   return Uint8Array.of(0, ...code, end);
 }
 
-/** The bodies that take the places of the guest's imports. */
+/** The function bodies that replace the guest's imports. */
 function importStubs(guest: Guest, shim: OpenedModule, shift: Instructions): Uint8Array[] {
   return guest.imports.map(({ name }, index) => {
     const { parameters, results, key } = guest.types[guest.functions[index]!]!;
@@ -183,7 +183,7 @@ function assemble(guest: Guest, shim: OpenedModule, setting: Uint8Array): Uint8A
     setting: constant(shimBase + settingOffset),
     shift: getShift,
     set_shift: [0x20, 0, 0x24, ...unsigned(shift)],
-    // Returning from `_start` is the exit status 0.
+    // Returning from `_start` means exit status 0.
     guest_start: [...started, ...call(guest.entry), ...leaveIfLeft].concat(
       constant(0),
       call(own('proc_exit')),
@@ -199,7 +199,7 @@ function assemble(guest: Guest, shim: OpenedModule, setting: Uint8Array): Uint8A
 
   const out = new Writer(1 << 20);
   out.copy(moduleMagic);
-  /** Writes a section with `count` entries, behind those of the guest if it `keeps` them. */
+  /** Writes a section with `count` entries, after the guest's own entries if `keeps` is set. */
   const section = (id: number, keeps: boolean, count: number, write?: (to: Writer) => void) => {
     const content = new Writer();
     const old = sectionOf(guest, id);

@@ -8,7 +8,7 @@ import { Writer } from '../../protocol/wasm/writer.ts';
 import { flatten } from '../linker/nesting.ts';
 import { generous, type ParsedBody, readBody } from '../linker/tree.ts';
 
-/** Debugging information, which is left out, may be many times as large as the code. */
+/** Generous, because debugging information (which is dropped) may be many times as large as the code. */
 export const moduleBytesMax = 256 * 1024 * 1024;
 
 export type Instructions = readonly number[];
@@ -42,7 +42,7 @@ export type OpenedModule = ParsedModule & {
   readonly exported: ReadonlyMap<string, number>;
 };
 
-/** A reader of a section; one that is missing is an empty list. */
+/** A reader for a section. A missing section reads as an empty list. */
 export function sectionOf({ bytes, sections }: ParsedModule, id: number): Reader {
   const range = sections.get(id);
   return range === undefined
@@ -67,10 +67,10 @@ export function openModule(bytes: Uint8Array): OpenedModule {
   return { ...module, imports, exported: new Map(functions.map(([name, , at]) => [name, at])) };
 }
 
-/** The body of a function by itself, and its parts. */
+/** A function body with its own bytes, parsed. */
 export type FunctionBody = ParsedBody & { readonly bytes: Uint8Array };
 
-/** @param index - Of the function, imports counted. */
+/** @param index - The function's index, counting imports. */
 export function bodyOf(module: ParsedModule, index: number, other?: Uint8Array): FunctionBody {
   const { start, end } = module.bodies[index - module.importedFunctions]!;
   const bytes = other ?? module.bytes.subarray(start, end);
@@ -78,11 +78,11 @@ export function bodyOf(module: ParsedModule, index: number, other?: Uint8Array):
   return { ...readBody(bytes, alone, 0), bytes };
 }
 
-/** Blocks that one round moves; they are then inside each other at their new place. */
+/** Maximum number of blocks moved per round, since they are still nested at their new position. */
 const movedMax = 200;
 const roundCountMax = 32;
 
-/** A body with `room` blocks to spare below the limit of nesting, if it can be made so. */
+/** Flattens a body, if possible, until it is `room` levels below the nesting limit. */
 export function shallowBody(module: ParsedModule, index: number, room: number): FunctionBody {
   let body = bodyOf(module, index);
   for (let round = 0; round < roundCountMax; round++) {
@@ -109,7 +109,7 @@ const referring = new Set<number>([
   ...[form.memory, form.memoryCopy, form.memoryFill],
 ]);
 
-/** The locals of a body, and its instructions with those replaced for which `change` has code. */
+/** Returns a body's locals and its code, with each instruction replaced for which `change` returns code. */
 export function edited(
   { bytes, instructions }: FunctionBody,
   change: (reference: Reference) => Instructions | undefined,

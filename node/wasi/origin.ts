@@ -1,4 +1,4 @@
-/** What a linked command says that it was made of, and the parameters of its jobs. */
+/** A linked command's record of what it was built from, and the parameters of its jobs. */
 import { hex, sameBytes, utf8 } from '../../protocol/brand.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { sectionText, withSection } from '../program/output.ts';
@@ -16,7 +16,7 @@ export type CommandSetting = {
   readonly memoryMiB: number;
   /** Ascending. */
   readonly okStatuses: readonly number[];
-  /** For the files that hold the standard output, without its dot; empty to keep that of the input. */
+  /** Extension for files that hold standard output, without the dot; empty to keep that of the input. */
   readonly extension: string;
 };
 
@@ -25,12 +25,12 @@ export type SideFile = { readonly name: string; readonly bytes: Uint8Array };
 
 export type CommandOrigin = CommandSetting & {
   readonly linker: number;
-  /** SHA-256 of the module, in hexadecimal, as of the files. */
+  /** SHA-256 of the module in hexadecimal, like the hashes of the files. */
   readonly module: string;
   readonly files: readonly { name: string; bytes: number; sha256: string }[];
 };
 
-/** What the memory of a command may grow to. With its files it has no more than a program may. */
+/** Range of a command's memory limit. Together with its files, it stays within a program's limit. */
 export const memoryMiBRange = { min: 1, max: 256 } as const;
 
 export const linkerVersion = 1;
@@ -76,7 +76,7 @@ const isWhole = (value: unknown, min: number, max: number): boolean =>
 const isListOf = <T>(value: unknown, test: (one: T) => boolean): boolean =>
   Array.isArray(value) && value.every(test);
 
-/** The claim of a program, which only linking again proves; null if it makes none that can be read. */
+/** The origin that a program claims, which only relinking can prove; null if missing or malformed. */
 export function programOrigin(program: Uint8Array): CommandOrigin | null {
   const origin: CommandOrigin | null = parsed(sectionText(program, originSection));
   const isValid =
@@ -95,14 +95,14 @@ export function programOrigin(program: Uint8Array): CommandOrigin | null {
   return isValid ? origin : null;
 }
 
-/** The arguments of a command, its own name first, and its variables as NAME=VALUE. */
+/** The arguments of a command, starting with its name, and its environment as NAME=VALUE. */
 export type CommandCall = { readonly args: readonly string[]; readonly env: readonly string[] };
 
 export function commandParameters({ args, env }: CommandCall): string {
   return JSON.stringify({ args, env });
 }
 
-/** Null unless the parameters are spelled as `exec` does: the shim may read others differently. */
+/** Null unless the parameters are exactly as `exec` writes them: the shim may parse others differently. */
 export function commandCall(
   parameters: Uint8Array,
   { name }: Pick<CommandSetting, 'name'>,

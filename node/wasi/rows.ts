@@ -1,4 +1,4 @@
-/** Words for the command that a receipt's job ran, in `verify` and in pages. */
+/** Describes the command that a receipt's job ran, for `verify` and the web pages. */
 import { oneLine, shellWord } from '../text.ts';
 import { type CommandOrigin, commandCall, programOrigin } from './origin.ts';
 
@@ -25,8 +25,8 @@ function optionWords({ combine, okStatuses, extension, memoryMiB }: CommandOrigi
 }
 
 /**
- * The row that takes the place of the parameters; null for a program that claims to be no command.
- * @param copies - `program` names the reader's copy, if it was found to be the same as the job's.
+ * The row that is shown instead of the parameters; null if the program does not claim to be a command.
+ * @param copies - `program` is the name of the reader's copy, if that matched the job's program.
  */
 export function commandRows(
   program: Uint8Array,
@@ -52,7 +52,7 @@ export function commandRows(
   return [{ name: 'command', text: doubtful ? `claimed: ${line}` : line, details, doubtful }];
 }
 
-/** The same in a JSON document; `call` is null where the row says "not shown". */
+/** The same information as JSON. `call` is null where the row says "not shown". */
 export function commandDocument(program: Uint8Array, parameters: Uint8Array) {
   const origin = programOrigin(program);
   return origin && { ...origin, call: commandCall(parameters, origin) };

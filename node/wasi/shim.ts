@@ -1,4 +1,4 @@
-/** Changes the functions of the shim, so that its memory can move while it runs. */
+/** Rewrites the functions of the shim, so that its memory can be moved while it runs. */
 import { concatBytes } from '../../protocol/brand.ts';
 import { form } from '../../protocol/wasm/opcodes.ts';
 import { Reader } from '../../protocol/wasm/reader.ts';
@@ -12,7 +12,7 @@ import {
   unsigned,
 } from './module.ts';
 
-/** The parameters of each call of WASI that are addresses in the guest's memory. */
+/** For each WASI call, the parameters that are addresses in the guest's memory. */
 const addresses: Readonly<Record<string, readonly number[]>> = {
   args_get: [0, 1],
   args_sizes_get: [0, 1],
@@ -49,20 +49,20 @@ export function isAddress(name: string, parameter: number): boolean {
   return addresses[name]?.includes(parameter) === true;
 }
 
-/** The one data segment of the shim, which includes its zeros. */
+/** The shim's only data segment, which includes its zero-initialized data. */
 export function shimData(shim: OpenedModule): Uint8Array {
   const section = sectionOf(shim, 11);
-  // Its count and kind, and `global.get __memory_base`.
+  // Skip the segment count, the segment kind, and `global.get __memory_base`.
   section.skip(5);
   const length = section.u32();
   return shim.bytes.subarray(section.at, section.at + length);
 }
 
 export type ShimLinks = {
-  /** The index that its first function gets, and the global of its stack pointer. */
+  /** The new index of the shim's first function, and the index of its stack pointer global. */
   readonly base: number;
   readonly stackPointer: number;
-  /** Code for the address of its data, and for what is added to each of its addresses. */
+  /** Code that pushes the address of the shim's data, and the offset added to each of its addresses. */
   readonly data: Instructions;
   readonly shift: Instructions;
 };
@@ -71,7 +71,10 @@ const firstStore = 0x36;
 const add = 0x6a;
 const wideStores = [0x37, 0x3c, 0x3d, 0x3e];
 
-/** The shim has neither floats nor vectors. Three more locals hold the operands above an address. */
+/**
+ * The shim uses neither floats nor vectors. Three extra locals hold the operands that are above an
+ * address on the stack.
+ */
 export function shimBodies(shim: OpenedModule, links: ShimLinks): Uint8Array[] {
   const shifted = [...links.shift, add];
   return shim.bodies.map((_, at) => {
@@ -89,7 +92,7 @@ export function shimBodies(shim: OpenedModule, links: ShimLinks): Uint8Array[] {
         case form.call:
           return call(links.base + index);
         case form.globalIndex:
-          // It imports the stack pointer, then the address of its data.
+          // The shim imports the stack pointer first, then the address of its data.
           return index === 0 ? [opcode, ...unsigned(links.stackPointer)] : links.data;
         case form.memory:
           if (opcode < firstStore) return [...shifted, ...old];

@@ -1,14 +1,14 @@
 /**
- * The way of a batch from its writer to its record. `../tables.ts` offers it, with all else.
+ * Takes a batch from its writer to its transition record. The public API is in `../tables.ts`.
  *
  * 1. `batch.ts` checks every line, before anything is paid.
- * 2. `sample.ts` runs a few messages here; `budget.ts` makes fuel and budget of that.
- * 3. This file uploads the batch, and orders it with a random *tag*. Before it sends the transaction it
- *    hands out a *ticket* with that tag, by which an interrupted writer learns whether his batch counted.
+ * 2. `sample.ts` runs a few messages locally, and `budget.ts` derives fuel and budget from them.
+ * 3. This file uploads the batch and orders it with a random *tag*. Before sending the transaction, it
+ *    issues a *ticket* with that tag, so an interrupted writer can find out if the batch was applied.
  * 4. `follow.ts` finds the record by the tag, or proves that there will be none.
  *
- * `read.ts` audits all that is returned as a row or a result. Lists and status are the node's word.
- * `questions.ts` has the requests, `session.ts` what all share, `words.ts` the texts for people.
+ * `read.ts` audits every row and result that is returned. Lists and status are not verified.
+ * `questions.ts` has the requests, `session.ts` the shared state, and `words.ts` the display strings.
  *
  * The rules are in spec/protocol/table.md.
  */
@@ -38,8 +38,8 @@ import { forecastOf, type TransitionForecast } from './sample.ts';
 import { liveTable, orderChange, type TableSession } from './session.ts';
 
 /**
- * Keeps the ticket of a batch from before it is sent, so that the same batch is not applied twice
- * after an interruption. `name` says what the batch is. The caller forgets the ticket once he has acted on the result.
+ * Stores the ticket of a batch before the batch is sent, so that it is not applied twice after an
+ * interruption. `name` identifies the batch. The caller deletes the ticket after acting on the result.
  */
 export type TicketKeeper = {
   readonly get: (name: string) => BatchTicket | undefined | Promise<BatchTicket | undefined>;
@@ -47,15 +47,15 @@ export type TicketKeeper = {
 };
 
 export type TransitionOptions = {
-  /** A message for each row that exists. It comes before the others. */
+  /** A message for every existing row. It is delivered before the other messages. */
   readonly each?: unknown;
-  /** The messages are the new rows, and null deletes. Only for the owner. */
+  /** The messages are the new row values, and null deletes a row. Only the owner may edit. */
   readonly isEdit?: boolean | undefined;
   /** Fails unless the table has this version when the transition begins. */
   readonly expected?: number | undefined;
-  /** For each message. Default: measured on a sample. */
+  /** The fuel limit per message. Default: measured on a sample. */
   readonly fuel?: bigint | undefined;
-  /** The most that it may cost. The rest comes back. */
+  /** The maximum cost of the transition. The rest is refunded. */
   readonly budget?: bigint | undefined;
   readonly rounds?: number | undefined;
   /** A Map will do, for retries within one process. */
@@ -77,15 +77,15 @@ export type ApplyProgress =
 export type AppliedBatch = NonNullable<TransitionView['after']> &
   Pick<TransitionView, 'number' | 'tag' | 'messages' | 'refused'> & {
     readonly rounds: number;
-    /** Null if no holder gave them: the transition counts all the same. */
+    /** Null if no holder provided them. The transition is still valid. */
     readonly refusals: readonly TableRefusal[] | null;
     /** A file for `anwansi verify`. */
     readonly receipt: Uint8Array;
-    /** An earlier call with the same tickets had sent it, and nothing was sent now. */
+    /** True if an earlier call with the same tickets had sent the batch, so this call sent nothing. */
     readonly resumed: boolean;
   };
 
-/** In prices: left in the account for the transaction itself, whose price rises with the load. */
+/** Reserved for the transaction itself, as a multiple of the price. Its cost rises under load. */
 const transactionPrices = 256n;
 
 export async function applyBatch(
@@ -132,7 +132,7 @@ export async function applyBatch(
       ...terms,
     },
   ).catch((error: unknown) => {
-    // The table tells what the node's list of transactions cannot.
+    // If the node cannot tell what became of the transaction, the table's state can.
     if (!(error instanceof TableError) || error.code !== 'TRANSACTION_FATE_UNKNOWN') throw error;
   });
   const proved = await followBatch(session, ticket, onProgress);
@@ -141,7 +141,7 @@ export async function applyBatch(
   return resultOf(session, table, proved, batch);
 }
 
-/** Null if the batch of a ticket was never taken. @throws TableError if its transition has failed */
+/** Returns null if the ticket's batch was never ordered. @throws TableError if its transition failed */
 export async function outcomeOf(session: TableSession, ticket: BatchTicket) {
   const proved = await followBatch(session, ticket);
   return proved && resultOf(session, unhex(ticket.table)!, proved, null);
@@ -170,7 +170,7 @@ type Work = {
   readonly each: string | null;
 };
 
-/** Refuses what the ledger would, so that nothing is paid or left in doubt for it. */
+/** Rejects early what the ledger would reject, so that nothing is paid or left in doubt. */
 async function termsOf(
   session: TableSession,
   work: Work,
@@ -203,15 +203,15 @@ async function termsOf(
   const price = machinePrice({ genesis });
   const fees = queueFee(queue.length, work.each, price) + transactionPrices * price;
   const free = BigInt(held.tokens) - fees;
-  const least = options.budget ?? budgetFor(terms, forecast);
-  if (free < least)
+  const minBudget = options.budget ?? budgetFor(terms, forecast);
+  if (free < minBudget)
     throw new TableError(
       'TRANSACTION_TOKENS',
-      `account ${held.key} has ${held.tokens} tokens and needs ${least + fees}, of which what is not used comes back`,
+      `account ${held.key} has ${held.tokens} tokens and needs ${minBudget + fees}, of which what is not used comes back`,
     );
-  // Half of what is spare stays free, for the account's other work.
-  const ample = lesser(budgetFor(terms, withReserve(forecast, rounds)), (least + free) / 2n);
-  return { fuel, rounds, expected, budget: options.budget ?? (ample > least ? ample : least) };
+  // Leave half of the spare tokens for the account's other work.
+  const ample = lesser(budgetFor(terms, withReserve(forecast, rounds)), (minBudget + free) / 2n);
+  return { fuel, rounds, expected, budget: options.budget ?? (ample > minBudget ? ample : minBudget) };
 }
 
 function editForecast({ head, batch, each }: Work): TransitionForecast {

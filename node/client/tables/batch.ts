@@ -1,4 +1,4 @@
-/** Checks messages and rows as the seats will, and writes them as batches. */
+/** Validates messages and rows as the seats will, and encodes them as batches. */
 import { joinBytes } from '../../../protocol/brand.ts';
 import { roundBytesMax } from '../../../protocol/table/round.ts';
 import {
@@ -11,7 +11,7 @@ import {
 } from '../../../protocol/table/row.ts';
 import { quoted, TableError } from './error.ts';
 
-/** Errors and refusals name its `line`; by default that is its place from 1 on. */
+/** Errors and refusals refer to `line`, which defaults to the message's 1-based position. */
 export type TableMessage = {
   readonly key: string;
   readonly message: unknown;
@@ -20,7 +20,7 @@ export type TableMessage = {
 export type TableRow = { readonly key: string; readonly value: unknown; readonly line?: number };
 export type Streamed<T> = Iterable<T> | AsyncIterable<T>;
 
-/** UTF-16 units of lines that are encoded together. */
+/** Lines are encoded in chunks of about this many UTF-16 code units. */
 const chunkLength = 64 * 1024;
 
 function invalid(error: unknown, what: string, key: string | null, line: number | null): never {
@@ -32,7 +32,7 @@ function invalid(error: unknown, what: string, key: string | null, line: number 
   });
 }
 
-/** As JSON. @throws TableError TABLE_BATCH */
+/** Validates a key and returns it as JSON. @throws TableError TABLE_BATCH */
 export function checkedKey(key: string, line: number | null): string {
   try {
     if (key === '') throw new InvalidRow('the key is empty');
@@ -42,7 +42,7 @@ export function checkedKey(key: string, line: number | null): string {
   }
 }
 
-/** As canonical JSON. @throws TableError TABLE_BATCH */
+/** Validates a value and returns it as canonical JSON. @throws TableError TABLE_BATCH */
 export function checkedValue(value: unknown, key: string | null, line: number | null): string {
   try {
     checkIsJson(value, 0);
@@ -52,7 +52,7 @@ export function checkedValue(value: unknown, key: string | null, line: number | 
   }
 }
 
-/** `JSON.stringify` would quietly turn such values into null, and null deletes a row. */
+/** Rejects non-JSON values. `JSON.stringify` would silently turn them into null, which deletes a row. */
 function checkIsJson(value: unknown, depth: number): void {
   const type = typeof value;
   if (value === null || type === 'string' || type === 'number' || type === 'boolean') return;
@@ -69,18 +69,18 @@ function checkIsJson(value: unknown, depth: number): void {
 export type TableBatch = {
   readonly bytes: Uint8Array;
   readonly count: number;
-  /** The line that a message was given with, by its line in the batch. */
+  /** Maps a line of the batch to the line number that the caller gave for that message. */
   readonly lineOf: (line: number) => number;
 };
 
-/** Batches that end at about `bytesTarget`, and not before. */
+/** Splits the entries into batches. A batch ends once it has reached `bytesTarget`. */
 export async function* batchesOf(
   entries: Streamed<TableMessage | TableRow>,
   bytesTarget: number,
 ): AsyncGenerator<TableBatch> {
   let chunks: Uint8Array[] = [];
   let lines: string[] = [];
-  let places: number[] = [];
+  let lineNumbers: number[] = [];
   let bytes = 0;
   let length = 0;
   let count = 0;
@@ -90,8 +90,8 @@ export async function* batchesOf(
   };
   const batch = (): TableBatch => {
     const all = joinBytes(chunks);
-    const given = places;
-    [chunks, places, bytes] = [[], [], 0];
+    const given = lineNumbers;
+    [chunks, lineNumbers, bytes] = [[], [], 0];
     return { bytes: all, count: given.length, lineOf: (line) => given[line - 1] ?? line };
   };
   for await (const entry of entries) {
@@ -99,7 +99,7 @@ export async function* batchesOf(
     const { key, line = count } = entry;
     const value = 'message' in entry ? entry.message : entry.value;
     lines.push(`[${checkedKey(key, line)},${checkedValue(value, key, line)}]`);
-    places.push(line);
+    lineNumbers.push(line);
     length += lines.at(-1)!.length + 1;
     if (length >= Math.min(chunkLength, bytesTarget - bytes)) encode();
     if (bytes >= bytesTarget) yield batch();
@@ -131,7 +131,7 @@ export async function oneBatch(entries: Streamed<TableMessage | TableRow>) {
   return null;
 }
 
-/** 53 bits, so that a key takes 8 bytes of memory. Equal ones are compared in full afterwards. */
+/** A 53-bit hash, so that a key takes 8 bytes of memory. Keys with equal hashes are compared later. */
 function fingerprint(key: string): number {
   let low = 0x811c9dc5;
   let high = 0x1b873593;
@@ -143,7 +143,7 @@ function fingerprint(key: string): number {
 }
 
 /**
- * Checks all rows, and that no key comes twice. Reads them a second time only if one may.
+ * Validates all rows and rejects duplicate keys. Rereads the rows only if two hashes are equal.
  * @throws TableError TABLE_BATCH, TABLE_KEY_TWICE
  */
 export async function checkRows(

@@ -1,4 +1,4 @@
-/** Chooses the fuel of a message and the budget of a transition, by the ledger's own jobs and escrows. */
+/** Chooses a message's fuel limit and a transition's budget, using the ledger's own jobs and escrows. */
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import type { MachineLedger, TableTask } from '../../../protocol/ledger/machines/store.ts';
 import { contractsOf, machinePrice } from '../../../protocol/ledger/pricing.ts';
@@ -10,19 +10,19 @@ import { pageLimits } from '../../../protocol/table/page.ts';
 import { messageFuelMax, partCountMax, roundBytesMax } from '../../../protocol/table/round.ts';
 import type { TransitionForecast } from './sample.ts';
 
-/** A message may use so many times what the dearest of the sample has. */
+/** A message may use this many times the fuel of the most expensive sampled message. */
 const fuelFactor = 3n;
-/** What the messages of a round may use together in any case: few of them make a poor sample. */
+/** Minimum fuel for all messages of a round together, because a few messages make a poor sample. */
 const roundFuelMin = 2n ** 29n;
 const messageFuelMin = 2n ** 14n;
-/** Bytes of a page that is split, at the least on average. */
+/** Lower bound on the average size of a page after a split, in bytes. */
 const splitPageBytes = 1_024;
 
 export function fuelFor({ fuel, rounds }: TransitionForecast): bigint {
   const most = Math.max(16, ...rounds.map(({ messages }) => messages));
-  const wished = [fuelFactor * fuel, roundFuelMin / BigInt(Math.min(most, roundBytesMax))];
+  const candidates = [fuelFactor * fuel, roundFuelMin / BigInt(Math.min(most, roundBytesMax))];
   return lesser(
-    wished.reduce((a, b) => (a > b ? a : b), messageFuelMin),
+    candidates.reduce((a, b) => (a > b ? a : b), messageFuelMin),
     messageFuelMax,
   );
 }
@@ -35,13 +35,13 @@ export type BudgetTerms = {
   readonly isEdit: boolean;
 };
 
-/** The escrows of all jobs, since their refunds do not return to the budget, and the deposit for growth. */
+/** The sum of all jobs' escrows (their refunds do not return to the budget) and the deposit for growth. */
 export function budgetFor(
   { genesis, seats, head, fuel, isEdit }: BudgetTerms,
   { rounds, growth }: Omit<TransitionForecast, 'fuel'>,
 ): bigint {
   const price = machinePrice({ genesis });
-  // Of all their arguments, the escrow depends only on those that are given here.
+  // These are stubs: the escrow depends only on the fields that are set here.
   const ledger = { price, count: () => 0, rules: {} } as unknown as MachineLedger;
   const any = head.root;
   const escrow = ({ job: { subtasks: items, fuelItem, fee } }: TableTask): bigint =>
@@ -56,7 +56,7 @@ export function budgetFor(
   let budget = gather([], rounds[0]?.bytes ?? 0) + tableDepositOf(grown, price) - head.deposit;
   for (const { messages, bytes } of rounds) {
     const parts = new Array(Math.max(1, Math.min(partCountMax, messages, grown.pages))).fill(any);
-    // A line of a part also has the number or the key of its sender.
+    // Each line of a part also holds the number or key of its sender.
     const partBytes = Math.min(grown.bytes, messages * pageLimits.bytes) + bytes + 10 * messages;
     const gathered = { parts, messages, partBytes } as unknown as Parameters<typeof stepTask>[4];
     const run = { fuel, isEdit, program: null } as TableRun;
@@ -65,7 +65,7 @@ export function budgetFor(
   return budget > 0n ? budget : 0n;
 }
 
-/** What a sample can miss: every round that is allowed, each twice as large as the largest. */
+/** Allows for what a sample can miss: every permitted round, each twice the size of the largest. */
 export function withReserve(
   { rounds, growth }: TransitionForecast,
   roundsMax: number,

@@ -1,14 +1,14 @@
-/** The error of the work with tables. */
+/** The error type of table operations. */
 import { ProtocolError } from '../../../protocol/errors.ts';
 import type { TransitionView } from '../../api-schema/table-views.ts';
 import { cutText, plainText, withoutControls } from '../../text.ts';
 
 export type TableErrorDetail = {
   readonly code: string;
-  /** The row and the line that caused it, where they are known. */
+  /** The row and the line that caused the error, if known. */
   readonly key: string | null;
   readonly line: number | null;
-  /** Of a transition that has failed: its record, and the receipt that proves it. */
+  /** For a failed transition: its record, and the receipt that proves it. */
   readonly transition?: TransitionView;
   readonly receipt?: Uint8Array;
 };
@@ -24,7 +24,7 @@ export class TableError extends ProtocolError<TableErrorDetail> {
   }
 }
 
-/** A user's text in a message. */
+/** Quotes a user-supplied string for an error message. */
 export function quoted(text: string): string {
   return withoutControls(JSON.stringify(cutText(text, 200)));
 }

@@ -1,4 +1,4 @@
-/** Follows a batch to its record, or to the proof that it was never taken. */
+/** Follows a batch until it has a record, or until there is proof that it was never ordered. */
 import { hex, sameBytes, unhex } from '../../../protocol/brand.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import {
@@ -16,13 +16,13 @@ import { TableError } from './error.ts';
 import { type ProvedRecord, provedRecord, wrongAnswer } from './read.ts';
 import type { TableSession } from './session.ts';
 
-/** All that is needed to learn what became of a batch. It is plain JSON. */
+/** Everything needed to find out what happened to a batch. It is plain JSON. */
 export type BatchTicket = {
   readonly table: string;
   readonly tag: string;
-  /** Its record has at least this number. */
+  /** The lowest number that the batch's record can have. */
   readonly since: number;
-  /** Chain time after which its transaction can be ordered no more. */
+  /** Chain time after which the batch's transaction can no longer be ordered. */
   readonly latestMs: number;
 };
 
@@ -31,14 +31,14 @@ export type TransitionProgress =
   | { readonly stage: 'queued'; readonly ahead: number }
   | NonNullable<TableView['run']>;
 
-/** Milliseconds between two looks: first less than a block's, then longer while nothing changes. */
+/** Polling interval in milliseconds. It starts below the block time and grows while nothing changes. */
 const pauseMs = { first: 50, most: 500 } as const;
-/** Milliseconds after which a network that does not move is waited for no longer. */
+/** How long to wait for a stalled network, in milliseconds. */
 const standstillMsMax = 120_000;
-/** Milliseconds for a full queue of slow transitions. */
+/** Overall timeout in milliseconds: enough for a full queue of slow transitions. */
 const followMsMax = 6 * 3_600_000;
 
-/** Null if the batch does not count, and never will. @throws TableError TABLE_FATE_UNKNOWN */
+/** Returns null if the batch was not applied and never will be. @throws TableError TABLE_FATE_UNKNOWN */
 export async function followBatch(
   session: TableSession,
   ticket: BatchTicket,
@@ -46,39 +46,39 @@ export async function followBatch(
 ): Promise<ProvedRecord | null> {
   const { ask, signal } = session;
   const [table, writer, { tag, since }] = [unhex(ticket.table)!, hex(session.account), ticket];
-  const patient = <T>(question: () => Promise<T>) =>
+  const withRetry = <T>(question: () => Promise<T>) =>
     retryWhileDown(question, { ...session.patience, signal });
   const isOwn = (one: { readonly writer: string; readonly tag: string } | null): boolean =>
     one?.writer === writer && one.tag === tag;
   const all = awakeTimer(followMsMax);
   let still = awakeTimer(standstillMsMax);
   let height = 0;
-  let told = '';
+  let reported = '';
   let pause = 0;
   try {
     while (!still.isOver() && !all.isOver()) {
-      const view = await patient(() => ask.table(table));
-      const place = view.queue.findIndex(isOwn);
+      const view = await withRetry(() => ask.table(table));
+      const position = view.queue.findIndex(isOwn);
       let progress: TransitionProgress = { stage: 'sent' };
       if (isOwn(view.run)) progress = view.run!;
-      else if (place >= 0) progress = { stage: 'queued', ahead: place + 1 };
+      else if (position >= 0) progress = { stage: 'queued', ahead: position + 1 };
       else {
         const filter = { since: `${since}`, writer, tag };
-        const [found] = (await patient(() => ask.transitions(table, { limit: 1 }, filter))).data;
+        const [found] = (await withRetry(() => ask.transitions(table, { limit: 1 }, filter))).data;
         if (found !== undefined) {
-          const proved = await patient(() => provedRecord(session, table, found.number));
+          const proved = await withRetry(() => provedRecord(session, table, found.number));
           if (isOwn({ writer: hex(proved.record.writer), tag: `${proved.record.tag}` }))
             return proved;
           throw wrongAnswer('the receipt of another batch');
         }
         if (view.timeMs > ticket.latestMs) {
-          const fate = await patient(() => provedFate(session, ticket));
+          const fate = await withRetry(() => provedFate(session, ticket));
           if (fate !== 'open') return fate;
         }
       }
-      const isNew = JSON.stringify(progress) !== told;
+      const isNew = JSON.stringify(progress) !== reported;
       if (isNew) onProgress(progress);
-      told = JSON.stringify(progress);
+      reported = JSON.stringify(progress);
       if (view.height > height) {
         still.clear();
         [still, height] = [awakeTimer(standstillMsMax), view.height];
@@ -94,8 +94,8 @@ export async function followBatch(
 }
 
 /**
- * A node that hid a batch would make its writer apply it twice, so its absence needs proofs. They are
- * taken in the order in which a batch moves, so that it cannot slip between two of them.
+ * A node that hid a batch would make the writer apply it twice, so its absence must be proved. The
+ * proofs are fetched in the order in which a batch moves, so that it cannot slip between two of them.
  */
 async function provedFate(
   session: TableSession,

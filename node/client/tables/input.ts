@@ -1,7 +1,7 @@
 /**
- * A version of a table as the input of a job, and the file that lets a reader check that it was.
+ * Uses a table version as a job's input, and writes the file that lets a reader verify this.
  *
- * What a version gives a job never changes, because receipts are compared with it.
+ * The input derived from a version must never change, because receipts are compared with it.
  */
 
 import { type Codec, codec, tryDecode } from '../../../protocol/codec/codec.ts';
@@ -41,16 +41,16 @@ import { type PageSource, pagesOf } from './pages.ts';
 
 export type InputVersion = PageSource & { readonly name: string };
 
-/** Each page that has rows is a file. So it is an item, unless the program has its input rewritten. */
+/** Each non-empty page becomes a file, and therefore an item, unless the program's input is rewritten. */
 export function pageFiles({ name, pages, page }: InputVersion): readonly InputFile[] {
-  const places = [...pages.keys()].filter((index) => pages[index]!.rows > 0);
+  const indexes = [...pages.keys()].filter((index) => pages[index]!.rows > 0);
   const ahead = new Map<number, Promise<Uint8Array>>();
-  return places.map((index, at) => {
+  return indexes.map((index, at) => {
     const path = `${name}-${index}.jsonl`;
     async function* open(): AsyncGenerator<Uint8Array> {
-      for (const next of places.slice(at, at + 8).filter((one) => !ahead.has(one))) {
+      for (const next of indexes.slice(at, at + 8).filter((one) => !ahead.has(one))) {
         ahead.set(next, page(next));
-        // Its failure is thrown when its turn comes.
+        // A failure is thrown later, when this page is awaited.
         ahead.get(next)!.catch(() => undefined);
       }
       const bytes = ahead.get(index)!;
@@ -61,7 +61,10 @@ export function pageFiles({ name, pages, page }: InputVersion): readonly InputFi
   });
 }
 
-/** For a query: an object for each row, with `key` and its fields; a row that is no object is `value`. */
+/**
+ * The input of a query: one object per row, with `key` and the row's fields. A row that is not an object
+ * goes into the field `value`.
+ */
 export function rowsFile(version: InputVersion): InputFile {
   const { name, pages } = version;
   async function* open(): AsyncGenerator<Uint8Array> {
@@ -78,7 +81,7 @@ function rowObject(line: string): string {
   if (value[0] !== '{') return `${front},"value":${value}}`;
   if (value === '{}') return `${front}}`;
   if (!/"key":/i.test(value)) return `${front},${value.slice(1)}`;
-  // No field may take the place of the key, and SQL ignores the case of names.
+  // Rename fields that would shadow the key. SQL names are case-insensitive.
   const fields = Object.entries(parseJsonText(value) as object).map(
     ([field, part]) =>
       `${JSON.stringify(/^key$/i.test(field) ? `value_${field}` : field)}:${valueText(part)}`,
@@ -87,13 +90,13 @@ function rowObject(line: string): string {
 }
 
 const magic = 'anwansi-table-input';
-/** The tables of one query. */
+/** Maximum number of tables in one query. */
 export const inputTableCountMax = 8;
 
 const savedShape = struct({
   magic: text(magic.length),
   version: uint(1, 1),
-  /** Of each: the proof of a row of that version, or of a transition that began with it; and its list of pages. */
+  /** For each table: its page list, and a proof of a row of that version or of a transition from it. */
   tables: list(
     struct({ proof: bytesUpTo(tableProofCodec.bytesMax), list: bytesUpTo(listBlobBytesMax) }),
     inputTableCountMax,
@@ -106,7 +109,10 @@ const savedCodec: Codec<ShapeOf<typeof savedShape>> = codec(
   savedShape,
 );
 
-/** The file that is saved beside a receipt. It claims nothing: a reader compares it with the job. */
+/**
+ * Encodes the side file that is saved next to a receipt. It is not trusted: a reader compares it with
+ * the job.
+ */
 export function saveVersions(
   versions: readonly { readonly proof: Uint8Array; readonly pages: readonly TablePage[] }[],
 ): Uint8Array {
@@ -129,7 +135,7 @@ export function versionText({ name, version }: Pick<SavedVersion, 'name' | 'vers
   return `version ${version} of the table ${oneLine(JSON.stringify(name))}`;
 }
 
-/** Whether a file begins like what `table export` writes. */
+/** Whether a file starts like the output of `table export`. */
 export function isExportStart(start: Uint8Array): boolean {
   return /^\{"key":".*?","value":/.test(new TextDecoder().decode(start));
 }
@@ -150,8 +156,8 @@ export function readSavedVersions(bytes: Uint8Array): ShapeOf<typeof savedShape>
 }
 
 /**
- * Makes the pages of exported rows again, in memory: they follow from the rows alone.
- * @param lines - Of `{"key":…,"value":…}`, in any order.
+ * Rebuilds the pages from exported rows, in memory. The rows alone determine the pages.
+ * @param lines - Lines of the form `{"key":…,"value":…}`, in any order.
  * @throws TableError TABLE_BATCH
  */
 export async function versionOfRows(

@@ -8,7 +8,7 @@ import type { TableMessage, TableRow } from './batch.ts';
 import { quoted, TableError } from './error.ts';
 
 export type ReadingOptions = {
-  /** Receives remarks about the file, again each time that it is read. */
+  /** Receives notes about the file, each time the file is read. */
   readonly note: (text: string) => void;
   readonly signal?: AbortSignal;
 };
@@ -35,7 +35,7 @@ export async function* objectsOf(file: InputFile, options: ReadingOptions) {
     });
 }
 
-/** An id that is a whole number stands for its digits. */
+/** Reads an object's key. An integer is converted to its decimal string. */
 export function keyIn(file: InputFile, object: Fields, field: string, line: number): string {
   const key = Object.hasOwn(object, field) ? object[field] : undefined;
   if (typeof key === 'string' || Number.isSafeInteger(key)) return `${key}`;
@@ -43,7 +43,7 @@ export function keyIn(file: InputFile, object: Fields, field: string, line: numb
   return refuse(file, line, 'has a key that is neither a text nor a whole number below 2^53');
 }
 
-/** Objects with a `key`, and with a `message`; or with a `value`, as an export writes them. */
+/** Reads objects that have a `key` and either a `message` or, as in an export, a `value`. */
 export async function* messagesIn(
   file: InputFile,
   field: 'message' | 'value',

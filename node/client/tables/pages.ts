@@ -1,7 +1,7 @@
 /** Reads the pages of a table's version in order. */
 import type { TablePage } from '../../../protocol/table/page.ts';
 
-/** Pages that are under way at the same time. */
+/** Number of pages that are fetched concurrently. */
 const aheadCount = 8;
 
 export type PageSource = {
@@ -9,13 +9,13 @@ export type PageSource = {
   readonly page: (index: number) => Promise<Uint8Array>;
 };
 
-/** The pages in their order; a few are fetched ahead. */
+/** Yields the pages in order, prefetching a few. */
 export async function* pagesOf({ pages, page }: PageSource): AsyncGenerator<Uint8Array> {
   const ahead: Promise<Uint8Array>[] = [];
   for (let next = 0; next < pages.length || ahead.length > 0; ) {
     while (next < pages.length && ahead.length < aheadCount) {
       ahead.push(page(next++));
-      // Its failure is thrown when its turn comes, if the reader gets that far.
+      // A failure is thrown later, if the reader gets as far as this page.
       ahead.at(-1)!.catch(() => undefined);
     }
     yield await ahead.shift()!;

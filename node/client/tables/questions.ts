@@ -1,4 +1,4 @@
-/** The requests for tables. Answers are checked for their shape, and otherwise the node's word. */
+/** The HTTP requests for tables. Responses are checked against their schemas, but not verified. */
 import { hex } from '../../../protocol/brand.ts';
 import { listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
 import { tableProofCodec } from '../../../protocol/receipt/table-proof.ts';
@@ -14,7 +14,7 @@ import type { Client } from '../http.ts';
 import { get, type PageOptions, page } from '../json-request.ts';
 import { type Asking, transportOf } from '../transport.ts';
 
-/** `since` is the least number; `version` the one before the transition. */
+/** `since` is the lowest transition number; `version` is the table's version before the transition. */
 export type TransitionFilter = Partial<
   Readonly<Record<'since' | 'writer' | 'tag' | 'version', string>>
 >;

@@ -1,4 +1,4 @@
-/** Reads rows, versions and records of a table, and believes only what is proved. */
+/** Reads the rows, versions and records of a table, and accepts only what is proved. */
 import { sameBytes } from '../../../protocol/brand.ts';
 import type { TableHead, TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { blobCid, verifyListBlob } from '../../../protocol/merkle/blob.ts';
@@ -30,7 +30,7 @@ export async function provedRow(session: TableSession, table: Uint8Array, key: s
   return { head: proved.head, text: proved.value, proof };
 }
 
-/** By the proof of any row, so that the reader's policy is applied to the table's terms. */
+/** Uses the proof of an arbitrary row, so that the reader's policy is applied to the table's terms. */
 export async function provedHead(session: TableSession, table: Uint8Array): Promise<TableHead> {
   return (await provedRow(session, table, '-')).head;
 }
@@ -49,7 +49,7 @@ export async function provedRecord(
   return { record: proved.record, receipt };
 }
 
-/** `line` is that of the batch from 1 on, or the one that its message was given with; null for `each`. */
+/** `line` is the 1-based line in the batch, or the number given with the message; null for `each`. */
 export type TableRefusal = {
   readonly key: string;
   readonly line: number | null;
@@ -76,7 +76,7 @@ export type TableVersion = {
   readonly version: number;
   readonly root: string;
   readonly pages: readonly TablePage[];
-  /** The place of the page that a path is in. */
+  /** The index of the page that contains a path. */
   readonly find: (path: Uint8Array) => number;
   readonly page: (index: number) => Promise<Uint8Array>;
 };
@@ -98,15 +98,15 @@ export async function openVersion(
   return { version, root: cidView(root), pages, find: pageFinder(pages), page };
 }
 
-/** The latest version, or an earlier one, whose root is proved by a transition that began with it. */
+/** Opens the latest version or an earlier one. An earlier root is proved by a transition from it. */
 export async function provedVersion(
   session: TableSession,
   table: Uint8Array,
-  wished?: number | 'before',
+  requested?: number | 'before',
 ): Promise<TableVersion & { readonly proof: Uint8Array; readonly name: string }> {
   const { head, proof } = await provedRow(session, table, '-');
   const { name } = head;
-  const version = wished === 'before' ? head.version - 1 : (wished ?? head.version);
+  const version = requested === 'before' ? head.version - 1 : (requested ?? head.version);
   if (version === head.version)
     return { ...(await openVersion(session, table, head)), proof, name };
   const filter = { version: `${version}` };

@@ -1,4 +1,4 @@
-/** Runs a whole transition again on this computer, and compares what comes out with its record. */
+/** Re-executes a whole transition locally and compares the result with its record. */
 import { hex, joinBytes } from '../../../protocol/brand.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { type Cid, listBlob } from '../../../protocol/merkle/blob.ts';
@@ -18,12 +18,12 @@ import { tableQuestions } from './questions.ts';
 import { openVersion, wrongAnswer } from './read.ts';
 
 export type TransitionRerun = {
-  /** It is believed in nothing: all that it sends is checked against the record. */
+  /** Not trusted: everything that the node sends is checked against the record. */
   readonly node: Client;
   readonly executor: Executor;
   readonly files: Files;
   readonly signal: AbortSignal;
-  /** The reader's own copies. What they lack is asked of the node. */
+  /** The reader's own copies of blobs. Missing blobs are fetched from the node. */
   readonly copies?: readonly Uint8Array[];
 };
 
@@ -35,7 +35,7 @@ const computedCodes = [
 
 type TransitionEnd = TransitionResult | { readonly failure: TableFailure };
 
-/** @param record - Of a receipt that was verified. */
+/** @param record - The record from a verified receipt. */
 export async function reexecuteTransition(
   table: Uint8Array,
   record: TransitionRecord,
@@ -53,12 +53,12 @@ export async function reexecuteTransition(
     return untold('TABLE_NOT_RUN', `it could not be run again: ${(error as Error).message}`);
   }
   const { refusals, refused, messages, round: rounds } = record;
-  const said = endText(
+  const claimed = endText(
     outcome.kind === 'failed' ? outcome : { ...outcome, refusals, refused, messages, rounds },
   );
-  return endText(end) === said
+  return endText(end) === claimed
     ? holds('the whole transition was run again on this machine, with the same end', true)
-    : fails('AUDIT_REEXECUTION', `run again, it gives ${endText(end)}; the receipt says ${said}`);
+    : fails('AUDIT_REEXECUTION', `run again, it gives ${endText(end)}; the receipt says ${claimed}`);
 }
 
 function endText(end: TransitionEnd): string {
@@ -105,10 +105,10 @@ async function runAgain(
     record,
   );
   blobs.put(listBlob(pages.map(pageCodec.encode)).bytes, record.root);
-  const places = new Map(pages.map(({ cid }, index) => [hex(cid), index]));
-  // Only the pages that the transition reads.
+  const indexes = new Map(pages.map(({ cid }, index) => [hex(cid), index]));
+  // Fetch only the pages that the transition reads.
   const fetch = async ({ cids }: TableRead): Promise<void> => {
-    const wanted = cids.flatMap((cid) => places.get(hex(cid)) ?? []);
+    const wanted = cids.flatMap((cid) => indexes.get(hex(cid)) ?? []);
     const some = { pages: wanted.map((at) => pages[at]!), page: (at: number) => page(wanted[at]!) };
     for await (const bytes of pagesOf(some)) blobs.put(bytes);
   };

@@ -1,4 +1,4 @@
-/** Runs a few messages of a batch on the rows that they are for, to foresee its fuel and its rounds. */
+/** Runs a few messages of a batch on their rows, to estimate the fuel and rounds of the transition. */
 
 import { joinBytes } from '../../../protocol/brand.ts';
 import { textEnd } from '../../../protocol/json.ts';
@@ -19,12 +19,12 @@ import { TableError } from './error.ts';
 import { openVersion } from './read.ts';
 import type { TableSession } from './session.ts';
 
-/** Messages of each round. Each may need a page. */
+/** Number of messages sampled per round. Each may need a page. */
 const sampleCount = 16;
 
-/** What a transition is expected to come to. */
+/** The estimated size and cost of a transition. */
 export type TransitionForecast = {
-  /** What its dearest message has used. */
+  /** The fuel used by the most expensive sampled message. */
   readonly fuel: bigint;
   readonly rounds: readonly { readonly messages: number; readonly bytes: number }[];
   /** Bytes by which the table grows. */
@@ -39,7 +39,7 @@ export type SampledWork = {
   readonly rounds: number;
 };
 
-/** A message as its row gets it, and how many of the round it stands for. */
+/** A message as its row receives it, and how many messages of the round it represents. */
 type Sampled = { readonly key: string; readonly message: string; readonly weight: number };
 
 const spread = (length: number): readonly number[] => {
@@ -48,18 +48,18 @@ const spread = (length: number): readonly number[] => {
 };
 
 function sampleOf({ bytes, count }: TableBatch): readonly Sampled[] {
-  const places = spread(count);
+  const indexes = spread(count);
   let line = 0;
   let start = 0;
-  return places.map((place) => {
+  return indexes.map((place) => {
     for (; line < place; line++) start = bytes.indexOf(0x0a, start) + 1;
     const text = linesOfBytes(bytes.subarray(start, bytes.indexOf(0x0a, start) + 1))[0]!;
     const message = `[${place + 1}${text.slice(textEnd(text, 1))}`;
-    return { key: textAt(text), message, weight: count / places.length };
+    return { key: textAt(text), message, weight: count / indexes.length };
   });
 }
 
-/** A message that fails here is not reported: the others of its batch may have prepared its row. */
+/** A message that fails here is not reported, since other messages in the batch may prepare its row. */
 export async function forecastOf(
   session: TableSession,
   { table, head, batch, each, rounds: roundsMax }: SampledWork,
@@ -70,11 +70,11 @@ export async function forecastOf(
     fetched.get(index) ?? fetched.set(index, version.page(index)).get(index)!;
   let sample = batch === null ? [] : [...sampleOf(batch)];
   if (each !== null && head.rows > 0) {
-    // The rows of a page are a random choice already.
+    // The rows of one page are already a random sample.
     const lines = linesOfBytes(await pageAt(version.pages.findIndex(({ rows }) => rows > 0)));
-    const places = spread(lines.length);
-    const one = { message: `[0,${each}]`, weight: head.rows / places.length };
-    sample.push(...places.map((at) => ({ ...one, key: textAt(lines[at]!) })));
+    const indexes = spread(lines.length);
+    const one = { message: `[0,${each}]`, weight: head.rows / indexes.length };
+    sample.push(...indexes.map((at) => ({ ...one, key: textAt(lines[at]!) })));
   }
   const rounds: TransitionForecast['rounds'][number][] = [];
   let fuel = 0n;
@@ -97,9 +97,9 @@ export async function forecastOf(
         for (const line of ran.sent)
           sent.push({ key: textAt(line), message: `[${line.slice(textEnd(line, 1) + 1)}`, weight });
       }
-      const places = spread(sent.length);
-      const share = sent.length / places.length;
-      sample = places.map((at) => ({ ...sent[at]!, weight: sent[at]!.weight * share }));
+      const indexes = spread(sent.length);
+      const share = sent.length / indexes.length;
+      sample = indexes.map((at) => ({ ...sent[at]!, weight: sent[at]!.weight * share }));
     }
   } finally {
     await program.close();
@@ -118,7 +118,7 @@ async function openProgram({ node, signal, executor: open }: TableSession, cid: 
     if (outcome.kind !== 'local') return outcome;
     throw new TableError('TABLE_NOT_RUN', `the program cannot run here: ${outcome.reason}`);
   };
-  /** What a call without messages uses: a real one shares that among a thousand. */
+  /** The fuel of a call without messages. A real call spreads this overhead over a thousand messages. */
   let base: bigint | undefined;
   const step = async (
     key: string,
@@ -142,7 +142,7 @@ async function openProgram({ node, signal, executor: open }: TableSession, cid: 
         const outcome = await call(request.input, request.fuel);
         if (outcome.kind === 'ok') fuel = outcome.fuel - base;
         work.next(outcome);
-        // What it returns and sends is paid from its fuel too.
+        // The bytes that a step returns and sends are also charged to its fuel.
         fuel = tally.fuel + byteFuel * BigInt(tally.length) - base;
       }
     } catch (error) {

@@ -1,4 +1,4 @@
-/** What all work with tables shares: the node, the account, the trust, and how a change is ordered. */
+/** The state that all table operations share (node, account, trust), and how a change is ordered. */
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import type { Trust } from '../../../protocol/receipt/trust.ts';
 import type { TableChange } from '../../../protocol/table/change.ts';
@@ -30,7 +30,7 @@ export async function orderChange(session: TableSession, change: TableChange): P
     throw new TableError(reason ?? 'TRANSACTION_FATE_UNKNOWN', `transaction ${id} is ${state}`);
 }
 
-/** Turns the node's 404 into the error that the ledger has for it. */
+/** Converts the node's 404 into the ledger's error for an unknown table. */
 export async function ofKnownTable<T>(answer: Promise<T>): Promise<T> {
   try {
     return await answer;
@@ -41,7 +41,7 @@ export async function ofKnownTable<T>(answer: Promise<T>): Promise<T> {
   }
 }
 
-/** On the node's word. @throws TableError TABLE_UNKNOWN */
+/** The table's status as reported by the node. @throws TableError TABLE_UNKNOWN */
 export async function liveTable({ ask }: TableSession, table: Uint8Array): Promise<TableView> {
   const view = await ofKnownTable(ask.table(table));
   if (view.deleted) throw new TableError('TABLE_UNKNOWN', `the table ${view.name} was deleted`);

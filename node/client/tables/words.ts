@@ -1,4 +1,4 @@
-/** Tables and their transitions in words, for the command line and the console. */
+/** Formats tables and their transitions for the command line and the console. */
 import type { TableView, TransitionView } from '../../api-schema/table-views.ts';
 import { cutText } from '../../text.ts';
 
