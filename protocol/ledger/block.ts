@@ -14,7 +14,7 @@ const itemShape = union({
   statement: struct({ signed: signedStatementShape }),
   /** From version 2 on. */
   transaction: struct({ signed: signedTransactionShape }),
-  /** Only as the first item of an epoch. */
+  /** Valid only as the first item of an epoch. */
   switch: switchShape,
 });
 
@@ -22,10 +22,10 @@ const itemShape = union({
 export type BlockItem = ShapeOf<typeof itemShape>;
 export const blockItemCodec: Codec<BlockItem> = codec('block item', gossipBytesMax + 64, itemShape);
 
-// A body is handed from reader to reader as the same array.
+// Cached by identity, since all readers of a body receive the same array.
 const decoded = new WeakMap<readonly Uint8Array[], readonly (BlockItem | null)[]>();
 
-/** Decodes the items of a body; null for bytes that are none. */
+/** Decodes the items of a body; null stands for bytes that are not a valid item. */
 export function decodeBody(body: readonly Uint8Array[]): readonly (BlockItem | null)[] {
   const items = body.map((bytes) => tryDecode(blockItemCodec, bytes));
   decoded.set(body, items);
@@ -35,7 +35,7 @@ export function decodeBody(body: readonly Uint8Array[]): readonly (BlockItem | n
 type Kind = BlockItem['kind'];
 export type ItemOf<K extends Kind> = Extract<BlockItem, { kind: K }>;
 
-/** The items of one kind, each with its place among all. */
+/** The items of one kind, each with its index in the body. */
 export function itemsOfKind<K extends Kind>(
   items: readonly (BlockItem | null)[],
   kind: K,
@@ -44,7 +44,7 @@ export function itemsOfKind<K extends Kind>(
   return items.flatMap((item, place) => (isOfKind(item) ? [{ item, place }] : []));
 }
 
-/** A job of a body, with its place in it. */
+/** A job in a body, with its index. */
 export type PlacedJob = {
   readonly id: Digest;
   readonly signed: SignedJob;
@@ -52,7 +52,7 @@ export type PlacedJob = {
 };
 export type PlacedStatement = { readonly signed: SignedStatement; readonly place: number };
 
-/** The jobs of a body. One that was applied is not decoded again. */
+/** The jobs in a body. A body that was already applied is not decoded again. */
 export function jobsIn(body: readonly Uint8Array[]): readonly PlacedJob[] {
   return itemsOfKind(itemsOf(body), 'job').map(({ item: { signed }, place }) => ({
     id: jobId(signed.job),
@@ -61,7 +61,7 @@ export function jobsIn(body: readonly Uint8Array[]): readonly PlacedJob[] {
   }));
 }
 
-/** The statements of a body. One that was applied is not decoded again. */
+/** The statements in a body. A body that was already applied is not decoded again. */
 export function statementsIn(body: readonly Uint8Array[]): readonly PlacedStatement[] {
   return itemsOfKind(itemsOf(body), 'statement').map(({ item: { signed }, place }) => ({
     signed,
@@ -69,7 +69,7 @@ export function statementsIn(body: readonly Uint8Array[]): readonly PlacedStatem
   }));
 }
 
-/** The transactions of a body. One that was applied is not decoded again. */
+/** The transactions in a body. A body that was already applied is not decoded again. */
 export function transactionsIn(body: readonly Uint8Array[]): readonly SignedTransaction[] {
   return itemsOfKind(itemsOf(body), 'transaction').map(({ item }) => item.signed);
 }
@@ -78,7 +78,7 @@ function itemsOf(body: readonly Uint8Array[]): readonly (BlockItem | null)[] {
   return decoded.get(body) ?? decodeBody(body);
 }
 
-/** The root of a body in its header. */
+/** The Merkle root of a body, as recorded in the block's header. */
 export function itemsRoot(items: readonly Uint8Array[]): Digest {
   return listRoot(items);
 }

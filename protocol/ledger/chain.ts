@@ -16,7 +16,7 @@ import { StateCursor } from './state.ts';
 /** What a ledger must know to apply blocks; the same for every block of an epoch. */
 export type LedgerRules = {
   readonly genesis: Genesis;
-  /** That of the genesis, until the network changes its rules. */
+  /** The version of the rules: the genesis version, until the network changes its rules. */
   readonly version: number;
   readonly features: RulesFeatures;
   readonly network: Digest;
@@ -29,7 +29,7 @@ export type LedgerRules = {
   readonly contracts: Contracts;
 };
 
-/** The chain up to and with one block. */
+/** The chain up to and including one block. */
 export type ChainState = {
   readonly header: Header;
   readonly hash: Digest;
@@ -64,7 +64,7 @@ export function inVersion(rules: LedgerRules, version: number): LedgerRules {
   return version === rules.version ? rules : { ...rules, version, features: featuresOf(version) };
 }
 
-/** R of height 0; also the leader seed of the first epoch. */
+/** The beacon R at height 0, which is also the leader seed of the first epoch. */
 export function genesisBeacon(network: Digest): Digest {
   return hash('beacon', network);
 }
@@ -104,7 +104,7 @@ export function genesisChain(rules: LedgerRules): ChainState {
 }
 
 /**
- * Where seats change, the first two epochs have those of the genesis.
+  * In networks whose seats can change, the first two epochs use the seats from the genesis.
  * @see spec/protocol/epochs.md G1
  */
 function foundEpochs(cursor: StateCursor, { genesis, seatSet, leaderSeed }: LedgerRules): void {

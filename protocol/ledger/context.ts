@@ -1,8 +1,8 @@
-/** The block that is being applied, as the rules of jobs see it. */
+/** The block that is being applied, as seen by the rules for jobs. */
 import { mark } from '../assert.ts';
 import type { StateCursor } from './state.ts';
 
-/** The block at hand and its parent, as far as the rules of jobs look at them. */
+/** The fields of the current block and its parent that the rules for jobs use. */
 export type BlockContext = {
   readonly version: number;
   readonly height: number;
@@ -19,8 +19,8 @@ export type BlockContext = {
 };
 
 /**
- * Distinct leaders of the blocks above `height`, up to and with the block at hand; counting stops
- * at `enough`, and at blocks that the state has forgotten.
+  * Counts the distinct leaders of the blocks above `height`, including the current block. Counting
+  * stops at `enough`, and at blocks that are no longer in the state.
  * @see spec/protocol/ledger.md L33
  */
 export function leadersSince(
@@ -32,7 +32,7 @@ export function leadersSince(
   mark('L33');
   if (block.height <= height) return 0;
   const leaders = new Set([block.proposer]);
-  // In another epoch the same number may be another seat.
+  // In another epoch, the same index may refer to a different seat.
   const first = cursor.epoch()?.height ?? 0;
   const least = Math.max(height + 1, first);
   for (let at = block.height - 1; at >= least && leaders.size < enough; at--) {

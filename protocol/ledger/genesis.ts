@@ -33,7 +33,7 @@ const durationMs = uint(3_600_000, 1);
 const epochMsMax = 366 * 86_400_000;
 
 const parametersShape = struct({
-  /** Least and largest step of chain time between a block and its parent. */
+  /** The minimum and maximum step of chain time between a block and its parent. */
   stepMinMs: durationMs,
   stepMaxMs: durationMs,
   /** A leader with nothing to order waits this long after the parent's time. */
@@ -42,7 +42,7 @@ const parametersShape = struct({
   clockSlackMs: durationMs,
   viewTimeoutMs: durationMs,
   viewTimeoutMaxMs: durationMs,
-  /** Commit window without the declared time of the items; reveal and opening windows. */
+  /** The commit window (excluding the items' declared time), the reveal window and the opening window. */
   commitWindowMs: durationMs,
   revealWindowMs: durationMs,
   openingWindowMs: durationMs,
@@ -64,8 +64,8 @@ export const devParameters: NetworkParameters = {
 };
 
 /**
- * Parameters of development networks of version 2. Blocks come as soon as there is something to order,
- * and a missing result is replaced early, since a late one still counts.
+  * Parameters of version 2 development networks. A block is made as soon as there is something to
+  * order, and replacements for a missing result are drawn early, since a late result still counts.
  */
 export const quickParameters: NetworkParameters = {
   ...devParameters,
@@ -76,15 +76,15 @@ export const quickParameters: NetworkParameters = {
   openingWindowMs: 500,
 };
 
-/** Parameters for new networks of a version, if nobody chooses others. */
+/** The default parameters for new networks of a version. */
 export function defaultParameters(version: number): NetworkParameters {
   return featuresOf(version).shortWindows ? quickParameters : devParameters;
 }
 
-/** Incentives that a network may name; the core knows none of them. */
+/** The incentive contracts that a network may name. The core does not depend on any of them. */
 export const contractNames = ['none', 'fees'] as const;
 
-/** Tokens of a network, all accounts together: what no account can ever exceed. */
+/** The maximum total of tokens in a network, which therefore also bounds every account. */
 export const tokensMax = 2n ** 64n - 1n;
 
 const accountListShape = list(
@@ -107,7 +107,9 @@ const accountsShape: Shape<Accounts> = {
 
 export const defaultTableBytes = 64 * 2 ** 30;
 
-/** The fields that a genesis has from version 4 on. A network has one genesis, so usual ones are left out. */
+/**
+ * The genesis fields added in version 4. Defaults are omitted, so that a genesis has only one encoding.
+ */
 export function unusualTerms({
   admits = false,
   tableBytes = defaultTableBytes,
@@ -129,17 +131,20 @@ const genesisFields = extendedTwice(
     contracts: oneOf(contractNames),
   },
   {
-    /** From version 2 on: tokens for a million units of fuel in a network without open jobs. */
+    /** From version 2: the minimum fee, in tokens per million units of fuel, when no jobs are open. */
     leastFee: bigUint(tokensMax),
-    /** Chain time of an epoch; 0 if the seats never change. */
+    /** The duration of an epoch in chain time; 0 if the seats never change. */
     epochMs: uint(epochMsMax),
-    /** Tokens that whoever joins has to stake at least. */
+    /** The minimum bond, in tokens, that a joining seat must stake. */
     leastBond: bigUint(tokensMax),
   },
   {
-    /** From version 4 on, and only if one of the two is unusual: a quorum of the seats must admit each newcomer. */
+    /**
+     * Whether a quorum of the seats must admit each newcomer. This field and the next exist from
+     * version 4, and only if at least one of them differs from its default.
+     */
     admits: bool,
-    /** The most bytes that all tables have together. */
+    /** The maximum total size of all tables, in bytes. */
     tableBytes: uint(2 ** 50),
   },
 );
@@ -190,7 +195,7 @@ export const seatSetCodec: Codec<readonly Seat[]> = codec(
 );
 
 /**
- * The digest by which headers and receipts name the seats of an epoch.
+  * The digest by which headers and receipts identify the seats of an epoch.
  * @see spec/protocol/ledger.md L2
  */
 export function seatSetHash(epoch: number, seats: readonly Seat[]): Digest {

@@ -36,9 +36,9 @@ const headerFields = {
   stateRoot: fixedBytes(digestBytes),
 };
 
-/** No later version may change it: a node must be able to tell that rules are unknown to it. */
+/** No later version may change this shape: a node must be able to detect rules that it does not know. */
 export const headerShape = extended(headerFields, {
-  /** Of the rules by which the block was made, from 4 on. */
+  /** The version of the rules under which the block was made. Present from version 4. */
   version: uint(255, 4),
 });
 
@@ -54,7 +54,7 @@ export function headerHash(header: Header): Digest {
   return hash('header', headerCodec.encode(header));
 }
 
-/** A header with its leader's signature, as evidence has it. */
+/** A header with its leader's signature, as it appears in evidence. */
 export const sealedHeaderCodec = codec(
   'sealed header',
   1_100,
@@ -64,7 +64,7 @@ export const sealedHeaderCodec = codec(
 const proposalShape = struct({
   header: headerShape,
   signature: fixedBytes(signatureBytes),
-  /** Digests of the certificates it rests on: its parent's Notar and the Skips between. */
+  /** Digests of the certificates that justify the block: its parent's Notar and the Skips in between. */
   rests: list(fixedBytes(digestBytes), 1_024),
 });
 

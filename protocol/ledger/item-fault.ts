@@ -1,4 +1,4 @@
-/** Keeps a bug that one item runs into from ending the node: the item is refused instead. */
+/** Keeps a bug triggered by one item from stopping the node: the item is refused instead. */
 import { AssertionError, mark } from '../assert.ts';
 import { CodecError } from '../codec/error.ts';
 import type { StateCursor } from './state.ts';
@@ -6,8 +6,9 @@ import type { StateCursor } from './state.ts';
 export const itemFault = 'ITEM_FAULT';
 
 /**
- * What `work` returns, or what `instead` does if it fails an assertion or a codec. Those fail alike
- * on every node. A lack of memory or stack does not, so nodes that went on after it could disagree.
+  * Returns the result of `work`, or the result of `instead` if `work` throws an assertion or codec
+  * error. Those errors occur identically on every node. Running out of memory or stack does not, so
+  * nodes that continued after such an error could disagree.
  * @see spec/protocol/ledger.md L52
  */
 export function unlessFault<T>(work: () => T, instead: () => T, line = 'L52'): T {
@@ -20,7 +21,9 @@ export function unlessFault<T>(work: () => T, instead: () => T, line = 'L52'): T
   }
 }
 
-/** The code with which `judge` refuses an item, which is `ITEM_FAULT` if it fails; null if it does not. */
+/**
+ * Returns the refusal code from `judge`, null if it accepts the item, or `ITEM_FAULT` if it hits a bug.
+ */
 export function refusalOf(judge: () => string | null): string | null {
   return unlessFault(judge, () => itemFault);
 }
@@ -28,7 +31,7 @@ export function refusalOf(judge: () => string | null): string | null {
 export const jobFaultCode = 'JOB_FAULT';
 
 /**
- * Does work that no block can refuse. Returns false if it has run into a bug, and was undone.
+  * Does work that a block cannot refuse. Returns false if the work hit a bug and was rolled back.
  * @see spec/protocol/four.md F24
  */
 export function survives(cursor: StateCursor, work: () => void): boolean {

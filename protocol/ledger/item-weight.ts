@@ -1,4 +1,4 @@
-/** Weighs the items of a block, and refuses those for which it has no room. */
+/** Computes the weight of a block's items, and refuses items that do not fit. */
 import { isFree } from '../account/transaction.ts';
 import { code } from '../assert.ts';
 import { hex } from '../brand.ts';
@@ -16,7 +16,7 @@ import {
   transactionWeight,
 } from './weight.ts';
 
-/** Of looking at a lane. Any look can end its job, which a block is weighed for once. */
+/** The weight of checking a lane. Any check can end the job, which is charged once per block. */
 export function lookWeight(
   cursor: StateCursor,
   { weighed }: BlockLoad,
@@ -45,7 +45,7 @@ function weightOf(
       const { job } = item.signed;
       const seats = rules.seats.length;
       const { lanes } = planOf({ ...job, rules: rules.version }, seats, 0);
-      // Twice, so that the draws of one block leave half of the next to other work.
+      // Counted twice, so that the draws for one block leave half of the next block for other work.
       return (
         signatureWeight + Math.floor(job.parameters.length / 32) + 2 * jobWeight({ lanes, seats })
       );
@@ -60,7 +60,7 @@ function hasRoom(load: BlockLoad, { kind }: BlockItem, weight: number): boolean 
   return load.weight + weight <= itemsWeightMax && transactions <= transactionsWeightMax;
 }
 
-/** Why a block has no room for a transaction, or null. A leader asks this before it encodes one. */
+/** Why a block has no room for a transaction, or null. A leader checks this before encoding it. */
 export function lackOfBlockRoom(cursor: StateCursor, item: ItemOf<'transaction'>): string | null {
   const { load, transactions } = cursor;
   if (load === null)

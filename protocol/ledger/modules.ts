@@ -28,18 +28,20 @@ type OrderItem<Item> = (
   rules: LedgerRules,
 ) => string | null;
 
-/** Rules for a part of the state. What a module remembers between its calls is in that state. */
+/**
+ * The rules for one part of the state. Anything that a module remembers between calls is in the state.
+ */
 export type LedgerModule = {
   /** Prepares the state before the items of a block. */
   readonly begin: (cursor: StateCursor, block: BlockContext, rules: LedgerRules) => void;
-  /** How the items of its kinds are ordered. */
+  /** How to order each kind of item that the module handles. */
   readonly order: { readonly [K in BlockItem['kind']]?: OrderItem<ItemOf<K>> };
   /** Updates the state after all items. Returns the jobs that end. */
   readonly end: (
     cursor: StateCursor,
     block: BlockContext,
     rules: LedgerRules,
-    /** Those that the modules before it have ended. */
+    /** The jobs that earlier modules have ended. */
     ended: readonly EndedJob[],
   ) => readonly EndedJob[];
 };
@@ -66,12 +68,12 @@ const hiddenJobs: LedgerModule = {
   end: (cursor, block, rules) => endHiddenJobs(cursor, block, rules, fullPace),
 };
 
-/** The same within the weight of a block. */
+/** Hidden jobs, limited by the weight of a block. */
 const weighedJobs: LedgerModule = { begin: drawWeighedJobs, order: jobItems, end: endWeighedJobs };
 
 const nonces: LedgerModule = { begin: forgetNonces, order: {}, end: () => [] };
 
-/** Weighs the block, and prices transactions by the weight of those before. */
+/** Tracks the block's weight, and prices transactions by the weight of earlier ones. */
 const weights: LedgerModule = {
   begin: (cursor, block) => {
     cursor.load = { weight: 0, transactions: 0, priced: 0, weighed: new Set(), faulted: new Map() };
@@ -124,7 +126,7 @@ const sharingMachines: LedgerModule = {
   },
 };
 
-/** Tables. Their changes are actions of accounts, and their jobs wait with those of machines. */
+/** Tables. Their changes are actions of accounts, and their jobs share the queue of machines. */
 const tables: LedgerModule = {
   begin: () => undefined,
   order: {},
@@ -147,7 +149,7 @@ export function ledgerModules({ version, features }: LedgerRules): readonly Ledg
   ];
 }
 
-/** Orders one item by the module that knows its kind. */
+/** Orders one item, using the module that handles its kind. */
 export const orderItem: OrderItem<BlockItem> = (cursor, item, block, rules) => {
   const isForeign =
     item.kind === 'statement' && !knowsStatement(rules.features, item.signed.statement.kind);

@@ -1,4 +1,4 @@
-/** Asks the contracts of a network what it costs to be ordered. */
+/** Asks a network's contracts what it costs to have a job or a transaction ordered. */
 
 import type { Contracts, Prices, Stake } from '../../contracts-sim/contracts.ts';
 import { fees } from '../../contracts-sim/fees.ts';
@@ -18,13 +18,16 @@ export function contractsOf({ contracts }: Genesis): Required<Contracts> {
   return contracts === 'none' ? none : fees;
 }
 
-/** The prices and bonds of a network: those of its contracts, else those that its genesis names. */
+/**
+ * The prices and bonds of a network: from its contracts, falling back to those that its genesis names.
+ */
 export function pricingOf({ genesis, contracts }: PricingRules): Prices & Stake {
   return { ...contractsOf(genesis), ...contracts };
 }
 
 /**
- * The least fee that a job can offer, with so many jobs open: tokens for a million units of fuel.
+  * The minimum fee that a job can offer while `open` jobs are open, in tokens per million units of
+  * fuel.
  * @see spec/protocol/ledger.md L48
  */
 export function leastFee(rules: PricingRules, open: number): bigint {
@@ -32,19 +35,19 @@ export function leastFee(rules: PricingRules, open: number): bigint {
   return pricingOf(rules).leastFee(rules.genesis.leastFee ?? 0n, open, openJobCountMax);
 }
 
-/** The least price of a transaction. @see spec/protocol/account.md Q9 */
+/** The minimum price of a transaction. @see spec/protocol/account.md Q9 */
 export function leastPrice(rules: PricingRules, open: number): bigint {
   mark('Q9');
   return pricingOf(rules).leastPrice(leastFee(rules, open));
 }
 
-/** The unit of deposits and fees of machines. It does not rise with the load. */
+/** The unit in which machines' deposits and fees are priced. It does not rise with the load. */
 export function machinePrice(rules: PricingRules): bigint {
   return pricingOf(rules).leastPrice(rules.genesis.leastFee ?? 0n);
 }
 
 /**
- * Tokens that nobody gets back, whatever becomes of the job; or the code of a refusal.
+  * The entry fee, which is not refunded however the job ends; or the code of a refusal.
  * @see spec/protocol/ledger.md L49 to L51
  */
 export function entryOf(

@@ -1,4 +1,4 @@
-/** Decodes the state entry under a key for people. */
+/** Decodes the state entry under a key for display. */
 
 import { hex, sameBytes, utf8 } from '../brand.ts';
 import { tryDecode } from '../codec/codec.ts';
@@ -19,10 +19,10 @@ export type StateReading =
   | {
       readonly kind: 'job';
       readonly state: JobState;
-      /** Stable code of why the job is where it is. */
+      /** A stable code that explains why the job is in this state. */
       readonly reason: string;
       readonly includedHeight: number;
-      /** Null as long as it runs. */
+      /** Null while the job is running. */
       readonly endedHeight: number | null;
     }
   | { readonly kind: 'lane'; readonly outcome: string; readonly waves: number }
@@ -34,9 +34,9 @@ export type StateReading =
   | { readonly kind: 'jobs'; readonly ids: readonly Uint8Array[] };
 
 /**
- * What a key and its value come to, by the state at a height; null for kinds of keys that only
- * the ledger itself reads, for keys that hold nothing, and for values that no ledger writes.
- * An account that is not there has no tokens, a nonce that is not there is unused.
+  * Decodes a key and its value from the state at a height. Returns null for kinds of keys that only the
+  * ledger reads, for keys that hold nothing, and for values that the ledger never writes. A missing
+  * account has no tokens, and a missing nonce is unused.
  */
 export function readStateEntry(
   key: Uint8Array,
@@ -101,7 +101,7 @@ function entryOf(
   }
 }
 
-/** The block at a place: of the last two heights there, the highest that the state knows of. */
+/** The block at an index of the ring buffer: the higher of the last two matching heights in the state. */
 function recentBlock(cursor: StateCursor, place: bigint, height: number): RecentBlock | null {
   if (place >= BigInt(recentHeightCount)) return null;
   const turn = Math.floor(height / recentHeightCount) * recentHeightCount;
@@ -121,7 +121,7 @@ type Part = { readonly bytes: number; readonly decimal: boolean };
 const digest: Part = { bytes: digestBytes, decimal: false };
 const publicKey: Part = { bytes: publicKeyBytes, decimal: false };
 const number: Part = { bytes: 8, decimal: true };
-/** The rest of a key: a text, written as in a URL. */
+/** The rest of a key: a string, percent-encoded as in a URL. */
 const name: Part = { bytes: 0, decimal: false };
 
 /** Parts of the keys of each kind, as `stateKeys` makes them. */
@@ -130,7 +130,7 @@ const kinds = {
   lane: [digest, number],
   account: [publicKey],
   seat: [number],
-  /** The number is the block's height modulo the count of heights that are remembered. */
+  /** The number is the block's height modulo the number of heights that are remembered. */
   recent: [number],
   nonce: [publicKey, number],
   expiries: [number],
@@ -171,7 +171,7 @@ const kinds = {
   table: [digest],
   'table-queue': [digest],
   'table-run': [digest],
-  /** The number is that of the record, modulo the count of those that are kept. */
+  /** The number is the record's number modulo the number of records that are kept. */
   transition: [digest, number],
   'tables-due': [number],
   'table-bytes': [],
@@ -179,7 +179,7 @@ const kinds = {
   'table-waiting': [number],
 } as const satisfies Readonly<Record<string, readonly Part[]>>;
 
-/** What a key of the state is of. */
+/** The kind of entry that a state key refers to. */
 export type StateKeyKind = keyof typeof kinds;
 export const stateKeyKinds = Object.keys(kinds) as readonly StateKeyKind[];
 
@@ -205,8 +205,9 @@ export function readStateKey(key: Uint8Array): StateKey | null {
 }
 
 /**
- * A key as text: `account/2f…`, `job/9c…`, `lane/9c…/0`, `seat/3`, `open`. Numbers are decimal,
- * other bytes hexadecimal, and so is the whole of a key of no known kind. Two keys have two texts.
+  * Formats a key as a string: `account/2f…`, `job/9c…`, `lane/9c…/0`, `seat/3`, `open`. Numbers are
+  * decimal and other bytes are hexadecimal. A key of unknown kind is hexadecimal throughout. Different
+  * keys give different strings.
  */
 export function formatStateKey(key: Uint8Array): string {
   const known = readStateKey(key);
@@ -230,7 +231,7 @@ function frontOf(kind: StateKeyKind): Uint8Array {
   return utf8(kinds[kind].length === 0 ? kind : `${kind}/`);
 }
 
-/** The number that 8 bytes of a key stand for. */
+/** Reads 8 bytes of a key as a number. */
 export function toNumber(bytes: Uint8Array): bigint {
   return new DataView(bytes.buffer, bytes.byteOffset, 8).getBigUint64(0);
 }

@@ -42,7 +42,7 @@ import {
 import { type Seat, seatSetCodec, tokensMax } from './genesis.ts';
 import { type JobRecord, recordCodec } from './jobs/record.ts';
 
-/** Heights that the state remembers: anchors, proposers and views of recent blocks. */
+/** How many recent heights the state remembers, for their anchors, proposers and views. */
 export const recentHeightCount = 8_192;
 
 const recentShape = struct({
@@ -64,11 +64,11 @@ const idsCodec = codec(
   list(fixedBytes(digestBytes), openJobCountMax),
 );
 const laneRefShape = struct({ job: fixedBytes(digestBytes), lane: uint(seatCountMax - 1) });
-/** A lane of an open job, by its place in it. */
+/** A lane of an open job, identified by its index in the job. */
 export type LaneRef = ShapeOf<typeof laneRefShape>;
 /**
- * As many as an array holds. No rule bounds these lists: the lanes of all open jobs can be due in one
- * tick, beside deadlines that ended lanes have left behind, and a block cannot refuse them.
+  * The maximum length of an array. No rule bounds these lists: the lanes of all open jobs can be due in
+  * the same tick, along with stale deadlines of ended lanes, and a block cannot refuse them.
  */
 const laneRefCountMax = 2 ** 32 - 1;
 const laneRefsCodec = codec(
@@ -94,16 +94,16 @@ export const stateKeys = {
   recent: (height: number) => concatBytes(utf8('recent/'), uint64(height % recentHeightCount)),
   nonce: (submitter: Uint8Array, nonce: bigint) =>
     concatBytes(utf8('nonce/'), submitter, uint64Big(nonce)),
-  /** How many nonces are forgotten at a second's end, and which they are. */
+  /** How many nonces expire at the end of a second, and which ones. */
   expiries: (second: number) => concatBytes(utf8('expiries/'), uint64(second)),
   expiry: (second: number, place: number) =>
     concatBytes(utf8('expiry/'), uint64(second), uint64(place)),
-  /** It goes with the nonce. */
+  /** Removed together with the nonce. */
   charge: (account: Uint8Array, nonce: bigint) =>
     concatBytes(utf8('charge/'), account, uint64Big(nonce)),
   ordered: () => utf8('ordered'),
   open: () => utf8('open'),
-  /** Of networks of version 2: lanes to look at from a time on, and those that a block draws. */
+  /** In version 2 networks: the lanes to check at a given tick, and the lanes that a block draws. */
   due: (tick: number) => concatBytes(utf8('due/'), uint64(tick)),
   duePages: (tick: number) => concatBytes(utf8('due-pages/'), uint64(tick)),
   duePage: (tick: number, page: number) =>
@@ -112,7 +112,7 @@ export const stateKeys = {
   drawn: () => utf8('drawn'),
   /** Jobs whose records leave the state at a height. */
   leaving: (height: number) => concatBytes(utf8('leaving/'), uint64(height)),
-  /** Of networks whose seats change: the epoch, sets of seats by their digests, and what is to come. */
+  /** In networks whose seats can change: the epoch, seat sets by digest, and pending changes. */
   epoch: () => utf8('epoch'),
   seats: (digest: Uint8Array) => concatBytes(utf8('seats/'), digest),
   members: () => utf8('members'),
@@ -128,7 +128,7 @@ function uint64Big(value: bigint): Uint8Array {
   return bytes;
 }
 
-// Decoding is pure, and the map hands out the same bytes object as long as a value stays.
+// Decoding is pure, and the map returns the same bytes object for as long as a value is unchanged.
 const decoded = new WeakMap<Uint8Array, unknown>();
 
 function read<T>({ decode }: Codec<T>, bytes: Uint8Array): T {
@@ -154,13 +154,15 @@ function write({ value, encode }: EntryChange): Uint8Array | null {
   return bytes;
 }
 
-/** The work of a block so far, under rules with weights. No attempt undoes it. */
+/** The work of a block so far, under rules with weights. A failed attempt does not roll it back. */
 export type BlockLoad = {
   weight: number;
-  /** Of that, the weight of its transactions, and of those that are not free. */
+  /**
+   * The part of that weight that comes from all transactions, and from transactions that are not free.
+   */
   transactions: number;
   priced: number;
-  /** Jobs whose end it has been weighed for, and those that have run into a bug, by id. */
+  /** By id: the jobs whose ending is already included in the weight, and the jobs that hit a bug. */
   readonly weighed: Set<Hex>;
   readonly faulted: Map<Hex, Uint8Array>;
 };
@@ -169,17 +171,17 @@ export type BlockLoad = {
 export class StateCursor {
   readonly #base: StateMap;
   readonly #changes = new Map<string, EntryChange>();
-  /** Lanes of networks of version 2 that the block at hand has changed, in this order. */
+  /** In version 2 networks: the lanes that the current block has changed, in order. */
   readonly touched = new Map<string, LaneRef>();
-  /** Transactions that the block at hand has ordered. */
+  /** The number of transactions that the current block has ordered. */
   transactions = 0;
-  /** Entries that were read or written, also in vain: a measure of time that needs no clock. */
+  /** Entries read or written, including in failed attempts: a measure of time that needs no clock. */
   work = 0;
   /** Null outside of a block, and under rules without weights. */
   load: BlockLoad | null = null;
-  /** Whether each attempt is to encode what it has written. */
+  /** Whether each attempt must encode what it has written. */
   isCareful = false;
-  /** During an attempt: what each entry that it changed was before. */
+  /** During an attempt: the previous value of each entry that the attempt changed. */
   #before: Map<string, EntryChange | undefined> | null = null;
 
   constructor(base: StateMap) {
@@ -202,8 +204,8 @@ export class StateCursor {
   }
 
   /**
-   * Makes a change wholly or not at all: if it throws, or returns the code of a refusal, the cursor
-   * is again what it was. Costs no more than the change itself. Attempts can be nested.
+    * Makes a change atomically: if it throws or returns the code of a refusal, the cursor is rolled
+    * back. Costs no more than the change itself. Attempts can be nested.
    */
   attempt(change: () => string | null): string | null {
     const outer = this.#before;
@@ -228,7 +230,7 @@ export class StateCursor {
     }
   }
 
-  /** Encodes what the attempt at hand has written, so that it fails now if `finish` would. */
+  /** Encodes what the current attempt has written, so that it fails now if `finish` would fail later. */
   encodeAttempt(): void {
     for (const name of this.#before?.keys() ?? []) write(this.#changes.get(name)!);
   }
@@ -258,7 +260,7 @@ export class StateCursor {
     return changed === undefined ? mapGet(this.#base, key) !== null : changed.value !== null;
   }
 
-  /** A lane of a network of version 2. */
+  /** A hidden lane, as used in version 2 networks. */
   hidden(id: Uint8Array, lane: number): HiddenLane | null {
     return this.#get(hiddenLaneCodec, stateKeys.lane(id, lane));
   }
@@ -266,7 +268,7 @@ export class StateCursor {
     this.#put(hiddenLaneCodec, stateKeys.lane(id, lane), state);
   }
 
-  /** Lanes that are to be looked at in a tick of chain time. */
+  /** The lanes that are due for a check in a tick of chain time. */
   due(tick: number): readonly LaneRef[] {
     return this.#get(laneRefsCodec, stateKeys.due(tick)) ?? [];
   }
@@ -274,7 +276,7 @@ export class StateCursor {
     this.#put(laneRefsCodec, stateKeys.due(tick), lanes.length === 0 ? null : lanes);
   }
 
-  /** Under rules with weights: full pages of such lanes, and how many a tick has. */
+  /** Under rules with weights: full pages of due lanes, and the number of pages in a tick. */
   duePage(tick: number, page: number) {
     return this.place(laneRefsCodec, stateKeys.duePage(tick, page));
   }
@@ -282,7 +284,7 @@ export class StateCursor {
     return this.place(countCodec, stateKeys.duePages(tick));
   }
 
-  /** Lanes of which the next block draws a further wave, and those that this one drew. */
+  /** The lanes for which the next block draws another wave, and the lanes that this block drew. */
   undrawn(): readonly LaneRef[] {
     return this.#get(laneRefsCodec, stateKeys.undrawn()) ?? [];
   }
@@ -401,15 +403,15 @@ export class StateCursor {
     this.#put(nonceNameCodec, stateKeys.expiry(second, place), name);
     this.#put(countCodec, stateKeys.expiries(second), place + 1);
   }
-  /** How many nonces are forgotten together with one that is used until a time. */
+  /** How many nonces expire in the same second as `untilMs`. */
   noncesUntil(untilMs: number): number {
     return this.#get(countCodec, stateKeys.expiries(Math.floor(untilMs / 1000))) ?? 0;
   }
-  /** Of the transaction with a nonce, if it has failed or has paid more than its `price`. */
+  /** What the transaction with this nonce was charged, if it failed or paid more than its `price`. */
   charge(account: Uint8Array, nonce: bigint) {
     return this.place(chargeCodec, stateKeys.charge(account, nonce));
   }
-  /** Forgets nonces that can no longer be ordered once a second is over: the last so many. */
+  /** Removes the nonces that expire at the end of a second, or only the last `most` of them. */
   forgetNonces(second: number, most = Number.MAX_SAFE_INTEGER): void {
     const count = this.#get(countCodec, stateKeys.expiries(second)) ?? 0;
     const left = Math.max(0, count - most);
@@ -427,7 +429,7 @@ export class StateCursor {
     if (count > 0) this.#put(countCodec, stateKeys.expiries(second), left > 0 ? left : null);
   }
 
-  /** The map with all changes in it. */
+  /** Returns the map with all changes applied. */
   finish(): StateMap {
     const changes = Array.from(this.#changes.values(), (change) => ({
       key: change.key,

@@ -1,23 +1,23 @@
 /**
- * The state transition: applies a block to the state, wholly or not at all.
+ * The state transition: applies a block to the state atomically.
  *
- * - The *state* is a map under one root, which the header of the block names. `state.ts` reads and
- *   changes it.
- * - An *item* is a signed job, a signed transaction, or a statement of a seat about its lane. The
- *   order of the items in a block is the order in which they count.
- * - A *module* (`modules.ts`) has the rules for a part of the state. Jobs are one, accounts another.
+  * - The *state* is a map whose root is recorded in the block's header. `state.ts` reads and changes
+  *   it.
+  * - An *item* is a signed job, a signed transaction, or a statement of a seat about its lane. Items
+  *   take effect in the order in which they appear in the block.
+  * - A *module* (`modules.ts`) has the rules for one part of the state, such as jobs or accounts.
  *
  * Each block goes through three phases, in which every module takes part:
  *
- * 1. *begin*: the lanes of jobs in the parent block are drawn from the beacon of this one, and the
- *    next waves of open lanes (`jobs/draw.ts`).
+  * 1. *begin*: this block's beacon draws the lanes of the jobs in the parent block, and the next waves
+  *    of open lanes (`jobs/draw.ts`).
  * 2. *order*: the items are checked and applied one by one (`jobs/order.ts`).
  * 3. *end*: lanes are closed, finished jobs are settled and paid (`jobs/end.ts`).
  *
- * `draftBlock` makes a block as its leader, and leaves out what is refused. `applyBlock` checks the
- * block of another seat, and refuses it whole if one item is refused.
+  * A leader calls `draftBlock` to make a block, which leaves out any item that is refused. `applyBlock`
+  * checks another seat's block, and refuses the whole block if any item is refused.
  *
- * From rules 4 on, all of this has a weight, which bounds a block (`weight.ts`).
+  * From rules 4, all of this work has a weight, and a block's total weight is limited (`weight.ts`).
  *
  * The rules are in spec/protocol/ledger.md and four.md.
  */
@@ -56,8 +56,8 @@ export type Applied =
 
 /**
  * Applies a received block: every rule is checked, the state root recomputed.
- * @param vouched - A quorum has voted for the block or one above it: its beacon, by far the dearest
- *   to check, is taken as those of them who are honest have found it.
+  * @param vouched - A quorum has voted for this block or a descendant. The beacon check, by far the
+  *   most expensive, is then skipped, because the honest voters have already done it.
  * @see spec/protocol/ledger.md L5 to L16
  */
 export function applyBlock(
@@ -89,8 +89,8 @@ export function applyBlock(
 }
 
 /**
- * Entries are encoded once, at the end of a block, where no item can be blamed for one that fails.
- * So a block that fails is made a second time, and then each item's entries are encoded with it.
+  * Entries are encoded once, at the end of a block, where an encoding failure cannot be attributed to
+  * an item. A block that fails is therefore run a second time, encoding each item's entries right away.
  */
 function blamingItems<T>(make: (isCareful: boolean) => T): T {
   return unlessFault(
@@ -118,8 +118,8 @@ function applyItems(
 }
 
 /**
- * Whether a block only helps to make the end of its epoch final. It orders nothing, and is not part of
- * the chain: the first block of the next epoch has the closing block as its parent.
+  * Whether a block only helps to finalize the end of its epoch. Such a block orders nothing and is not
+  * part of the chain: the first block of the next epoch has the closing block as its parent.
  */
 export function isOverrun(parent: ChainState, { epoch }: LedgerRules): boolean {
   return epoch === parent.header.epoch && isClosed(parent);
@@ -170,11 +170,11 @@ function beaconFault(above: Header, header: Header, rules: LedgerRules): string 
   return null;
 }
 
-/** Bytes that a body takes beside its items, and an item beside its own bytes, at most. */
+/** The maximum framing overhead of a body, and of each item, in bytes. */
 const bodyFrameBytes = 1_024;
 const itemFrameBytes = 8;
 
-/** The bytes by which a body is measured: no less than what it takes on the wire. */
+/** The size of a body for the purpose of limits. It is never less than its size on the wire. */
 function bodyBytes(items: readonly Uint8Array[]): number {
   return items.reduce((sum, { length }) => sum + length + itemFrameBytes, bodyFrameBytes);
 }
@@ -188,7 +188,7 @@ type BlockWork = {
   /** Orders one item. Returns null, or the code of a refusal, which leaves the state as it was. */
   readonly order: (item: BlockItem) => string | null;
   readonly lackOfRoom: (item: ItemOf<'transaction'>) => string | null;
-  /** The work of its cursor so far. */
+  /** The cursor's `work` count so far. */
   readonly spent: () => number;
   readonly end: () => { readonly map: StateMap; readonly ended: readonly EndedJob[] };
 };
@@ -264,9 +264,10 @@ export type Draft = {
 };
 
 /**
- * Makes a block from the items that a pool offers, without those that are refused. If the first is a
- * valid certificate of a switch, the block has its rules.
- * @param workMax - Once transactions have taken so much, also those that failed, the rest is left.
+  * Makes a block from the items that a pool offers, leaving out those that are refused. If the first
+  * item is a valid switch certificate, the block uses the new rules.
+  * @param workMax - Once transactions, including failed ones, have used this much work, the remaining
+  *   transactions are left out.
  * @see spec/protocol/ledger.md L41, L42
  */
 export function draftBlock(

@@ -1,8 +1,9 @@
 /**
- * Bounds the work of a block. A *weight* is about the microseconds that a node needs for something.
+ * Bounds the work of a block. A *weight* is roughly the microseconds that a node needs for an operation.
  *
- * Items that would make a block too heavy are refused. Work that no block can refuse, such as
- * deadlines, waits in *backlogs*: each is served while the block has room, and a little in any case.
+  * Items that would make a block too heavy are refused. Work that a block cannot refuse, such as
+  * deadlines, waits in *backlogs*. Each backlog is served while the block has room, and always gets a
+  * small share.
  */
 import type { Action, Transaction } from '../account/transaction.ts';
 import { mark } from '../assert.ts';
@@ -15,24 +16,26 @@ import type { JobPlan } from './jobs/record.ts';
 import type { StateCursor } from './state.ts';
 
 export const blockWeightMax = 50_000;
-/** Of a block up to its last item; of its transactions, and of any one item. */
+/** The maximum weight of a block up to its last item; and of its transactions, or of any single item. */
 export const itemsWeightMax = 42_000;
 export const transactionsWeightMax = 30_000;
-/** Up to which ended tasks go before the items. Else machines could keep all statements out. */
+/**
+ * Ended tasks go before the items only up to this weight, so machines cannot crowd out all statements.
+ */
 export const earlyWeightMax = 30_000;
-/** What each backlog may add to a full block, so that none waits for ever. */
+/** The weight that each backlog may add to a full block, so that no backlog starves. */
 const backlogShare = 4_000;
 
 const actionWeights: { readonly [K in Action['kind']]?: number } = {
   transfer: 40,
-  // The proof of a seat's VRF key.
+  // Verifying the proof for a seat's VRF key.
   join: 2_000,
   rekey: 2_000,
-  // The queue of a table is written anew.
+  // The table's whole queue is rewritten.
   table: 1_200,
 };
 
-/** It is known before the transaction runs. @see spec/protocol/four.md F21 */
+/** The weight of a transaction, which is known before it runs. @see spec/protocol/four.md F21 */
 export function transactionWeight({ actions }: Pick<Transaction, 'actions'>): number {
   mark('F21');
   return actions.reduce(
@@ -42,22 +45,22 @@ export function transactionWeight({ actions }: Pick<Transaction, 'actions'>): nu
   );
 }
 
-/** Of drawing all lanes of a job, and of ending it. */
+/** The weight of drawing all lanes of a job, or of ending it. */
 export function jobWeight({ lanes, seats }: Pick<JobPlan, 'lanes' | 'seats'>): number {
   return 100 + 70 * lanes + 5 * seats;
 }
 
-/** Of following a lane, or of drawing its next wave. */
+/** The weight of advancing a lane, or of drawing its next wave. */
 export function laneWeight({ slots }: { readonly slots: ArrayLike<unknown> }): number {
   return 50 + 3 * slots.length;
 }
 
-/** Of checking a signature. */
+/** The weight of checking a signature. */
 export const signatureWeight = 70;
 
 /**
- * Of beginning a task. Its seats will each commit and name: blocks that began more tasks than they
- * can order statements of would make all of them late.
+  * The weight of beginning a task. Each of its seats will commit and name. If blocks began more tasks
+  * than they can order statements for, all of those tasks would be late.
  * @see spec/protocol/four.md F47
  */
 export function taskWeight(plan: Pick<JobPlan, 'lanes' | 'seats' | 'perLane'>): number {
@@ -66,7 +69,7 @@ export function taskWeight(plan: Pick<JobPlan, 'lanes' | 'seats' | 'perLane'>): 
   return Math.max(2 * jobWeight(plan), plan.lanes * plan.perLane * statement);
 }
 
-/** The weight of the block up to which the next backlog is served. */
+/** The block weight up to which the next backlog is served. */
 export function backlogLimit({ load }: StateCursor): number {
   return Math.max(blockWeightMax, load!.weight + backlogShare);
 }
@@ -79,7 +82,8 @@ export function behind(cursor: StateCursor, backlog: 'nonces' | 'lanes' | 'wakes
 }
 
 /**
- * Serves the seconds or ticks from one up to another, after those that earlier blocks have left.
+  * Serves the seconds or ticks from `first` up to `end`, starting with any that earlier blocks left
+  * over.
  * @param serve - Returns whether it has finished the slot.
  */
 export function catchUp(

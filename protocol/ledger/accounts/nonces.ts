@@ -1,4 +1,4 @@
-/** Forgets the nonces whose time has run out. */
+/** Removes expired nonces from the state. */
 import { mark } from '../../assert.ts';
 import type { BlockContext } from '../context.ts';
 import type { StateCursor } from '../state.ts';
@@ -13,11 +13,11 @@ export function forgetNonces(cursor: StateCursor, { parent, timeMs }: BlockConte
     cursor.forgetNonces(second);
 }
 
-/** More than a block can use, so that the backlog shrinks. */
+/** More nonces than one block can use, so that the backlog shrinks. */
 const forgottenCountMax = 256;
 const nonceWeight = 30;
 
-/** The same, but only so many in a block. @see spec/protocol/four.md F23 */
+/** Like `forgetNonces`, but removes a limited number per block. @see spec/protocol/four.md F23 */
 export function forgetSomeNonces(cursor: StateCursor, { parent, timeMs }: BlockContext): void {
   mark('F23');
   let room = forgottenCountMax;

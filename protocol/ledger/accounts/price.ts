@@ -1,4 +1,4 @@
-/** What a transaction pays: one price, or from rules 4 on a price for each part of its weight. */
+/** What a transaction pays: a flat price or, from rules 4, a price proportional to its weight. */
 
 import { isFree, type Transaction } from '../../account/transaction.ts';
 import { code, mark } from '../../assert.ts';
@@ -12,13 +12,15 @@ import { leastPrice, machinePrice, pricingOf } from '../pricing.ts';
 import type { StateCursor } from '../state.ts';
 import { transactionsWeightMax, transactionWeight } from '../weight.ts';
 
-/** A transaction without `priceMax` was signed for one price, and may cost so many. */
+/**
+ * A transaction without `priceMax` was signed for a flat price, and may cost up to this multiple of it.
+ */
 const plainFactor = 16n;
 
-/** The weight of transactions that leaves their price as it is: in a block, or in so much time. */
+/** The transaction weight that leaves the price unchanged, per block or per `usualMs` of chain time. */
 const targetWeight = transactionsWeightMax / 2;
 const usualMs = 200;
-/** The price doubles with each eighth of this, which are 16 full blocks. */
+/** The price doubles with each eighth of this maximum. One eighth corresponds to 16 full blocks. */
 export const excessMax = 8 * 16 * targetWeight;
 const excessCodec = codec('excess', 8, uint(excessMax - 1, 1));
 
@@ -26,7 +28,10 @@ export function excessOf(cursor: StateCursor) {
   return cursor.place(excessCodec, utf8('excess'));
 }
 
-/** Notes by how much recent transactions were heavier than usual. No price would deter free ones. */
+/**
+ * Tracks how far the weight of recent transactions exceeded the target. Free transactions are not
+ * counted, since no price would deter them.
+ */
 export function followLoad(cursor: StateCursor, { timeMs, parent }: BlockContext): void {
   const before = excessOf(cursor).get() ?? 0;
   const usual = targetWeight * Math.max(1, Math.floor((timeMs - parent.timeMs) / usualMs));
@@ -34,7 +39,7 @@ export function followLoad(cursor: StateCursor, { timeMs, parent }: BlockContext
   if (after !== before) excessOf(cursor).set(after === 0 ? null : after);
 }
 
-/** The least price now. @see spec/protocol/four.md F26 */
+/** The current minimum price. @see spec/protocol/four.md F26 */
 export function presentPrice(cursor: StateCursor, rules: LedgerRules): bigint {
   const byJobs = leastPrice(rules, cursor.open().length);
   if (!rules.features.weights) return byJobs;
@@ -44,7 +49,7 @@ export function presentPrice(cursor: StateCursor, rules: LedgerRules): bigint {
   return byWeight > byJobs ? byWeight : byJobs;
 }
 
-/** How many prices a transaction costs under rules with weights. */
+/** How many units of price a transaction costs under rules with weights. */
 export function priceCount(transaction: Pick<Transaction, 'actions'>): bigint {
   return BigInt(Math.floor((transactionWeight(transaction) + weightOfPrice - 1) / weightOfPrice));
 }
@@ -62,7 +67,7 @@ export function costOfTransaction(
   const least = priceMax === undefined && isFree(transaction) ? 0n : presentPrice(cursor, rules);
   if (!rules.features.weights) return price < least ? code('Q10', 'TRANSACTION_PRICE') : price;
   const count = priceCount(transaction);
-  // One without `priceMax` fails for nothing, so it must be quick to try.
+  // A transaction without `priceMax` pays nothing if it fails, so it must be cheap to try.
   if (
     priceMax === undefined
       ? count > plainFactor

@@ -1,4 +1,4 @@
-/** Networks in which a quorum of the members must admit each newcomer. */
+/** Admission of new seats, in networks where a quorum of the members must approve each newcomer. */
 import type { ActionOf } from '../../account/transaction.ts';
 import { code, mark } from '../../assert.ts';
 import { type Hex, hex, sameBytes, utf8 } from '../../brand.ts';
@@ -9,7 +9,7 @@ import { publicKeyBytes, seatCountMax } from '../../params.ts';
 import type { LedgerRules } from '../chain.ts';
 import type { StateCursor } from '../state.ts';
 
-/** Newcomers that one owner has admitted and that have not joined; a further one replaces the oldest. */
+/** Maximum pending admissions per owner. Admitting one more newcomer replaces the oldest. */
 export const admittedCountMax = 8;
 
 const keyShape = fixedBytes(publicKeyBytes);
@@ -19,7 +19,7 @@ const admissionsCodec = codec(
   list(struct({ owner: keyShape, keys: list(keyShape, admittedCountMax, 1) }), seatCountMax),
 );
 
-/** By owner, the keys of the seats that it admits. */
+/** For each owner, the keys of the seats that it has admitted. */
 export function admissions(cursor: StateCursor) {
   return cursor.place(admissionsCodec, utf8('admissions'));
 }
@@ -45,7 +45,7 @@ export function admitSeat(
   return null;
 }
 
-/** By the key of a newcomer, how many members admit it; and how many must. */
+/** How many members have admitted each newcomer (by key), and how many are needed. */
 export function admittedKeys(cursor: StateCursor): {
   readonly keys: ReadonlyMap<Hex, number>;
   readonly needed: number;
@@ -63,7 +63,10 @@ export function admittedKeys(cursor: StateCursor): {
   return { keys, needed: quorum(members.length) };
 }
 
-/** Uses up the admission of a newcomer. Returns null, or why it has none. @see spec/protocol/four.md F11 */
+/**
+ * Consumes a newcomer's admission. Returns null, or a refusal code if it has not been admitted.
+ * @see spec/protocol/four.md F11
+ */
 export function takeAdmission(cursor: StateCursor, key: Uint8Array): string | null {
   const { keys, needed } = admittedKeys(cursor);
   if ((keys.get(hex(key)) ?? 0) < needed) return code('F11', 'SEAT_NOT_ADMITTED');

@@ -1,4 +1,4 @@
-/** Follows epochs in the state: which seats a block has, and what changes where an epoch begins. */
+/** Tracks epochs in the state: which seats a block has, and what changes when an epoch begins. */
 import { assert, mark } from '../../assert.ts';
 import { type Hex, hex, sameBytes } from '../../brand.ts';
 import { leaderOf } from '../../consensus/seats.ts';
@@ -18,12 +18,13 @@ export function hasEpochs({ genesis }: Pick<LedgerRules, 'genesis'>): boolean {
   return (genesis.epochMs ?? 0) > 0;
 }
 
-/** Rounds of an epoch's last views that are looked through: more than it takes to tell. */
+/** How many rounds of an epoch's last views are examined. This is more than needed to detect silence. */
 const countedRounds = 8;
 
 /**
- * The rules of a block on a parent that says to be of an epoch; null if it cannot be. A closing block
- * has children of two epochs: the first block of the next one, and those that help to make it final.
+  * The rules for a child of `parent` that claims to be in epoch `number`, or null if it cannot be. A
+  * closing block has children in two epochs: the first block of the next epoch, and the blocks of its
+  * own epoch that only help to finalize it.
  * @see spec/protocol/epochs.md G2, G3, G4
  */
 export function rulesOnParent(
@@ -66,7 +67,10 @@ function inEpoch(
   };
 }
 
-/** Whether the epoch has ended with this block or one below: what is above only makes that final. */
+/**
+ * Whether the epoch ended at or before this block. Later blocks only serve to finalize the closing
+ * block.
+ */
 export function isClosed({ map }: Pick<ChainState, 'map'>): boolean {
   let closed = closedMaps.get(map);
   if (closed === undefined) {
@@ -76,10 +80,10 @@ export function isClosed({ map }: Pick<ChainState, 'map'>): boolean {
   return closed;
 }
 
-// Every step of a replica asks for it.
+// Cached, because a replica checks this at every step.
 const closedMaps = new WeakMap<ChainState['map'], boolean>();
 
-/** The seats that drew a job: later waves draw from them too, whatever epoch it is. */
+/** The seats from which a job was drawn. Later waves draw from the same seats, even in a later epoch. */
 export function seatsOf(
   cursor: StateCursor,
   { seatSetHash: digest }: Pick<JobPlan, 'seatSetHash'>,
@@ -92,8 +96,8 @@ export function seatsOf(
 }
 
 /**
- * Begins an epoch with its first block: chooses the members of the one after it, gives back bonds, and
- * forgets seats that nobody can ask for.
+  * Begins an epoch at its first block: chooses the members of the following epoch, returns bonds, and
+  * removes seat sets that are no longer needed.
  * @see spec/protocol/epochs.md G5 to G9
  */
 export function beginEpoch(cursor: StateCursor, block: BlockContext, rules: LedgerRules): void {
@@ -114,7 +118,7 @@ export function beginEpoch(cursor: StateCursor, block: BlockContext, rules: Ledg
     number + 1,
   );
   const seats = members.map(({ seat }) => seat);
-  // Seats that come back get another hash: else a proof could leave out what was between.
+  // A seat set that recurs gets a new hash; otherwise a proof could skip the epochs in between.
   const stay = sameBytes(seatSetCodec.encode(seats), seatSetCodec.encode(rules.seats));
   const next = stay ? rules.seatSet : seatSetHash(number + 1, seats);
   cursor.setMembers(members);
@@ -134,7 +138,7 @@ export function beginEpoch(cursor: StateCursor, block: BlockContext, rules: Ledg
   keepSets(cursor, number, next);
 }
 
-/** The entries `seat/` of the state are those of the epoch. */
+/** Updates the `seat/` entries of the state to the seats of the new epoch. */
 function showSeats(cursor: StateCursor, { seats: digest }: Epoch, seats: readonly Seat[]): void {
   const before = cursor.seats(digest)!;
   const count = Math.max(before.length, seats.length);
@@ -143,12 +147,12 @@ function showSeats(cursor: StateCursor, { seats: digest }: Epoch, seats: readonl
       cursor.setSeat(index, seats[index] ?? null);
 }
 
-/** Epochs that operators have to upgrade their nodes after a change of the rules. */
+/** The number of epochs that operators have to upgrade their nodes after a change of the rules. */
 const graceEpochCount = 2;
 
 /**
- * Whether an epoch says nothing about who is silent. A third of the seats can let the views of all
- * others lapse.
+  * Whether an epoch is unreliable evidence of which seats are silent. A third of the seats can make the
+  * views of all other seats time out.
  * @see spec/protocol/four.md F7
  */
 function excusesSilence(cursor: StateCursor, epoch: Epoch, { parent }: BlockContext): boolean {
@@ -160,7 +164,7 @@ function excusesSilence(cursor: StateCursor, epoch: Epoch, { parent }: BlockCont
 }
 
 /**
- * Counts the views that members led in the last epoch, if it has no block of theirs.
+  * For each member that had no block in the last epoch, counts the views that it led.
  * @see spec/protocol/epochs.md G6
  */
 function listened(
@@ -238,7 +242,10 @@ function keepSets(cursor: StateCursor, number: number, next: Digest): void {
   );
 }
 
-/** Notes whose block this is, and ends the epoch if its time has come. @see spec/protocol/epochs.md G16 */
+/**
+ * Records the block's proposer, and closes the epoch if its time is up. @see spec/protocol/epochs.md
+ * G16
+ */
 export function endEpoch(cursor: StateCursor, { height, timeMs, proposer }: BlockContext): void {
   const epoch = cursor.epoch();
   if (epoch === null) return;

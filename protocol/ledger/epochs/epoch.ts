@@ -1,13 +1,13 @@
 /**
- * Epochs: stretches of the chain with one set of seats, in networks whose genesis lets seats change.
+ * Epochs: periods of the chain with one set of seats, in networks whose genesis allows seats to change.
  *
  * - An epoch ends with the first block after `epochMs` of chain time, its *closing block*.
- * - A *member* is a seat with its owner, an account, and its *bond*: tokens that it loses if it signs
- *   two messages that exclude each other (`evidence.ts`).
- * - A *change* is what an owner asked for: to join, to leave, to have other keys. Changes wait for the
- *   next epoch to begin. With it the members of the one after it are chosen (`members.ts`), so that keys
- *   are known before any randomness that they could be chosen for, and whoever joins has an epoch to
- *   catch up.
+  * - A *member* is a seat together with its owner (an account) and its *bond*: tokens that are slashed
+  *   if the seat signs two conflicting messages (`evidence.ts`).
+  * - A *change* is an owner's request to join, to leave, or to replace a seat's keys. Changes wait
+  *   until the next epoch begins, when the members of the epoch after that are chosen (`members.ts`).
+  *   This way, keys are fixed before any randomness that they could be chosen to exploit, and a new
+  *   validator has one epoch to catch up.
  *
  * `epoch-change.ts` applies this to the state. The rules are in spec/protocol/epochs.md.
  */
@@ -35,28 +35,28 @@ import {
 } from '../../params.ts';
 import { tokensMax } from '../genesis.ts';
 
-/** Epochs after its last one for which a bond is held, and evidence is taken. */
+/** For how many epochs after a seat's last epoch its bond is held and evidence against it is accepted. */
 export const heldEpochCount = 2;
-/** Epochs in which a newcomer that found no silent member may still take the place of one. */
+/** For how many epochs a newcomer that replaced no silent member may still replace one. */
 export const standInEpochCount = 10;
-/** Newcomers that wait: a further one needs a higher bond than one of them. */
+/** The maximum number of waiting newcomers. Beyond it, a newcomer must outbid one of their bonds. */
 export const joinCountMax = 64;
 
 const epochShape = struct({
   number: uint(epochMax),
-  /** Its first block, and chain time from which on a block ends it. */
+  /** The height and view of the epoch's first block, and the chain time from which a block closes it. */
   height: uint(heightMax),
   view: uint(viewMax),
   endMs: uint(timeMsMax),
-  /** Height of its closing block; null as long as it goes on. */
+  /** The height of the closing block; null while the epoch is in progress. */
   closed: nullable(uint(heightMax)),
   leaderSeed: fixedBytes(digestBytes),
-  /** Digests of its seats, and of those of the next epoch. */
+  /** Digests of this epoch's seats and of the next epoch's seats. */
   seats: fixedBytes(digestBytes),
   next: fixedBytes(digestBytes),
 });
 
-/** The epoch as the state keeps it. */
+/** The epoch as stored in the state. */
 export type Epoch = ShapeOf<typeof epochShape>;
 export const epochCodec: Codec<Epoch> = codec('epoch', 256, epochShape);
 
@@ -64,9 +64,9 @@ const memberShape = struct({
   seat: seatShape,
   owner: fixedBytes(publicKeyBytes),
   bond: bigUint(tokensMax),
-  /** Views that it led in its epochs since the last one with a block of it. */
+  /** The views that the seat has led since the last epoch in which it had a block. */
   missedViews: uint(viewMax),
-  /** Up to this epoch it stands for a member that falls silent; 0 if for none. */
+  /** Until this epoch, the seat can replace a member that falls silent; 0 if it cannot. */
   standsUntil: uint(epochMax),
   /** Its keys were replaced, and it has had no block since. */
   rekeyed: bool,
@@ -86,11 +86,11 @@ const changeShape = union({
   join: struct({ member: memberShape }),
   leave: struct({ key: keyShape }),
   rekey: struct({ key: keyShape, seat: seatShape }),
-  /** Signed what excludes each other. */
+  /** The seat signed conflicting messages. */
   convict: struct({ key: keyShape }),
 });
 
-/** What is to change about the seats; `key` is that of a seat. */
+/** A pending change to the seats. `key` identifies a seat. */
 export type SeatChange = ShapeOf<typeof changeShape>;
 export const changesCodec: Codec<readonly SeatChange[]> = codec(
   'changes of seats',
@@ -103,23 +103,23 @@ const heldBondShape = struct({
   key: keyShape,
   owner: fixedBytes(publicKeyBytes),
   tokens: bigUint(tokensMax),
-  /** The last epoch in which it is held. */
+  /** The last epoch in which the bond is held. */
   until: uint(epochMax),
-  /** The key that has taken its place; null if the seat is gone. What it signed, that answers for. */
+  /** The key that replaced this key and is liable for what it signed; null if the seat has left. */
   heir: nullable(keyShape),
 });
 
-/** The bond of a seat that has left, or a key that a seat had before. */
+/** The bond of a seat that has left, or a record of a seat's previous key. */
 export type HeldBond = ShapeOf<typeof heldBondShape>;
 export const heldBondsCodec: Codec<readonly HeldBond[]> = codec(
   'held bonds',
   8 * 1024 * 1024,
-  // All members can have other keys in each of the epochs that they are held for.
+  // Every member can replace its keys in each of the epochs for which old keys are held.
   list(heldBondShape, 8 * seatCountMax),
   2 ** 20,
 );
 
-/** The seats that have had a block in the epoch that goes on, as they came. */
+/** The seats that have had a block in the current epoch, in the order of their first blocks. */
 export const heardCodec: Codec<readonly number[]> = codec(
   'heard seats',
   16 * 1024,
@@ -128,7 +128,7 @@ export const heardCodec: Codec<readonly number[]> = codec(
 
 const keptSetShape = struct({ seats: fixedBytes(digestBytes), epoch: uint(epochMax) });
 
-/** A set of seats that somebody may still ask for, and the last epoch that had it. */
+/** A seat set that may still be needed, and the last epoch that used it. */
 export type KeptSet = ShapeOf<typeof keptSetShape>;
 export const keptSetsCodec: Codec<readonly KeptSet[]> = codec(
   'kept seat sets',

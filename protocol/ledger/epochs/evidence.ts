@@ -1,4 +1,4 @@
-/** Reads evidence: two messages of one seat of which it may sign only one. */
+/** Verifies evidence: two conflicting messages signed by the same seat. */
 import type { ActionOf } from '../../account/transaction.ts';
 import { mark } from '../../assert.ts';
 import { sameBytes } from '../../brand.ts';
@@ -12,13 +12,13 @@ import { headerHash, proposalMessage, sealedHeaderCodec } from '../header.ts';
 import { featuresOfJob, type JobRecord } from '../jobs/record.ts';
 import type { StateCursor } from '../state.ts';
 
-/** The key that signed both messages, and the last epoch in which it could. */
+/** The key that signed both messages, and the last epoch in which it could have signed them. */
 export type Offender = { readonly key: Uint8Array; readonly lastEpoch: number };
 
 type Accusation = Pick<ActionOf<'accuse'>, 'about' | 'first' | 'second'>;
 
 /**
- * Whom two messages convict, or the code of a refusal.
+  * Returns the offender that two messages incriminate, or the code of a refusal.
  * @see spec/protocol/epochs.md G31, G32
  */
 export function offenderOf(
@@ -86,10 +86,10 @@ const readers: { readonly [K in Accusation['about']]: ReadEvidence } = {
     const isSigned = both.every((signed) =>
       suite.verify(key, statementMessage(signed!.statement, network), signed!.signature),
     );
-    // A job keeps its seats, so they can commit in any epoch that still knows them.
+    // A job keeps its seats, so they can commit in any epoch in which their set is still stored.
     return isSigned ? { key, lastEpoch: cursor.epoch()!.number } : null;
   },
-  // An honest seat votes in an epoch only once the one before has ended for good.
+  // An honest seat votes in an epoch only after the end of the previous epoch is final.
   early: (cursor, a, key, { network, suite }) => {
     mark('F9');
     const vote = tryDecode(voteCodec, a);
@@ -100,7 +100,7 @@ const readers: { readonly [K in Accusation['about']]: ReadEvidence } = {
   },
 };
 
-/** Whether a seat may sign only one of two statements. @see spec/protocol/four.md F8 */
+/** Whether two statements conflict, so that a seat may sign only one. @see spec/protocol/four.md F8 */
 export function contradicts(a: Statement, b: Statement, record: JobRecord | null): boolean {
   const isOneSlot =
     a.seat === b.seat &&
@@ -114,11 +114,11 @@ export function contradicts(a: Statement, b: Statement, record: JobRecord | null
   return record !== null && featuresOfJob(record).guardedSeats;
 }
 
-/** The seats of an epoch that is not long ago; null for others. */
+/** The seats of the current epoch or a recent one; null for any other epoch. */
 function seatsOfEpoch(cursor: StateCursor, number: number) {
   const epoch = cursor.epoch()!;
   if (number === epoch.number) return cursor.seats(epoch.seats);
-  // The set that was the first not to end before it.
+  // Find the first set whose last epoch is not before the requested one.
   const kept = cursor.sets().find((set) => set.epoch >= number);
   return number > epoch.number || kept === undefined ? null : cursor.seats(kept.seats);
 }

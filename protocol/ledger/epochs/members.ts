@@ -1,4 +1,4 @@
-/** Chooses the members of an epoch from those of the one before and the changes that wait. */
+/** Chooses the members of an epoch from the previous members and the pending changes. */
 import type { Seat } from '../../account/seat.ts';
 import { mark } from '../../assert.ts';
 import { type Hex, hex, sameBytes } from '../../brand.ts';
@@ -8,29 +8,31 @@ import { type Member, type SeatChange, standInEpochCount } from './epoch.ts';
 
 export type MemberChanges = {
   readonly members: readonly Member[];
-  /** Members that are none any more. */
+  /** Members that have been removed. */
   readonly gone: readonly Member[];
-  /** Members that have other keys now: as they were, and their new key. */
+  /** Members whose keys were replaced: the member as it was, and its new key. */
   readonly renamed: readonly { readonly member: Member; readonly heir: Uint8Array }[];
   /** Changes that wait for a later epoch. */
   readonly left: readonly SeatChange[];
 };
 
-/** The missedViews of a seat whose keys have had no block yet: it is neither silent nor heard. */
+/**
+ * The `missedViews` of a seat whose keys have had no block yet. It counts as neither silent nor heard.
+ */
 export const unheard = 1;
 /** Views that a seat may lead without a block before it counts as silent. */
 export const missedViewsMax = 3;
 
-/** Seats that may join, and that may leave, in one epoch. */
+/** How many seats may join, and how many may leave, in one epoch. */
 export function changeCountMax(seats: number): number {
   return Math.max(1, Math.floor(seats / 10));
 }
 
 /**
- * Newcomers with the highest bonds come first, and take the places of members that were silent. Then
- * convicted members go before those that want to.
- * @param isSilent - Whether a member had no block for long, though it could have had some.
- * @param epoch - The one that the members are chosen for.
+  * Newcomers with the highest bonds join first, and replace members that were silent. Then slashed
+  * members are removed, ahead of members that asked to leave.
+  * @param isSilent - Whether a member has had no block for a long time, despite having had the chance.
+  * @param epoch - The epoch for which the members are chosen.
  * @see spec/protocol/epochs.md G11 to G15, G19
  */
 export function changeMembers(
@@ -47,13 +49,14 @@ export function changeMembers(
     return members[at] === member ? [] : [{ member, heir }];
   });
   const gone: Member[] = [];
-  // Whether those that are heard could go on alone: who has paid may never start his machine.
+  // Whether the members that have been heard form a quorum on their own. A newcomer that has paid its
+  // bond may never start its node.
   const bears = (count: number, leaver?: Member): boolean => {
     const heard = members.filter((one) => one !== leaver && one.missedViews === 0);
     return heard.length >= quorum(count);
   };
   const left: SeatChange[] = [];
-  // Array.sort keeps the order of equals: who came first is first.
+  // Array.sort is stable, so equal bonds stay in order of arrival.
   const joins = changes
     .flatMap((change) => (change.kind === 'join' ? [change] : []))
     .sort((a, b) => (a.member.bond < b.member.bond ? 1 : a.member.bond > b.member.bond ? -1 : 0));
@@ -88,7 +91,7 @@ export function changeMembers(
   for (const change of goers) {
     if (change.kind !== 'leave' && change.kind !== 'convict') continue;
     const place = members.findIndex(({ seat }) => sameBytes(seat.publicKey, change.key));
-    if (place < 0) continue; // Somebody has its place already.
+    if (place < 0) continue; // The seat has already been replaced.
     const shrinks = members.length > seatCountMin && bears(members.length - 1, members[place]);
     if (count >= most || !shrinks) {
       mark('G15');
@@ -102,7 +105,9 @@ export function changeMembers(
   return { members, gone, renamed, left };
 }
 
-/** The keys that owners asked for, by the ones before. Whoever is convicted goes with those that he has. */
+/**
+ * The new keys that owners requested, indexed by old key. A slashed seat leaves with its current keys.
+ */
 function newKeys(changes: readonly SeatChange[]): ReadonlyMap<Hex, Seat> {
   const keys = new Map<Hex, Seat>();
   for (const change of changes) if (change.kind === 'rekey') keys.set(hex(change.key), change.seat);
@@ -115,7 +120,7 @@ function rekeyed(member: Member, keys: ReadonlyMap<Hex, Seat>): Member {
   const seat = keys.get(hex(member.seat.publicKey));
   if (seat === undefined) return member;
   mark('G10');
-  // Ever new keys must not keep a seat between heard and silent, where it holds up all newcomers.
+  // Repeated rekeying must not keep a seat neither heard nor silent, which would block all newcomers.
   const missedViews = member.rekeyed ? missedViewsMax : Math.min(member.missedViews, unheard);
   return { ...member, seat, missedViews, rekeyed: true };
 }

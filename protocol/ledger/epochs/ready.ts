@@ -1,4 +1,4 @@
-/** What seats sign to change the rules of their network: the word of one, and that of enough. */
+/** What seats sign to change their network's rules: a readiness message, and a certificate of enough of them. */
 import { concatBytes } from '../../brand.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
 import { fixedBytes, list, type ShapeOf, struct, uint } from '../../codec/schema.ts';
@@ -10,13 +10,13 @@ import { epochMax, seatCountMax, signatureBytes } from '../../params.ts';
 const signerFields = { seat: uint(seatCountMax - 1), signature: fixedBytes(signatureBytes) };
 const readyShape = struct({ epoch: uint(epochMax), version: uint(255), ...signerFields });
 
-/** A seat of an epoch, by its number there, is ready to begin it with a version of the rules. */
+/** Says that a seat, identified by its index in an epoch, is ready to begin that epoch with a version. */
 export type Ready = ShapeOf<typeof readyShape>;
 export const readyCodec: Codec<Ready> = codec('ready', 96, readyShape);
 
 export const switchShape = struct({
   version: uint(255),
-  /** Exactly {@link readyQuorum}, in rising order of seats. */
+  /** Exactly {@link readyQuorum} signers, in ascending order of seat. */
   signers: list(struct(signerFields), seatCountMax),
 });
 /** Lets the first block of an epoch change the rules. */
@@ -29,7 +29,7 @@ export function readyMessage(
   return signedMessage('ready', network, concatBytes(uint64(epoch), uint64(version)));
 }
 
-/** Five sixths: a sixth may be down or have old software, and a further sixth may sign falsely. */
+/** Five sixths: one sixth may be down or run old software, and another sixth may sign dishonestly. */
 export function readyQuorum(seats: number): number {
   return Math.max(quorum(seats), Math.floor((5 * seats + 5) / 6));
 }

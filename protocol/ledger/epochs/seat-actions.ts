@@ -1,4 +1,4 @@
-/** What an account can do about seats: join, leave, have other keys, hand one over, accuse one. */
+/** An account's actions on seats: join, leave, replace keys, transfer ownership, and accuse. */
 
 import type { ActionOf } from '../../account/transaction.ts';
 import { code, mark } from '../../assert.ts';
@@ -13,7 +13,8 @@ import { offenderOf } from './evidence.ts';
 import { unheard } from './members.ts';
 
 /**
- * Asks for a seat and stakes a bond. Where too many wait, the lowest bond gives way and comes back.
+  * Requests a seat and stakes a bond. If too many newcomers are waiting, the one with the lowest bond
+  * is dropped and refunded.
  * @see spec/protocol/epochs.md G20 to G22, G24, G25
  */
 export function joinSeats(
@@ -34,7 +35,7 @@ export function joinSeats(
   const waiting = changes.flatMap((change) => (change.kind === 'join' ? [change] : []));
   let dropped: (typeof waiting)[number] | null = null;
   if (waiting.length >= joinCountMax) {
-    // Of equals the last one that came.
+    // Among equal bonds, drop the most recent.
     dropped = waiting.reduce((least, one) => (one.member.bond <= least.member.bond ? one : least));
     if (dropped.member.bond >= bond) return code('G25', 'SEATS_FULL');
     const { owner: other, bond: back } = dropped.member;
@@ -49,7 +50,7 @@ export function joinSeats(
   return null;
 }
 
-/** Why keys cannot be those of a new seat, or null. @see spec/protocol/epochs.md G22 */
+/** Returns why these keys cannot be used for a new seat, or null. @see spec/protocol/epochs.md G22 */
 function keyFault(cursor: StateCursor, { publicKey, vrfPublicKey }: Seat): string | null {
   const known = [
     ...cursor.members().map((member) => member.seat),
@@ -59,7 +60,7 @@ function keyFault(cursor: StateCursor, { publicKey, vrfPublicKey }: Seat): strin
     }),
   ];
   const isKnown =
-    // Evidence against a key must find the seat that had it.
+    // Evidence against a key must lead to the seat that used it.
     cursor.bonds().some(({ key }) => sameBytes(key, publicKey)) ||
     known.some(
       (one) => sameBytes(one.publicKey, publicKey) || sameBytes(one.vrfPublicKey, vrfPublicKey),
@@ -67,7 +68,7 @@ function keyFault(cursor: StateCursor, { publicKey, vrfPublicKey }: Seat): strin
   return isKnown ? code('G22', 'SEAT_KEY_USED') : null;
 }
 
-/** A member that an account owns, by the key of its seat, or the code of a refusal. */
+/** Looks up a member that an account owns by its seat key, or returns the code of a refusal. */
 function owned(cursor: StateCursor, owner: Uint8Array, key: Uint8Array): Member | string {
   if (cursor.epoch() === null) return code('G20', 'SEATS_FIXED');
   const member = cursor.members().find(({ seat }) => sameBytes(seat.publicKey, key));
@@ -75,7 +76,7 @@ function owned(cursor: StateCursor, owner: Uint8Array, key: Uint8Array): Member 
   return sameBytes(member.owner, owner) ? member : code('G27', 'SEAT_OF_ANOTHER');
 }
 
-/** The changes without those that the owner of a seat wanted. */
+/** The pending changes, without the owner's requests for this seat. */
 function withoutRequests(cursor: StateCursor, key: Uint8Array): readonly SeatChange[] {
   return cursor
     .changes()
@@ -132,17 +133,17 @@ export function entrustSeat(
   const member = owned(cursor, owner, key);
   if (typeof member === 'string') return member;
   mark('G30');
-  // What its former owner wanted is over.
+  // The previous owner's requests are canceled.
   cursor.setChanges(withoutRequests(cursor, key));
   cursor.setMembers(cursor.members().map((one) => (one === member ? { ...one, owner: to } : one)));
   return null;
 }
 
-/** The key that answers for what another one signed: that of the same seat now, or when it left. */
+/** The key that is liable for what `key` signed: the same seat's current key, or its key when it left. */
 function heirOf(cursor: StateCursor, key: Uint8Array): Uint8Array {
   const bonds = cursor.bonds();
   let last = key;
-  // Each step leads to a later key, so that there are no more than entries.
+  // Each step leads to a later key, so there are no more steps than entries.
   for (let step = 0; step < bonds.length; step++) {
     const heir = bonds.find((bond) => sameBytes(bond.key, last))?.heir ?? null;
     if (heir === null) break;
@@ -152,7 +153,7 @@ function heirOf(cursor: StateCursor, key: Uint8Array): Uint8Array {
 }
 
 /**
- * Takes the bond of a seat that signed what excludes each other, and has it leave.
+  * Slashes the bond of a seat that signed conflicting messages, and schedules the seat's removal.
  * @see spec/protocol/epochs.md G31 to G36
  */
 export function accuseSeat(

@@ -1,4 +1,4 @@
-/** Changes the rules of a running network, with the first block of an epoch. */
+/** Changes the rules of a running network at the first block of an epoch. */
 import { code, mark } from '../../assert.ts';
 import { utf8 } from '../../brand.ts';
 import { codec } from '../../codec/codec.ts';
@@ -23,7 +23,7 @@ export function isUpgrade(from: number, to: number): boolean {
 
 /**
  * The rules of a block whose first item is a certificate, or the code of its refusal.
- * @param rules - Those that it would have without.
+  * @param rules - The rules that the block would have without the certificate.
  * @see spec/protocol/four.md F1 to F3
  */
 export function switchedRules(
@@ -46,7 +46,7 @@ export function switchedRules(
   return inVersion(rules, version);
 }
 
-/** What the first block of a version writes before all else. Older values stay until they change. */
+/** What the first block of a new version writes first. Older values are left as is until they change. */
 export function migrate(cursor: StateCursor, { epoch }: LedgerRules): void {
   switchedIn(cursor).set(epoch);
 }

@@ -1,15 +1,15 @@
-/** The agenda of the state in networks of version 2: which lanes to look at, and when. */
+/** The agenda in the state of version 2 networks: which lanes to check, and when. */
 import { hex } from '../../brand.ts';
 import { type HiddenLane, lastWave } from '../../lane/hidden/lane.ts';
 import type { LaneRef, StateCursor } from '../state.ts';
 import { behind } from '../weight.ts';
 
-/** Milliseconds of a tick of the agenda. */
+/** The length of one tick of the agenda, in milliseconds. */
 export const tickMs = 64;
-/** Under rules with weights: lanes of a tick under one key. */
+/** Under rules with weights: how many of a tick's lanes are stored under one key. */
 const pageLaneCount = 128;
 
-/** Writes a lane that has changed, and notes when to look at it again. */
+/** Writes a lane that has changed, and schedules its next check. */
 export function keepLane(
   cursor: StateCursor,
   ref: LaneRef,
@@ -23,7 +23,7 @@ export function keepLane(
     lookAt(cursor, ref, Math.floor((dueMs + tickMs - 1) / tickMs));
 }
 
-/** Has a lane looked at in a tick of chain time. */
+/** Schedules a check of a lane for a tick of chain time. */
 export function lookAt(cursor: StateCursor, ref: LaneRef, tick: number): void {
   const lanes = cursor.due(tick);
   if (cursor.load === null || lanes.length < pageLaneCount) {
@@ -36,7 +36,7 @@ export function lookAt(cursor: StateCursor, ref: LaneRef, tick: number): void {
   cursor.setDue(tick, [ref]);
 }
 
-/** The lanes that a tick has next: its latest ones, or else its last full page. */
+/** The next lanes to check for a tick: the most recently added ones, or else its last full page. */
 export function duePage(cursor: StateCursor, tick: number): readonly LaneRef[] {
   const lanes = cursor.due(tick);
   const pages = lanes.length > 0 ? null : cursor.duePages(tick).get();
@@ -48,10 +48,10 @@ export function duePage(cursor: StateCursor, tick: number): readonly LaneRef[] {
   return cursor.due(tick);
 }
 
-/** The next time after `fromMs` at which a lane is to be looked at; `toMs` if none is before that. */
+/** The next time after `fromMs` at which a lane is due for a check, or `toMs` if none is due earlier. */
 export function nextLookMs(cursor: StateCursor, fromMs: number, toMs: number): number {
   if (behind(cursor, 'lanes').get() !== null) return fromMs;
-  // A lane that has ended leaves its deadlines behind.
+  // The deadlines of a lane stay in the agenda after the lane has ended.
   const isOpen = ({ job, lane }: LaneRef): boolean => cursor.hidden(job, lane)?.outcome === 'open';
   for (let tick = Math.floor(fromMs / tickMs) + 1; tick * tickMs < toMs; tick++)
     if (cursor.due(tick).some(isOpen) || cursor.duePages(tick).get() !== null) return tick * tickMs;

@@ -51,7 +51,7 @@ export function drawJobs(cursor: StateCursor, block: BlockContext, rules: Ledger
   cursor.setOrdered([]);
 }
 
-/** How many seats check a job, and how they are drawn: what a record asks for. */
+/** Computes from a job's record how many seats check the job, and how they are drawn. */
 export function planOf(
   record: Pick<JobRecord, 'adversary' | 'lossExponent' | 'subtasks' | 'tier' | 'spare' | 'rules'>,
   seats: number,
@@ -59,7 +59,7 @@ export function planOf(
 ): Pick<JobPlan, 'adversarial' | 'perLane' | 'lanesMax' | 'lanes'> {
   const { adversary, lossExponent, subtasks, tier, spare = 0 } = record;
   const question = { seats, lossExponent, skippedViews: skipped };
-  // Without checks one seat a lane is enough, and any of them can lie.
+  // Without checks, one seat per lane is enough, and any of those seats can lie.
   const denominator = adversaryDenominator(adversary);
   const adversarial =
     tier === undefined
@@ -131,7 +131,7 @@ export function drawWaves(cursor: StateCursor, block: BlockContext, rules: Ledge
   }
 }
 
-/** So many seats in the public order of the next wave of the parent block. */
+/** The public order of `seats` seats for a wave that follows the parent block. */
 export function permutation(
   block: BlockContext,
   wave: number,
@@ -147,7 +147,7 @@ export function permutation(
   });
 }
 
-/** The id of a draw by this block. */
+/** The id of a draw made by this block. */
 export function waveDrawId(block: BlockContext, wave: number, rules: LedgerRules): Uint8Array {
   return drawId({
     network: rules.network,

@@ -15,19 +15,21 @@ import { type StateCursor, stateKeys } from '../state.ts';
 import { rulesOfLane } from './order.ts';
 import { closeLane, type JobPlan, type JobRecord } from './record.ts';
 
-/** A job as the block that ended it saw it: its lanes leave the state with that block. */
+/**
+ * A snapshot of a job from the block that ended it. That block removes the job's lanes from the state.
+ */
 export type EndedJob = {
   readonly id: Uint8Array;
   readonly record: JobRecord;
-  /** Its lanes; in networks of version 2 they are among the hidden ones. */
+  /** The job's lanes. In version 2 networks they are in `hidden` instead. */
   readonly lanes: readonly LaneState[];
   readonly hidden: readonly HiddenLane[];
   readonly payments: Settlement['payments'];
-  /** In networks of version 2, once the block is final. */
+  /** Set in version 2 networks, once the block is final. */
   readonly end?: ProvedEnd;
 };
 
-/** An encoded record of a job that has ended, proved under the state root of the block that ended it. */
+/** The encoded record of an ended job, with a proof against the state root of the block that ended it. */
 export type ProvedEnd = { readonly record: Uint8Array; readonly proof: MapProof };
 
 /** Proves the record of a job that ended in the block of this state. */
@@ -84,7 +86,7 @@ export function endLanes(
   return ended;
 }
 
-/** How a lane ended, or that it did not. */
+/** How a lane ended, or that it is still open. */
 export type LaneEnd = {
   readonly outcome: LaneState['outcome'];
   /** Whether its accepted claim has a value. */
@@ -104,7 +106,7 @@ function laneEnd(lane: LaneState, plan: JobPlan): LaneEnd {
 
 type End = { readonly state: JobEnd['outcome']; readonly reason: string };
 
-/** How a job ends by the ends of its lanes; null while it goes on. */
+/** How a job ends, given how its lanes ended; null while the job is still running. */
 export function jobEnd(lanes: readonly LaneEnd[]): End | null {
   if (lanes.some((lane) => lane.outcome === 'contradiction'))
     return endOf('L34', 'voided', 'LANE_CONTRADICTION');
@@ -150,7 +152,7 @@ export function endJob(
   return { record: last, payments };
 }
 
-/** Slots that a lane pays for, the first of each seat. */
+/** The slots that a lane pays for: at most one per seat, the first that qualifies. */
 export function paidSlots({ accepted, slots }: LaneState): readonly Slot[] {
   const seats = new Set<number>();
   return slots.filter((slot) => {
@@ -176,7 +178,7 @@ function paidWork(
 }
 
 /**
- * A seat is paid once a lane, in how many waves ever it was drawn: a commit alone proves no work.
+  * A seat is paid once per lane, however many waves it was drawn in: a commit alone proves no work.
  * @see spec/protocol/ledger.md L40
  */
 function pay(

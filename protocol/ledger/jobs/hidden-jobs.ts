@@ -1,8 +1,8 @@
 /**
- * Draws, follows and ends the jobs of networks of version 2.
+ * Draws, advances and ends the jobs of version 2 networks.
  *
- * A block looks only at lanes that its items touched, and at those whose time has come: the state has
- * an agenda of them by *ticks* of chain time. So open jobs that wait cost a block nothing.
+  * A block checks only the lanes that its items touched and the lanes that are due. The state keeps an
+  * agenda of lanes by *tick* of chain time, so open jobs that are only waiting cost a block nothing.
  */
 
 import type { JobEnd } from '../../../contracts-sim/contracts.ts';
@@ -36,18 +36,18 @@ import { permutation, planJob, waveDrawId } from './draw.ts';
 import { type EndedJob, endJob, jobEnd, type LaneEnd } from './end.ts';
 import { closeHidden, featuresOfJob, hiddenRules, type JobRecord } from './record.ts';
 
-/** Blocks for which the record of an ended job stays in the state. */
+/** The number of blocks for which the record of an ended job stays in the state. */
 export const recordStayBlocks = 8_192;
 
-/** How much of the work on jobs a block does, and what becomes of a bug in it. */
+/** Decides how much of the work on jobs a block does, and how a bug in that work is handled. */
 export type JobPace = {
-  /** Takes lanes out of the agenda. */
+  /** Removes due lanes from the agenda and returns them. */
   readonly due: (cursor: StateCursor, block: BlockContext) => readonly LaneRef[];
-  /** Does some of the work on a job. Returns what that gives, or null if it was undone. */
+  /** Does some work on a job. Returns its result, or null if the work was rolled back. */
   readonly work: <T>(cursor: StateCursor, job: Uint8Array, work: () => T) => T | null;
 };
 
-/** All that is due. A bug stops the node. */
+/** Does everything that is due. A bug stops the node. */
 export const fullPace: JobPace = {
   due: (cursor, block) => {
     const [before, now] = [block.parent.timeMs, block.timeMs].map((ms) => Math.floor(ms / tickMs));
@@ -153,10 +153,10 @@ function firstOrder(record: JobRecord, lane: number, { network }: LedgerRules): 
   return { skippedViews: 0, order: laneOrder(order, perLane, laneCut({ offset, lane, lanesMax })) };
 }
 
-// All lanes of a block's jobs have the same one.
+// Cached, because all lanes of all jobs in a block use the same permutation.
 const permutations = recent<readonly number[]>(64);
 
-/** A permutation of this block's beacon: of the seats that drew the job, also in a later epoch. */
+/** A permutation from this block's beacon, over the job's original seats even in a later epoch. */
 function freshOrder(
   cursor: StateCursor,
   { plan }: JobRecord,
@@ -165,7 +165,7 @@ function freshOrder(
   rules: LedgerRules,
 ): WaveOrder {
   const before = cursor.recent(block.parent.height - 1);
-  // Views that lapsed since the last draw may have been skipped to draw again.
+  // Views that timed out since the last draw may have been skipped on purpose to get another draw.
   const last = cursor.recent(lastWave(lane).base + 1);
   assert(before !== null, 'the block before the parent is recent');
   return {
@@ -175,7 +175,7 @@ function freshOrder(
 }
 
 /**
- * Follows the lanes that this block touched, and those whose time has come, and ends jobs.
+  * Advances the lanes that this block touched and the lanes that are due, and ends finished jobs.
  * @see spec/protocol/ledger.md L45 to L47
  */
 export function endHiddenJobs(
@@ -224,7 +224,7 @@ function followLane(
   const laneRules = hiddenRules(ref.job, cursor.job(ref.job)!, rules.genesis.parameters, ref.lane);
   const after = endHidden(before, laneRules, { height, timeMs, isOver });
   if (after !== before) keepLane(cursor, ref, before, after);
-  // Its time has come, but not yet what it waits for beside that.
+  // The deadline has passed, but the lane is still waiting for something else: check again next tick.
   else if (isOverdue) lookAt(cursor, ref, Math.floor(timeMs / tickMs) + 1);
   return after;
 }
@@ -247,7 +247,7 @@ function endIfDone(
   return [{ id, ...endJob(cursor, id, last, end, work, rules), lanes: [], hidden: lanes }];
 }
 
-/** Takes jobs that have ended out of the lists of open ones, and notes when their records go. */
+/** Removes ended jobs from the lists of open jobs, and schedules the removal of their records. */
 export function retire(cursor: StateCursor, ended: readonly EndedJob[], height: number): void {
   if (ended.length === 0) return;
   mark('L47');
@@ -269,10 +269,10 @@ function laneEnd(lane: HiddenLane, rules: HiddenRules): LaneEnd {
   };
 }
 
-/** Slots that a hidden lane pays for, the first of each seat: those that voted for its claim. */
+/** The slots that a hidden lane pays for: those that voted for its claim, at most one per seat. */
 export function paidHiddenSlots(lane: HiddenLane, rules: HiddenRules): readonly HiddenSlot[] {
   const { accepted, slots, waves } = lane;
-  // Without a claim no proof can be checked, and a commit after the first names may be a copy.
+  // Without a claim no proof can be checked, and a commit made after the first names may be a copy.
   const isBlind = (wave: number): boolean => waves[wave]!.commitClose === waves[0]!.commitClose;
   const worked =
     accepted !== null

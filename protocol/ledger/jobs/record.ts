@@ -52,13 +52,13 @@ const planShape = struct({
   seatSetHash: fixedBytes(digestBytes),
   /** Seats assumed adversarial, K. */
   adversarial: uint(seatCountMax),
-  /** Seats of a lane, l; lanes of the permutation, G; lanes of this job, g. */
+  /** Seats per lane, l; lanes in the permutation, G; lanes of this job, g. */
   perLane: uint(seatCountMax, 1),
   lanesMax: uint(seatCountMax, 1),
   lanes: uint(seatCountMax, 1),
   /** Cuts taken by earlier jobs of the block, o. */
   offset: uint(2 ** 32),
-  /** Views that may have been skipped to draw again, s. */
+  /** Views that may have been skipped to get another draw, s. */
   skippedViews: uint(viewMax),
   drawnMs: uint(timeMsMax),
 });
@@ -83,26 +83,26 @@ const closedLaneShape = struct({
   logSize: uint(2 ** 32),
 });
 
-/** What stays of a lane when its job has ended. */
+/** What remains of a lane after its job has ended. */
 export type ClosedLane = ShapeOf<typeof closedLaneShape>;
 
 const recordFields = {
   state: oneOf(jobStates),
-  /** Stable code of why the job is where it is. */
+  /** A stable code that explains why the job is in this state. */
   reason: text(64),
   submitter: fixedBytes(publicKeyBytes),
   items: uint(itemCountMax, 1),
   subtasks: uint(subtaskCountMax, 1),
-  /** The turn of an old machine has up to 18 more than a job can ask for. */
+  /** The turn of an old machine can have an exponent up to 18 higher than a job can request. */
   lossExponent: uint(lossExponentMax + 18, 1),
   adversary: oneOf(adversaryWords),
   slowItemMs: uint(slowItemMsMax),
   waves: uint(waveCountMax, 1),
-  /** Fuel that an item may use; tokens for a million units of it. */
+  /** The fuel limit of an item, and the fee in tokens per million units of fuel. */
   fuelItem: bigUint(fuelMax),
   fee: bigUint(2n ** 64n - 1n),
   escrow: bigUint(tokensMax),
-  /** Height h, the view of its parent and of the job's anchor: s follows from them. */
+  /** The height h, the view of its parent, and the view of the job's anchor. s is derived from them. */
   includedHeight: uint(heightMax),
   parentView: uint(viewMax),
   anchorView: uint(viewMax),
@@ -116,24 +116,24 @@ const recordShape = extendedTwice(
   recordFields,
   {
     /**
-     * From version 2 on: how results are checked, and seats drawn beside those that must agree. `ledger` is
-     * `exact` for a value that the ledger reads.
+      * From version 2: how results are checked, and how many seats are drawn beyond those that must
+      * agree. The `ledger` tier is like `exact`, but for a value that the ledger reads.
      */
     tier: oneOf([...tiers, 'ledger']),
     spare: uint(spareCountMax),
   },
   {
-    /** From version 4 on: the rules that ordered it, and the beacon that drew it. */
+    /** From version 4: the rules under which the job was ordered, and the beacon that drew it. */
     rules: uint(255, 4),
     beacon: nullable(fixedBytes(digestBytes)),
-    /** What it pays beside its items. */
+    /** The fuel that the job pays for in addition to its items. */
     fuelCombine: bigUint(fuelMax),
     fuelFold: bigUint(fuelMax),
     fuelProgram: bigUint(fuelMax),
   },
 );
 
-/** A job as the state keeps it. */
+/** A job as stored in the state. */
 export type JobRecord = ShapeOf<typeof recordShape>;
 
 /** Whether the seats of a job hide their claims until one is accepted: the rules of version 2. */
@@ -141,7 +141,7 @@ export function hidesClaims({ tier }: JobRecord): boolean {
   return tier !== undefined;
 }
 
-/** A job keeps the rules that ordered it. Those of versions 2 and 3 are the same for jobs. */
+/** A job keeps the rules under which it was ordered. Versions 2 and 3 have the same rules for jobs. */
 export function featuresOfJob(record: Pick<JobRecord, 'rules' | 'tier'>): RulesFeatures {
   return featuresOf(record.rules ?? (record.tier === undefined ? 1 : 2));
 }
@@ -150,7 +150,7 @@ export const recordCodec: Codec<JobRecord> = codec(
   'job record',
   4 * 1024 * 1024,
   recordShape,
-  // As many items as bytes: whatever was written can be read.
+  // Allow as many items as bytes, so that anything that was written can be read back.
   4 * 1024 * 1024,
 );
 
@@ -239,7 +239,7 @@ export function hiddenRules(
   };
 }
 
-/** A hidden lane waits so many times as long as its items may take before others are drawn. */
+/** A hidden lane waits this multiple of its items' declared time before more seats are drawn. */
 const slowWindowFactor = 2;
 
 /** What the record keeps of a hidden lane. */
@@ -251,7 +251,7 @@ export function closeHidden(lane: HiddenLane): ClosedLane {
   };
 }
 
-/** What a record takes over from its job. */
+/** The fields that a record copies from its job. */
 export function recordedTerms(job: Job, version: number) {
   const { submitter, subtasks, lossExponent, adversary, slowItemMs, waves, fuelItem, fee } = job;
   const items = itemCount(job);

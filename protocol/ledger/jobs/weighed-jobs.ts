@@ -1,4 +1,4 @@
-/** Draws, follows and ends jobs within the weight of a block, and voids those that run into a bug. */
+/** Draws, advances and ends jobs within a block's weight limit, and voids jobs that hit a bug. */
 import { mark } from '../../assert.ts';
 import { hex } from '../../brand.ts';
 import type { LedgerRules } from '../chain.ts';
@@ -11,7 +11,7 @@ import { duePage, tickMs } from './agenda.ts';
 import type { EndedJob } from './end.ts';
 import { drawHiddenJobs, endHiddenJobs, type JobPace, retire } from './hidden-jobs.ts';
 
-/** Of a deadline that an ended lane has left behind. */
+/** The weight of a stale deadline that an ended lane left in the agenda. */
 const staleWeight = 5;
 
 const weighedPace: JobPace = {
@@ -74,7 +74,9 @@ export function endWeighedJobs(
   return [...ended, ...voided];
 }
 
-/** It asks no contract and its record keeps nothing of the lanes, so that it cannot fail itself. */
+/**
+ * Voids a job. It calls no contract and records nothing about the lanes, so that it cannot fail itself.
+ */
 function voidJob(cursor: StateCursor, id: Uint8Array, ended: number): EndedJob {
   const before = cursor.job(id)!;
   const { submitter, escrow, plan } = before;

@@ -1,4 +1,4 @@
-/** The machines that the ledger itself is: `create`, `admin`, `compute`, `clock`, `random`, `null`. */
+/** The machines implemented by the ledger itself: `create`, `admin`, `compute`, `clock`, `random`, `null`. */
 import { mark } from '../../assert.ts';
 import { hex, sameBytes, unhex, utf8 } from '../../brand.ts';
 import { hash } from '../../crypto/hash.ts';
@@ -43,16 +43,16 @@ import {
 } from './store.ts';
 import { batchMs, finishing, taskJob } from './task.ts';
 
-/** What a machine locks for its record and for its program, which every node keeps: in prices. */
+/** The deposit for a machine's record and program, which every node stores, in units of price. */
 const machineDepositPrices = 1_024n;
-/** Computations that may be under way at once, the subtasks of one, and the fuel of an item. */
+/** The limits on concurrent computations, on subtasks per computation, and on fuel per item. */
 const computationCountMax = 64;
 const subtaskCountMax = 256;
 const itemFuelMax = 2 ** 32;
-/** Seconds by which the clock may be late because earlier ones are full. */
+/** How many seconds late the clock may answer when the earlier seconds are full. */
 const lateSecondsMax = 16;
 
-/** A refusal of a built-in machine; its message is the code. */
+/** A refusal by a built-in machine. The error message is the code. */
 export class Declined extends Error {}
 
 /** One message to a built-in machine, with its part of the budget. */
@@ -60,13 +60,16 @@ export type BuiltInCall = Omit<Batch, 'messages'> & { readonly message: Message 
 
 /**
  * Returns the batches that are to be delivered now.
- * @throws Declined, Unexpected: the caller undoes what was changed
+  * @throws Declined, Unexpected: the caller rolls back any changes
  */
 type BuiltIn = (ledger: MachineLedger, call: BuiltInCall) => readonly Batch[];
 
 const nothing = jsonValue(null);
 
-/** The answer to a call. Without a reply it must carry nothing that could be lost. */
+/**
+ * Answers a call. If the call has no reply capability, the answer must carry nothing that could be
+ * lost.
+ */
 function answer(
   ledger: MachineLedger,
   { message: { reply }, ...call }: BuiltInCall,
@@ -82,7 +85,7 @@ function answer(
 
 /**
  * Stores an answer whose value comes later. Returns its number.
- * @param before - Places that are taken: the fee grows with them, so that taking all is dear.
+  * @param before - Slots already taken. The fee grows with them, so that taking all slots is expensive.
  */
 function deferAnswer(ledger: MachineLedger, call: BuiltInCall, before: number): number {
   const fee = ledger.price * BigInt(1 + before);
@@ -162,7 +165,7 @@ const admin: BuiltIn = (ledger, call) => {
     throw new Declined('MACHINE_BUSY');
   switch (method) {
     case 'upgrade': {
-      // The links stay, so that a revoked administrator's upgrade no longer waits.
+      // The links are kept, so that a pending upgrade fails if its administrator is revoked.
       const to = { ...message.to, to: address, context: 'upgrade' };
       const messages = [{ ...plainMessage(to, method, nothing), reply }];
       return [{ ...batch, messages, upgrade: cidOf(fields.program, 'program') }];
@@ -195,13 +198,16 @@ const admin: BuiltIn = (ledger, call) => {
   }
 };
 
-/** Entries that one `delete` takes, and what stays locked for the record of a deleted machine. */
+/**
+ * The maximum entries per `delete` call, and the deposit that stays locked for a deleted machine's
+ * record.
+ */
 export const deletedKeyCountMax = 16;
 const tombstonePrices = 16n;
 
 /**
- * Ends a machine for good. The ledger cannot list its entries, so the caller names them, in as many
- * calls as it takes. Returns the value and the tokens of the answer.
+  * Deletes a machine permanently. The ledger cannot list the machine's entries, so the caller names
+  * them, in as many calls as needed. Returns the value and the tokens for the answer.
  * @see spec/protocol/four.md F37
  */
 function deleteMachine(
@@ -214,7 +220,7 @@ function deleteMachine(
   if (keys.length > deletedKeyCountMax) expected(`at most ${deletedKeyCountMax} keys`);
   const { turn, deposit, revision } = ledger.machine(address).get()!;
   changeMachine(ledger, address, { isDeleted: true, revision: revision + 1 });
-  // A turn runs on the entries and tokens of its beginning.
+  // A running turn depends on the entries and tokens that the machine had when the turn began.
   if (turn !== null) return [jsonValue({ done: false }), 0n];
   const kept = lesser(deposit, tombstonePrices * ledger.price);
   changeMachine(ledger, address, { deposit: kept });
@@ -231,7 +237,7 @@ function deleteMachine(
   return [jsonValue({ done: true, capabilities: held }, capabilities), tokens];
 }
 
-/** Replaces or deletes an entry. Returns what it held. */
+/** Replaces or deletes an entry. Returns its previous value. */
 function edit(
   ledger: MachineLedger,
   address: Uint8Array,

@@ -1,4 +1,4 @@
-/** Applies updates, and brings their batches to where they go, or back. */
+/** Applies updates, and delivers their batches or returns them to their senders. */
 import { mark } from '../../assert.ts';
 import { hex, sameBytes } from '../../brand.ts';
 import { allows, type BuiltInName, builtInAt, publicContext } from '../../machine/capability.ts';
@@ -53,7 +53,7 @@ export function applyUpdate(
   return null;
 }
 
-/** @param evicts - False for the notice of a failure: else each eviction could cause the next. */
+/** @param evicts - False for a failure notice; otherwise each eviction could cause another. */
 export function deliver(ledger: MachineLedger, batch: Batch, evicts = true): void {
   const target = batch.messages[0]!.to.to;
   const builtIn = builtInAt(target);
@@ -84,7 +84,7 @@ export function accessFailure(
   mark('U15');
   const machine = ledger.machine(messages[0]!.to.to).get();
   const codeOf = ({ to, method, value }: Message): string | null => {
-    // A machine believes the context of its own capabilities, also of those in a value.
+    // A machine trusts the context of its own capabilities, including those inside a value.
     const shown = [to, ...value.capabilities.filter((one) => machine && sameBytes(one.to, to.to))];
     if (shown.some((one) => isRevoked(ledger, one))) return 'CAPABILITY_REVOKED';
     if (shown.some(({ expiresMs }) => expiresMs !== null && expiresMs < ledger.timeMs))
@@ -101,12 +101,15 @@ export function accessFailure(
   return null;
 }
 
-/** The budget of each message: its reserve and an equal part of the rest. The payer gets the odd tokens. */
+/**
+ * The budget of each message: its reserve plus an equal share of the rest. The payer gets the
+ * remainder.
+ */
 function splitBudget(
   { price, credit }: MachineLedger,
   { messages, budget, payer }: Batch,
 ): readonly bigint[] {
-  // What the ledger sends is a single message, and may have less than its reserve.
+  // A batch sent by the ledger has a single message, whose budget may be less than its reserve.
   if (messages.length === 1) return [budget];
   const reserves = messages.map((message) => reserveOf([message], price));
   const free = budget - total(reserves);
@@ -115,7 +118,7 @@ function splitBudget(
   return reserves.map((reserve) => reserve + free / count);
 }
 
-/** Adds an entry under a reserved key, with a deposit out of a budget. */
+/** Adds an entry under a reserved key, and takes its deposit from a budget. */
 function file(
   ledger: MachineLedger,
   owner: Uint8Array,
@@ -210,7 +213,8 @@ function toBuiltIn(ledger: MachineLedger, name: BuiltInName, batch: Batch): void
 }
 
 /**
- * What a failed batch brought goes back to its sender. A reply only learns why: it may be somebody else's.
+  * Returns the contents of a failed batch to its sender. A reply capability receives only the reason,
+  * because it may point to someone else.
  * @see spec/protocol/machine.md U23
  */
 export function giveBack(
@@ -244,7 +248,10 @@ export function giveBack(
   }
 }
 
-/** Which program a message failed at, and through whom it came. @see spec/protocol/four.md F38 */
+/**
+ * Identifies the program at which a message failed, and who passed on the capability that it used.
+ * @see spec/protocol/four.md F38
+ */
 function blameOf(ledger: MachineLedger, { upgrade }: Batch, { to, links }: Capability) {
   mark('F38');
   const program = upgrade ?? ledger.machine(to).get()?.program;

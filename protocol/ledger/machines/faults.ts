@@ -1,4 +1,4 @@
-/** Ends batches whose handling has run into a bug, so that no bug is run into again and again. */
+/** Ends batches whose handling hit a bug, so that the same bug is not triggered repeatedly. */
 import { total } from '../../machine/value.ts';
 import { jobFaultCode, survives } from '../item-fault.ts';
 import { failureOf, giveBack } from './delivery.ts';
@@ -6,7 +6,7 @@ import { removeWaiting } from './inbox.ts';
 import { changeMachine, type MachineLedger, takeBatch } from './store.ts';
 import { becomeIdle } from './turns.ts';
 
-/** The last resort: its tokens go back, its capabilities are lost, and nobody is told. */
+/** The last resort: the batch's tokens are refunded, its capabilities are lost, and no notice is sent. */
 export function dropBatch(ledger: MachineLedger, number: number): void {
   const { from, payer, budget, messages } = takeBatch(ledger, number);
   ledger.credit(from, total(messages.map(({ tokens }) => tokens)));
@@ -14,8 +14,9 @@ export function dropBatch(ledger: MachineLedger, number: number): void {
 }
 
 /**
- * Suspends a machine, and fails one of its batches, which the caller takes out of the inbox. The others
- * fail when the next turn begins. That alone would not do: an upgrade runs on a suspended machine too.
+  * Suspends a machine and fails one of its batches, which the caller removes from the inbox. The other
+  * batches fail when the next turn begins. Suspending alone would not be enough, because an upgrade
+  * runs even on a suspended machine.
  * @see spec/protocol/four.md F24
  */
 export function failAtFault(ledger: MachineLedger, address: Uint8Array, number: number): void {
@@ -25,7 +26,7 @@ export function failAtFault(ledger: MachineLedger, address: Uint8Array, number: 
     dropBatch(ledger, number);
 }
 
-/** The same for a turn that cannot begin or end, by its first batch. */
+/** Handles a turn that cannot begin or end in the same way, by failing its first batch. */
 export function abandonTurn(ledger: MachineLedger, address: Uint8Array, first: number): void {
   failAtFault(ledger, address, first);
   removeWaiting(ledger, address, new Set([first]));

@@ -1,4 +1,4 @@
-/** The batches that wait for a machine: where they are kept, and in which order it takes them. */
+/** A machine's inbox: where its waiting batches are stored, and in which order they run. */
 import { mark } from '../../assert.ts';
 import { byteText, sameBytes } from '../../brand.ts';
 import { turnBatchCountMax } from '../../machine/turn.ts';
@@ -13,8 +13,8 @@ import {
 } from './store.ts';
 
 /**
- * Upgrades; then by priority, for half a turn; then each sender's first batch, each one's second, and so
- * on. No batch passes an earlier one of its sender.
+  * Upgrades come first, then batches by priority for up to half a turn, then the rest in round-robin
+  * order by sender. A batch never overtakes an earlier batch from the same sender.
  * @see spec/protocol/machine.md U18
  */
 export function inTurnOrder(inbox: readonly WaitingBatch[]): readonly WaitingBatch[] {
@@ -41,7 +41,7 @@ export function waitingCount({ inbox, waiting = 0 }: MachineRecord): number {
   return inbox.length + waiting;
 }
 
-/** In the order of arrival, with those of the running turn. */
+/** The waiting batches in order of arrival, including the batches of the running turn. */
 export function waitingAt(store: MachineStore, address: Uint8Array): readonly WaitingBatch[] {
   const { inbox, waiting = 0 } = store.machine(address).get()!;
   const all = [...inbox];
@@ -50,12 +50,12 @@ export function waitingAt(store: MachineStore, address: Uint8Array): readonly Wa
   return all;
 }
 
-/** Places that only senders get who have none, and of these, those for upgrades and priorities. */
+/** Slots reserved for senders that have none yet, and how many of those are for upgrades and priority. */
 const firstPlaceCount = 512;
 const urgentPlaceCount = 64;
 
 /**
- * Whether an inbox in pages takes a batch. No sender gets more places than stay free for others.
+  * Whether a paged inbox accepts a batch. No sender gets more slots than remain free for others.
  * @see spec/protocol/four.md F30
  */
 export function hasPlaceFor(
@@ -80,7 +80,7 @@ export function addWaiting(ledger: MachineLedger, address: Uint8Array, batch: Wa
   changeMachine(ledger, address, { waiting: waiting + 1 });
 }
 
-/** Takes batches out of an inbox, and writes the others in pages. */
+/** Removes batches from an inbox, and rewrites the remaining batches as pages. */
 export function removeWaiting(
   ledger: MachineLedger,
   address: Uint8Array,

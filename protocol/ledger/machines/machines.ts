@@ -9,12 +9,12 @@
  * 3. Its seats commit, name and publish. The published value is the result of the turn, and is applied
  *    when the job ends. What it sends can begin further turns in the same block.
  *
- * No block runs a program. Seats that all lie can give their machine a wrong state and give away what it
- * holds, but nothing more: each update is checked by `../../machine/update.ts`.
+  * No block runs a program. If all seats of a lane lie, they can give their machine a wrong state and
+  * give away what it holds, but nothing more: every update is checked by `../../machine/update.ts`.
  *
- * `store.ts` has the state, `built-in.ts` the machines that need no turns.
- * From version 4 on, `shared-machines.ts` takes the place of `endMachines`, and turns share lanes.
- * The rules are in spec/protocol/machine.md and four.md.
+  * `store.ts` defines the state, and `built-in.ts` the machines that need no turns. From version 4,
+  * `shared-machines.ts` replaces `endMachines`, and turns share lanes. The rules are in
+  * spec/protocol/machine.md and four.md.
  */
 
 import { mark } from '../../assert.ts';
@@ -51,10 +51,10 @@ import {
 import { computeLossExponent, finishing, taskJob, turnLossExponent } from './task.ts';
 import { closeTurn, openTurn } from './turns.ts';
 
-/** Turns that may run at once. With the computations they stay below what raises the fee of jobs. */
+/** The maximum number of concurrent turns. Even with computations, too few to raise the fee of jobs. */
 const turnCountMax = 256;
 
-/** Ends a block: applies the tasks among the jobs that ended, sends what is due, and orders new tasks. */
+/** At the end of a block: applies the tasks whose jobs ended, sends due answers, and orders new tasks. */
 export function endMachines(
   cursor: StateCursor,
   block: BlockContext,
@@ -84,14 +84,14 @@ export function endMachines(
 
 /** How many more tasks this block can order. */
 export function placesLeft({ cursor, counts, timeMs }: MachineLedger): number {
-  // A job of the last block of an epoch would be drawn from other seats.
+  // A job in the last block of an epoch would be drawn from a different set of seats.
   const epoch = cursor.epoch();
   if (epoch !== null && timeMs >= epoch.endMs) return 0;
   const open = openJobCountMax - cursor.open().length;
   return Math.min(blockJobCountMax - cursor.ordered().length, turnCountMax - counts().turns, open);
 }
 
-/** Whether f + 1 seats have led since a height, so that none of them could choose the beacon alone. */
+/** Whether f + 1 seats have led since a height, so that no single seat could have chosen the beacon. */
 export function isOldFor(
   { cursor, rules }: MachineLedger,
   block: BlockContext,
@@ -100,7 +100,7 @@ export function isOldFor(
   return (height) => leadersSince(cursor, block, height, leaders) >= leaders;
 }
 
-/** The machine or task that has waited longest. */
+/** Removes and returns the machine or task that has waited longest. */
 export function dequeue({ counts, count, queue }: MachineLedger): Uint8Array | null {
   if (counts().head === counts().tail) return null;
   const place = queue(count('head'));
@@ -173,7 +173,7 @@ export function orderComputation(
   const held = ledger.batch(task.answer);
   const batch = held.get()!;
   const escrow = jobEscrow(job, ledger.rules);
-  // There may be more seats than when it was asked for.
+  // There may be more seats now than when the computation was requested.
   if (batch.budget < escrow) {
     failComputation(ledger, task, 'MESSAGE_BUDGET');
     return;
@@ -240,7 +240,7 @@ export function wake(ledger: MachineLedger, sinceMs: number): void {
   }
 }
 
-/** Sends random numbers to those who asked at a height that is old enough, at most so many. Returns how many. */
+/** Answers up to `most` requests for random numbers that are old enough. Returns how many it answered. */
 export function drawRandom(
   ledger: MachineLedger,
   beacon: Uint8Array,

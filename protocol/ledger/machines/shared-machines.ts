@@ -1,4 +1,4 @@
-/** Machines from version 4 on: all that they do at the ends of a block, within its weight. */
+/** Machines from version 4: their work at the start and end of a block, within its weight limit. */
 
 import { mark } from '../../assert.ts';
 import { type CarriedValue, jsonValue } from '../../machine/value.ts';
@@ -50,13 +50,14 @@ import {
   type TableTask,
 } from './store.ts';
 
-/** Of an answer of `clock` or `random`, and of beginning or ending a job of `compute` or of a table. */
+/** The weight of a `clock` or `random` answer, and of beginning or ending a `compute` or table job. */
 const answerWeight = 100;
 const computationWeight = 1_000;
 
 /**
- * Applies first what the block before had no room for, so that work ends before more is taken on.
- * Only every second block does: else heavy results could keep heavy items out for ever.
+  * First applies the results that the previous block had no room for, so that work is finished before
+  * more is accepted. Only every second block does this; otherwise heavy results could keep heavy items
+  * out forever.
  */
 export function beginSharedMachines(
   cursor: StateCursor,
@@ -86,8 +87,8 @@ export function endSharedMachines(
 }
 
 /**
- * Applies ended tasks in their order, as long as the block stays within a weight.
- * @param least - So many are applied in any case.
+  * Applies ended tasks in order, as long as the block's weight stays within `limit`.
+  * @param least - This many tasks are applied regardless of the limit.
  * @see spec/protocol/four.md F31
  */
 function applyFinished(ledger: MachineLedger, limit: number, least: number): void {
@@ -131,7 +132,7 @@ function applyTask(ledger: MachineLedger, id: Uint8Array, take: (weight: number)
   ledger.count('turns', -1);
 }
 
-/** After a bug. Its batches pay nothing. */
+/** Gives up on a task after a bug. Its batches pay nothing. */
 function abandonTask(ledger: MachineLedger, id: Uint8Array): void {
   const task = ledger.task(id).get()!;
   if (task.kind === 'compute' || task.kind === 'finish') {
@@ -150,7 +151,7 @@ function sendOrDrop(ledger: MachineLedger, answer: number, value: CarriedValue):
   if (!survives(ledger.cursor, () => sendHeld(ledger, answer, value))) dropBatch(ledger, answer);
 }
 
-/** Of `random` and `clock`. @see spec/protocol/four.md F39 */
+/** Sends the due answers of `random` and `clock`. @see spec/protocol/four.md F39 */
 function sendAnswers(ledger: MachineLedger, block: BlockContext): void {
   mark('F39');
   const { cursor, timeMs } = ledger;
@@ -178,7 +179,7 @@ function orderTasks(ledger: MachineLedger, block: BlockContext): void {
   const limit = backlogLimit(cursor);
   const seats = rules.seats.length;
   const lanes: PlannedTurn[][] = [];
-  // What joins the queue meanwhile waits for the next block.
+  // Anything that joins the queue during this loop waits for the next block.
   const { head, tail } = ledger.counts();
   for (let at = head; at < tail && load.weight < limit && lanes.length < placesLeft(ledger); at++) {
     const name = dequeue(ledger)!;

@@ -1,4 +1,4 @@
-/** Begins turns in lanes that they share, and applies the result of such a lane. */
+/** Begins turns in shared lanes, and applies the result of a shared lane. */
 import { mark } from '../../assert.ts';
 import { hex } from '../../brand.ts';
 import { tryDecode } from '../../codec/codec.ts';
@@ -50,9 +50,9 @@ import {
   turnInput,
 } from './turns.ts';
 
-/** Programs of one lane: a sandbox keeps so many open. */
+/** The maximum number of programs in one lane, which is how many a sandbox keeps loaded. */
 const laneProgramCountMax = 8;
-/** Of each batch of an inbox, whenever all of it is read or written. */
+/** The weight per waiting batch whenever a whole inbox is read or written. */
 const waitingWeight = 2;
 
 type LaneTurn = SharedTask['turns'][number];
@@ -60,20 +60,20 @@ type LaneTurn = SharedTask['turns'][number];
 /** A turn that has no lane yet. */
 export type PlannedTurn = {
   readonly turn: LaneTurn;
-  /** Turns with the same one can share a lane; null for a turn that runs singly. */
+  /** Turns in the same group can share a lane; null for a turn that must run alone. */
   readonly group: string | null;
   readonly terms: Pick<JobRecord, 'lossExponent' | 'adversary'>;
   readonly rate: bigint;
-  /** The seats of its lane. */
+  /** The number of seats in its lane. */
   readonly perLane: number;
-  /** Of its batches. */
+  /** The weight of its batches. */
   readonly weight: number;
 };
 
 /**
- * Chooses the batches of a machine that was taken from the queue, and fails those that may not run.
- * Null if none is left.
- * @param limit - The weight of the block at which no further batch is looked at.
+  * Chooses the batches for a machine that was taken from the queue, and fails those that may not run.
+  * Returns null if no batch is left.
+  * @param limit - The block weight at which no further batch is considered.
  * @see spec/protocol/four.md F32
  */
 export function planTurn(
@@ -107,9 +107,11 @@ export function planTurn(
     weight += own;
     load.weight += failure === null ? Math.floor(own / 8) : own;
   }
-  // Only now: a long inbox would use up the share of a full block, and its turns be of one batch.
+  // Charged only now; otherwise a long inbox would use up the backlog share of a full block, and each
+  // of its turns would have a single batch.
   load.weight += turnWeight + waitingWeight * order.length;
-  // What goes back may come to this inbox. It is not empty yet, so the machine joins no queue for that.
+  // A returned batch may arrive in this inbox. The inbox is not empty yet, so that does not enqueue the
+  // machine.
   for (const [number, failure] of refused)
     fail(ledger, address, takeBatch(ledger, number), failure);
   if (refused.size > 0) removeWaiting(ledger, address, new Set(refused.keys()));
@@ -130,7 +132,7 @@ export function planTurn(
   };
 }
 
-/** Whether a turn can join those of a lane. @see spec/protocol/four.md F33 */
+/** Whether a turn can join the turns of a lane. @see spec/protocol/four.md F33 */
 export function canJoin(lane: readonly PlannedTurn[], next: PlannedTurn): boolean {
   if (next.group === null || next.group !== lane[0]!.group || lane.length >= laneTurnCountMax)
     return false;
@@ -140,7 +142,7 @@ export function canJoin(lane: readonly PlannedTurn[], next: PlannedTurn): boolea
   return programs.size <= laneProgramCountMax && weight <= resultWeightMax;
 }
 
-// Each turn of a lane is compared with each later one.
+// Cached, because each turn of a lane is compared with every later one.
 const programNames = new WeakMap<Uint8Array, string>();
 
 function programName({ program }: LaneTurn): string {
@@ -149,7 +151,7 @@ function programName({ program }: LaneTurn): string {
   return name;
 }
 
-/** Orders the job of some turns, with the least of their losses. */
+/** Orders the job for the turns of a lane, with the smallest of their losses. */
 export function orderLane(
   ledger: MachineLedger,
   block: BlockContext,
@@ -174,7 +176,7 @@ export function orderLane(
   openJob(cursor, job, block, block.parent, { tier: 'ledger', lossExponent, submitter: machine });
 }
 
-/** What the turns of a lane run on. It is the same in every state in which the lane is open. */
+/** The input of a lane's turns. It is the same in every state in which the lane is open. */
 export function laneInput(
   store: MachineStore,
   task: SharedTask,
@@ -186,19 +188,22 @@ export function laneInput(
   }));
 }
 
-/** A turn that began before the rules changed is a lane of one. */
+/** A turn that began before the rules changed is treated as a lane with one turn. */
 export function turnsOf(task: SharedTask | TurnTask): readonly LaneTurn[] {
   return task.kind === 'shared' ? task.turns : [{ ...task, program: task.job.program, hints: [] }];
 }
 
-/** A lane that has ended, with all that is needed to apply it. */
+/** A lane that has ended, with everything needed to apply it. */
 export type EndedLane = {
   readonly task: SharedTask | TurnTask;
   readonly result: readonly TurnOutcome[] | null;
   readonly weight: number;
 };
 
-/** Reads what the seats of a lane have published. A value that honest seats never make is no result. */
+/**
+ * Reads what a lane's seats published. A value that honest seats would never produce counts as no
+ * result.
+ */
 export function readLane(
   store: MachineStore,
   task: SharedTask | TurnTask,
@@ -254,7 +259,7 @@ export function closeLane(
   mark(result === null ? 'F36' : 'F35');
   const turns = turnsOf(task);
   const isSuspect = reason === 'LANE_CONTRADICTION' || reason === jobFaultCode;
-  // A turn keeps the rules that ordered it, and earlier ones had no price for weight.
+  // A turn keeps the rules under which it was ordered, and earlier rules did not charge for weight.
   const unit = task.kind === 'shared' ? ledger.price : 0n;
   let paid = 0n;
   const waiting: Uint8Array[] = [];
@@ -270,7 +275,7 @@ export function closeLane(
     }
     const outcomes =
       own?.outcomes ?? batches.map(() => failedOutcome(failureOf('TURN_FAILED', reason)));
-    // Nobody pays for a bug of the ledger.
+    // Nobody is charged for a bug in the ledger.
     paid += applyTurn(ledger, turn, outcomes, reason === jobFaultCode ? 0n : task.rate, unit);
   }
   for (const address of waiting.reverse()) {

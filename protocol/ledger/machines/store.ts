@@ -1,4 +1,4 @@
-/** What the state keeps of machines, and under which keys. */
+/** What the state stores about machines, and under which keys. */
 
 import { concatBytes, utf8 } from '../../brand.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
@@ -44,9 +44,9 @@ import type { LedgerRules } from '../chain.ts';
 import { machinePrice } from '../pricing.ts';
 import type { StateCursor } from '../state.ts';
 
-/** Batches that wait for one machine, for one second of the clock, or for random numbers. */
+/** The maximum number of batches waiting for one machine, for one clock second, or for random numbers. */
 export const waitingCountMax = 256;
-/** From version 4 on: batches that wait for one machine, and those under one key. */
+/** From version 4: the maximum number of batches waiting for one machine, and stored under one key. */
 export const inboxCountMax = 2_048;
 export const inboxPageCount = 128;
 
@@ -70,26 +70,26 @@ const machineFields = {
   suspended: bool,
   /** Methods that any account may call. */
   published: methodsShape,
-  /** For its whole life. */
+  /** Fixed for the lifetime of the machine. */
   lossExponent: uint(lossExponentMax, 1),
   adversary: oneOf(adversaryWords),
   createdHeight: uint(heightMax),
   deposit: tokensShape,
-  /** Counts its turns and edits: entries that are read while it stays are of one state. */
+  /** Counts turns and edits. Entries that are read while it is unchanged form a consistent snapshot. */
   revision: serial,
-  /** In the order of arrival, with those of the running turn. */
+  /** The waiting batches in order of arrival, including the batches of the running turn. */
   inbox: list(waitingShape, waitingCountMax),
   /** The job of the running turn. */
   turn: nullable(fixedBytes(digestBytes)),
   lastFailure: nullable(failureShape),
 };
 const machineShape = extended(machineFields, {
-  /** From version 4 on: batches that wait in pages, behind those of `inbox`. */
+  /** From version 4: the number of batches that wait in pages, after those in `inbox`. */
   waiting: uint(inboxCountMax),
   hints: hintsShape,
-  /** Its last turn had a result, so that seats have its program. */
+  /** Whether the last turn had a result, which shows that seats have the program. */
   isProven: bool,
-  /** Its administrator wants a lane for each of its turns. */
+  /** Whether the administrator requested a separate lane for each turn. */
   isAlone: bool,
   isDeleted: bool,
 });
@@ -98,7 +98,7 @@ export type MachineRecord = ShapeOf<typeof machineShape>;
 export const machineCodec: Codec<MachineRecord> = codec('machine', 16_384, machineShape);
 
 const taskShape = union({
-  /** What can change while a turn runs is kept as it was at its beginning. */
+  /** Holds a snapshot, taken when the turn began, of anything that can change while it runs. */
   turn: struct({
     job: jobShape,
     machine: addressShape,
@@ -107,10 +107,10 @@ const taskShape = union({
     timeMs: uint(timeMsMax),
     rate: tokensShape,
   }),
-  /** The job that `compute` was asked for, and the one that folds and renders its lanes. */
+  /** The job requested from `compute`, and the follow-up job that folds and renders its lanes. */
   compute: struct({ job: jobShape, answer: serial }),
   finish: struct({ job: jobShape, answer: serial, values: list(cid, seatCountMax, 1) }),
-  /** From version 4 on, in the place of `turn`. */
+  /** Replaces `turn` from version 4. */
   shared: struct({
     job: jobShape,
     turns: list(
@@ -144,9 +144,9 @@ export type TableTask = Extract<LedgerTask, { kind: 'gather' | 'step' }>;
 export type ComputeTask = Extract<LedgerTask, { kind: 'compute' | 'finish' }>;
 
 const countersShape = struct({
-  /** Numbers machines, batches, tasks and received entries. */
+  /** The next serial number for machines, batches, tasks and received entries. */
   next: serial,
-  /** Places of the first in the queue, and behind the last. */
+  /** The index of the first entry in the queue, and the index after the last. */
   head: serial,
   tail: serial,
   turns: serial,
@@ -187,12 +187,12 @@ const finishedCodec = codec('finished', 262_144, list(addressShape, openJobCount
 const earnersCodec = codec('earners', 1024 * 1024, list(addressShape, 4 * seatCountMax));
 const countersCodec = codec('counters', 64, countersShape);
 
-/** The serial that the next entry of an inbox gets, by the bytes of the counters. */
+/** The serial number of the next inbox entry, read from the encoded counters. */
 export function nextSerialOf(counters: Uint8Array): number {
   return countersCodec.decode(counters).next;
 }
 
-/** The part of a state that machines use. Each name gives a place to `get` and to `set`. */
+/** The part of the state that machines use. Each accessor returns an entry with `get` and `set`. */
 export function machineStore(cursor: StateCursor) {
   const placed =
     <T, Name extends unknown[]>(format: Codec<T>, keyOf: (...name: Name) => Uint8Array) =>
@@ -205,7 +205,7 @@ export function machineStore(cursor: StateCursor) {
     machine: placed(machineCodec, machineKeys.machine),
     entry: placed(ownedEntryCodec, machineKeys.entry),
     batch: placed(batchCodec, machineKeys.batch),
-    /** The deposit of a revocation, which stays for ever. */
+    /** The deposit for a revocation, which stays in the state forever. */
     revoked: placed(revokedCodec, machineKeys.revoked),
     task: placed(taskCodec, machineKeys.task),
     /** The value that was published for a task. */
@@ -215,11 +215,14 @@ export function machineStore(cursor: StateCursor) {
     wake: placed(wakeCodec, machineKeys.wake),
     random: placed(randomCodec, machineKeys.random),
     inbox: placed(inboxCodec, machineKeys.inbox),
-    /** Tasks whose jobs have ended and that are not applied yet, and the seats that each pays. */
+    /**
+     * Tasks whose jobs have ended but that have not been applied yet, and the seats that each task
+     * pays.
+     */
     finished: placed(finishedCodec, machineKeys.finished),
     earners: placed(earnersCodec, machineKeys.earners),
     counts,
-    /** Changes a counter. Returns what it was. */
+    /** Changes a counter. Returns its previous value. */
     count: (name: keyof MachineCounters, change = 1): number => {
       const before = counts();
       counters.set({ ...before, [name]: before[name] + change });
@@ -233,7 +236,7 @@ export function machineStore(cursor: StateCursor) {
 
 export type MachineStore = ReturnType<typeof machineStore>;
 
-/** That part of the state in a block that is being applied. */
+/** The machine store, together with the context of the block that is being applied. */
 export type MachineLedger = MachineStore & {
   readonly rules: LedgerRules;
   readonly price: bigint;
@@ -249,7 +252,7 @@ export function machineLedger(
   return { ...machineStore(cursor), rules, price: machinePrice(rules), height, timeMs };
 }
 
-/** Writes the record in the form of the rules at hand. */
+/** Updates a machine's record, and writes it in the format of the current rules. */
 export function changeMachine(
   ledger: MachineLedger,
   address: Uint8Array,

@@ -9,7 +9,7 @@ import { featuresOf } from '../../versions.ts';
 import type { BlockContext } from '../context.ts';
 import type { MachineLedger, MachineRecord } from './store.ts';
 
-/** Milliseconds that deadlines allow for a batch with all its fuel. */
+/** The time that deadlines allow for a batch that uses all its fuel, in milliseconds. */
 export const batchMs = 250;
 
 /** A job of one item. Its nonce is a serial number, which makes its id unique. */
@@ -44,7 +44,7 @@ export function taskJob(
   };
 }
 
-/** The fields of the job that folds and renders the lanes of another: one item, with the fuel of both. */
+/** The job that folds and renders the lanes of another job: one item, with the fuel for both steps. */
 export function finishing(job: Job): Job {
   const fuelItem = job.fuelFold + job.fuelRender;
   return {
@@ -57,8 +57,9 @@ export function finishing(job: Job): Job {
 }
 
 /**
- * The loss of a turn that begins at a height, as an exponent. 2^k heights have the same k, and
- * 1 / ((k + 1) (k + 2)) sums to 1: so the losses of all heights sum to at most that of the machine.
+  * The loss of a turn that begins at a height, as an exponent. There are 2^k heights with the same k,
+  * and the sum of 1 / ((k + 1) (k + 2)) is 1, so the losses of all heights add up to at most the
+  * machine's loss.
  * @see spec/protocol/machine.md U20
  */
 export function turnLossExponent(
@@ -71,8 +72,9 @@ export function turnLossExponent(
 }
 
 /**
- * The loss of each of the two jobs of a computation, as an exponent. Liars can choose when it is
- * asked for, so from rules 4 on it is one height's share, counted from the genesis.
+  * The loss of each of the two jobs of a computation, as an exponent. An adversary can choose when to
+  * request a computation, so from rules 4 the loss is the share of one height, counted from the
+  * genesis.
  * @see spec/protocol/machine.md U26; four.md F14
  */
 export function computeLossExponent(

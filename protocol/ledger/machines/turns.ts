@@ -54,7 +54,7 @@ export function openTurn(
     ledger.count('turns');
     changeMachine(ledger, address, { turn: jobId(job) });
   }
-  // Last, because what goes back may come to this inbox.
+  // Done last, because a returned batch may arrive in this inbox.
   for (const [batch, failure] of refused) fail(ledger, address, batch, failure);
   return turn;
 }
@@ -69,7 +69,7 @@ export function startFailure(
   return accessFailure(ledger, batch) ?? (isPaid ? null : failureOf('MESSAGE_BUDGET'));
 }
 
-/** What a turn runs on. It is the same in every state in which the turn is open. */
+/** The input of a turn. It is the same in every state in which the turn is open. */
 export function turnInput(
   store: MachineStore,
   { job, machine, batches, tokens, timeMs, rate }: Omit<TurnTask, 'kind'>,
@@ -116,14 +116,15 @@ export function closeTurn(
 
 export type AnyOutcome = BatchOutcome | ReturnType<typeof failedOutcome>;
 
-/** Of a batch whose turn has no result. */
+/** The outcome of a batch whose turn has no result. */
 export function failedOutcome(failure: BatchFailure) {
   return { kind: 'failed', fuel: batchFuelMax, ...failure } as const;
 }
 
 /**
- * Applies an outcome to its batch. Returns what that pays its seats, and whether later outcomes still count.
- * @param fee - For the weight of its update.
+  * Applies an outcome to its batch. Returns what the batch pays its seats, and whether later outcomes
+  * are still valid.
+  * @param fee - The fee for the weight of the update.
  */
 export function applyOutcome(
   ledger: MachineLedger,
@@ -146,7 +147,7 @@ export function applyOutcome(
   if (code !== null) fail(ledger, address, batch, barred ?? failureOf(code));
   else if (batch.upgrade !== null) changeMachine(ledger, address, { program: batch.upgrade });
   if (code === null && fee > 0n) ledger.credit(builtInAddress('null'), fee);
-  // The later outcomes rest on this one: if it was refused, their batches run again.
+  // Later outcomes depend on this one, so if it was refused, their batches run again.
   return { cost, goesOn: code === null };
 }
 

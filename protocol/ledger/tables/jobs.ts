@@ -1,4 +1,4 @@
-/** Chains the jobs of a transition: orders each, and makes the next of its result. */
+/** Chains the jobs of a transition: orders each job, and creates the next one from its result. */
 import { mark } from '../../assert.ts';
 import { sameBytes } from '../../brand.ts';
 import { tryDecode } from '../../codec/codec.ts';
@@ -16,7 +16,7 @@ import { type TableHead, type TableRun, tableStore } from './store.ts';
 import { beginStoring } from './storing.ts';
 import { gatherTask, stepTask } from './task.ts';
 
-/** The run that waits for a task; null if it has ended meanwhile. */
+/** The run that is waiting for a task; null if the run has ended in the meantime. */
 function runOf({ cursor }: MachineLedger, { table, job }: TableTask): TableRun | null {
   const run = tableStore(cursor).run(table).get();
   return run?.stage.kind === 'computing' && sameBytes(run.stage.job, jobId(job)) ? run : null;
@@ -80,7 +80,7 @@ export function endTableTask(
   } else afterGather(ledger, table, head, run, value && tryDecode(gatheredCodec, value));
 }
 
-/** For deadlines only: of what a message sends. */
+/** The assumed size of what a message sends, in bytes. Used only for deadlines. */
 const typicalLineBytes = 32;
 
 function afterGather(
@@ -105,7 +105,7 @@ function afterGather(
   }
 }
 
-/** After a bug. If even this fails, the run stays until it is cancelled. */
+/** Gives up on a task after a bug. If even this fails, the run stays until it is canceled. */
 export function abandonTableTask(ledger: MachineLedger, task: TableTask): void {
   dropTask(ledger, jobId(task.job));
   if (runOf(ledger, task) !== null)

@@ -1,9 +1,12 @@
-/** Limits how many jobs of tables are under way; the others wait in a line of their own. */
+/** Limits how many table jobs are in progress; the others wait in a separate queue. */
 import { mark } from '../../assert.ts';
 import { enqueue, type MachineLedger } from '../machines/store.ts';
 import { placeCountMax, tableStore } from './store.ts';
 
-/** A task joins the queue of machines now, or when a place is free. @see spec/protocol/table.md Z48 */
+/**
+ * Adds a task to the queue of machines, now or as soon as a slot is free. @see spec/protocol/table.md
+ * Z48
+ */
 export function askForPlace(ledger: MachineLedger, task: Uint8Array): void {
   const { places, waiting } = tableStore(ledger.cursor);
   const before = places().get() ?? { taken: 0, head: 0, tail: 0 };
@@ -17,7 +20,7 @@ export function askForPlace(ledger: MachineLedger, task: Uint8Array): void {
   places().set({ ...before, tail: before.tail + 1 });
 }
 
-/** Removes a task that had a place, which goes to the one that has waited longest. */
+/** Removes a task that held a slot, and gives the slot to the task that has waited longest. */
 export function dropTask(ledger: MachineLedger, task: Uint8Array): void {
   const { places, waiting } = tableStore(ledger.cursor);
   const { taken, head, tail } = places().get()!;

@@ -1,4 +1,4 @@
-/** The beginning and the end of a transition, and the deposit of a table. */
+/** Begins and ends transitions, and computes the deposit of a table. */
 import { mark } from '../../assert.ts';
 import { sameBytes } from '../../brand.ts';
 import { jobId } from '../../job/job.ts';
@@ -17,7 +17,7 @@ import {
 } from './store.ts';
 import { gatherTask } from './task.ts';
 
-/** In prices: what a table locks for its head and for its program, which every node keeps. */
+/** The deposit for a table's head and program, which every node stores, in units of price. */
 const headPrices = 1_024n;
 
 export const emptySize: TableSize = { root: emptyTableList.cid, pages: 1, rows: 0, bytes: 0 };
@@ -26,12 +26,12 @@ export function sizeOf({ root, pages, rows, bytes }: TableSize): TableSize {
   return { root, pages, rows, bytes };
 }
 
-/** Empty pages count too: keys can be chosen so that there are many. */
+/** Empty pages count too, because keys can be chosen to create many of them. */
 function storedBytes({ pages, bytes }: TableSize): number {
   return bytes + listEntryCost * (pages - 1);
 }
 
-/** A price for each KiB. @see spec/protocol/table.md Z44 */
+/** The base deposit plus one unit of price per KiB. @see spec/protocol/table.md Z44 */
 export function tableDepositOf(size: TableSize, price: bigint): bigint {
   mark('Z44');
   return price * (headPrices + (BigInt(storedBytes(size)) + 1_023n) / 1_024n);
@@ -65,7 +65,10 @@ export function mayWrite(
   );
 }
 
-/** Why a table does not take a batch, or null. Under another program an owner could spend the writer's budget. */
+/**
+ * Returns why a table refuses a batch, or null. The program must match, because an owner could
+ * otherwise switch programs to spend the writer's budget.
+ */
 export function requestFault(head: TableHead, wish: TransitionRequest): string | null {
   if (!mayWrite(head, wish)) return 'TABLE_NOT_WRITER';
   if (wish.isEdit) return null;
@@ -79,7 +82,7 @@ export function unbegun({ timeMs }: MachineLedger, wish: TransitionRequest): Uns
   return { ...wish, timeMs, round: 0, messages: 0, refusals: null, refused: 0 };
 }
 
-/** Begins the first batch of the queue, unless a transition is under way. @see spec/protocol/table.md Z37 */
+/** Begins the first queued batch, unless a transition is in progress. @see spec/protocol/table.md Z37 */
 export function beginNext(ledger: MachineLedger, table: Uint8Array): void {
   const store = tableStore(ledger.cursor);
   const [wish, ...rest] = store.queue(table).get() ?? [];
@@ -96,7 +99,7 @@ export function beginNext(ledger: MachineLedger, table: Uint8Array): void {
   );
 }
 
-/** Makes a task the next of a run. */
+/** Makes a task the next task of a run. */
 export function goOn(
   ledger: MachineLedger,
   run: UnstagedRun,
@@ -111,7 +114,7 @@ export function goOn(
     .set({ ...run, stage: { kind: 'computing', job, ...sizeOf(size) } });
 }
 
-/** Also gives back what is left of the budget. @see spec/protocol/table.md Z45 */
+/** Writes a transition's record and refunds the rest of its budget. @see spec/protocol/table.md Z45 */
 export function writeRecord(
   ledger: MachineLedger,
   table: Uint8Array,
@@ -152,7 +155,7 @@ export function writeRecord(
   ledger.credit(writer, run.budget);
 }
 
-/** A job that it has ordered runs on, and is ignored. */
+/** Ends the current run. A job that it has already ordered keeps running, and its result is ignored. */
 export function endRun(
   ledger: MachineLedger,
   table: Uint8Array,
@@ -164,7 +167,7 @@ export function endRun(
   if (outcome.kind === 'done') {
     const head = store.head(table).get()!;
     const deposit = tableDepositOf(outcome, ledger.price);
-    // Else one writer could take what another has deposited.
+    // A refund goes to the owner; otherwise one writer could take what another has deposited.
     ledger.credit(deposit > head.deposit ? run.writer : head.owner, head.deposit - deposit);
     resize(ledger, head, outcome);
     store.head(table).set({ ...head, ...sizeOf(outcome), deposit, version: head.version + 1 });

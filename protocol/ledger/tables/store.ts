@@ -1,4 +1,4 @@
-/** What the state keeps of tables, and under which keys. */
+/** What the state stores about tables, and under which keys. */
 import { concatBytes, utf8 } from '../../brand.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
 import { bool, list, nullable, type ShapeOf, struct, uint, union } from '../../codec/schema.ts';
@@ -16,11 +16,11 @@ import { tableFailureShape } from '../../table/failure.ts';
 import { cidShape, countShape, roundCountMax, tableSizeFields } from '../../table/round.ts';
 import type { StateCursor } from '../state.ts';
 
-/** Batches that wait for one table; its owner has one more place. */
+/** The maximum number of batches queued for one table. The owner gets one extra slot. */
 export const queuedCountMax = 16;
-/** The records of a table's last transitions that the state keeps. */
+/** How many of a table's most recent transition records the state keeps. */
 export const transitionCountMax = 8_192;
-/** Tables whose time for storing ends in one second. */
+/** The maximum number of tables whose storing deadline falls in the same second. */
 export const dueCountMax = 256;
 
 const tableIdentityFields = { owner: addressShape, name: tableNameShape, ...tableTermFields };
@@ -33,11 +33,11 @@ const headShape = struct({
   version: countShape,
   ...tableSizeFields,
   deposit: tokensShape,
-  /** Counts records, which failed transitions have too. */
+  /** Counts transition records, including those of failed transitions. */
   transitions: countShape,
   isDeleted: bool,
 });
-/** All that a reader must know of a table to check its rows. */
+/** Everything that a reader must know about a table to verify its rows. */
 export type TableHead = ShapeOf<typeof headShape>;
 export const tableHeadCodec: Codec<TableHead> = codec('table', 4_096, headShape);
 
@@ -46,7 +46,7 @@ const requestShape = struct(requestFields);
 export type TransitionRequest = ShapeOf<typeof requestShape>;
 
 const tallyFields = {
-  /** The rounds that were begun, and their messages. */
+  /** The number of rounds that have begun, and the number of their messages. */
   round: uint(roundCountMax),
   messages: countShape,
   /** Lines of `[key, line, reason]`, and their number. */
@@ -56,23 +56,23 @@ const tallyFields = {
 
 const runShape = struct({
   ...requestFields,
-  /** At which it began. */
+  /** The chain time at which the transition began. */
   timeMs: uint(timeMsMax),
   ...tallyFields,
   stage: union({
-    /** Its task, and the table as the last gather has left it. */
+    /** The current task, and the table as the last gather left it. */
     computing: struct({ job: addressShape, ...tableSizeFields }),
     /** The new version, and the keys of the seats that have stored their share of it. */
     storing: struct({
       ...tableSizeFields,
       stored: list(addressShape, seatCountMax),
-      /** The digest of the seats among whom they have said so. */
+      /** The digest of the seat set under which they confirmed it. */
       seatSet: addressShape,
       untilMs: uint(timeMsMax),
     }),
   }),
 });
-/** The transition that is under way. Its budget is what is left. */
+/** The transition in progress. `budget` is the remaining budget. */
 export type TableRun = ShapeOf<typeof runShape>;
 
 const recordShape = struct({
@@ -83,17 +83,17 @@ const recordShape = struct({
   program: tableSettingFields.program,
   timeMs: uint(timeMsMax),
   ...tallyFields,
-  /** The table before it. A complete transition makes the next version. */
+  /** The table before the transition. A completed transition creates the next version. */
   version: countShape,
   root: cidShape,
   outcome: union({ done: struct(tableSizeFields), failed: struct({ failure: tableFailureShape }) }),
   endedHeight: uint(heightMax),
 });
-/** How a transition ended. It says all that its receipt shows. */
+/** How a transition ended. The record contains everything that its receipt shows. */
 export type TransitionRecord = ShapeOf<typeof recordShape>;
 export const transitionCodec: Codec<TransitionRecord> = codec('transition', 8_192, recordShape);
 
-/** Jobs of tables at once. With turns and computations they stay below what raises the fee of jobs. */
+/** Maximum concurrent table jobs. Even with turns and computations, too few to raise the fee of jobs. */
 export const placeCountMax = 128;
 
 const queueCodec = codec('table queue', 131_072, list(requestShape, queuedCountMax + 1, 1));
@@ -111,7 +111,7 @@ export const tableKeys = {
   head: (table: Uint8Array) => concatBytes(utf8('table/'), table),
   queue: (table: Uint8Array) => concatBytes(utf8('table-queue/'), table),
   run: (table: Uint8Array) => concatBytes(utf8('table-run/'), table),
-  /** A later record takes the place of one that is 8,192 older. */
+  /** Each record overwrites the record 8,192 before it. */
   transition: (table: Uint8Array, number: number) =>
     concatBytes(utf8('transition/'), table, uint64(number % transitionCountMax)),
   due: (second: number) => concatBytes(utf8('tables-due/'), uint64(second)),
@@ -120,7 +120,7 @@ export const tableKeys = {
   waiting: (number: number) => concatBytes(utf8('table-waiting/'), uint64(number)),
 };
 
-/** The part of a state that tables use. Each name gives a place to `get` and to `set`. */
+/** The part of the state that tables use. Each accessor returns an entry with `get` and `set`. */
 export function tableStore(cursor: StateCursor) {
   return {
     head: (table: Uint8Array) => cursor.place(tableHeadCodec, tableKeys.head(table)),
@@ -129,9 +129,9 @@ export function tableStore(cursor: StateCursor) {
     transition: (table: Uint8Array, number: number) =>
       cursor.place(transitionCodec, tableKeys.transition(table, number)),
     due: (second: number) => cursor.place(dueCodec, tableKeys.due(second)),
-    /** What all tables weigh together. */
+    /** The total size of all tables. */
     bytes: () => cursor.place(bytesCodec, tableKeys.bytes()),
-    /** How many tasks have a place; the numbers of the first that waits for one, and behind the last. */
+    /** How many tasks hold a slot; the index of the first waiting task, and the index after the last. */
     places: () => cursor.place(placesCodec, tableKeys.places()),
     waiting: (number: number) => cursor.place(waitingCodec, tableKeys.waiting(number)),
   };

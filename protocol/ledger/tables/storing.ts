@@ -1,4 +1,4 @@
-/** The last stage of a transition: the head moves only when honest seats have all new pages. */
+/** The last stage of a transition: the head advances only once honest seats have all the new pages. */
 import { code, mark } from '../../assert.ts';
 import { hex, sameBytes } from '../../brand.ts';
 import { adversaryDenominator } from '../../job/job.ts';
@@ -13,13 +13,13 @@ import { backlogLimit, behind, catchUp } from '../weight.ts';
 import { endRun, failRun, lackOfRoom, sizeOf } from './run.ts';
 import { dueCountMax, type TableHead, type TableRun, tableStore } from './store.ts';
 
-/** Holders have so many seconds, and one more for each MiB of the table. */
+/** Holders get this many seconds to store the pages, plus one second per MiB of the table. */
 const storingSeconds = 120;
-/** Of looking whether a table is late, and of ending its run. */
+/** The weight of checking whether a table is overdue, and of ending its run. */
 const lookWeight = 20;
 const endWeight = 1_000;
 
-/** For each bucket of a table, the numbers of the seats that hold it. */
+/** For each bucket of a table, the indexes of the seats that hold it. */
 export function tableHolders(
   { adversary }: Pick<TableHead, 'adversary'>,
   seats: HolderSeats,
@@ -48,13 +48,13 @@ export function beginStoring(
     untilMs: 1_000 * (second + 1),
   } as const;
   store.run(table).set({ ...run, stage });
-  // Nobody is asked to store what is not paid for, or what is there already.
+  // Holders are not asked to store pages that are unpaid for or that they already have.
   if (sameBytes(size.root, head.root)) complete(ledger, table, head);
   else if (lackOfRoom(ledger, head, size, run.budget) !== null) complete(ledger, table, size);
   else store.due(second).set([...(store.due(second).get() ?? []), table]);
 }
 
-/** Other tables may have taken the room meanwhile. */
+/** Completes the run if there is still room, which other tables may have taken in the meantime. */
 function complete(ledger: MachineLedger, table: Uint8Array, size: TableSize): void {
   const { head, run } = tableStore(ledger.cursor);
   const lack = lackOfRoom(ledger, head(table).get()!, size, run(table).get()!.budget);
@@ -74,7 +74,7 @@ export function noteStored(
     return code('Z43', 'TABLE_NOT_STORING');
   const { seats } = ledger.rules;
   if (!sameBytes(seatSet, ledger.rules.seatSet)) return code('Z43', 'TABLE_NOT_STORING');
-  // Among other seats a seat has other buckets, of which it has said nothing.
+  // In a different seat set, a seat holds different buckets, which it has not confirmed.
   const before = new Set(sameBytes(run.stage.seatSet, seatSet) ? run.stage.stored.map(hex) : []);
   const isNew = !before.has(hex(key)) && seats.some(({ publicKey }) => sameBytes(publicKey, key));
   if (!isNew) return code('Z43', 'TABLE_NOT_STORING');

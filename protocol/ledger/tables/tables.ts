@@ -1,16 +1,19 @@
 /**
  * Tables in the ledger: what their owners and writers can do.
  *
- * The ledger has the *head* of a table, and none of its rows. A batch goes through these stages:
+  * The ledger stores the *head* of a table, but none of its rows. A batch goes through these stages:
  *
  * 1. A transaction puts it into the table's *queue* (this file).
- * 2. It becomes the table's one *run* (`run.ts`).
- * 3. The ledger orders its gathers and steps as jobs, one after the other (`jobs.ts`). They wait in the
- *    queue of machines, and so within the weight of a block. `work.ts` is what their seats compute.
- * 4. When no message is left, the holders of the new pages say that they have them (`storing.ts`).
- * 5. The head moves, and a *record* says so. After a failure at any stage, only the record is written.
+  * 2. It becomes the table's only *run* (`run.ts`).
+  * 3. The ledger orders its gathers and steps as jobs, one after another (`jobs.ts`). They wait in the
+  *    queue of machines, so they are subject to the block's weight limit. `work.ts` is what their seats
+  *    compute.
+  * 4. When no messages are left, the holders of the new pages confirm that they store them
+  *    (`storing.ts`).
+  * 5. The head advances, and a *record* is written. After a failure at any stage, only the record is
+  *    written.
  *
- * `store.ts` has the state. The rules are in spec/protocol/table.md.
+  * `store.ts` defines the state. The rules are in spec/protocol/table.md.
  */
 import { code, mark } from '../../assert.ts';
 import { sameBytes, utf8 } from '../../brand.ts';
@@ -34,10 +37,13 @@ import {
 import { queuedCountMax, type TableHead, type TransitionRequest, tableStore } from './store.ts';
 import { noteStored } from './storing.ts';
 
-/** In prices: what stays locked for the head of a deleted table, and what a place in an empty queue costs. */
+/** In units of price: the deposit kept for a deleted table's head, and the fee to join an empty queue. */
 const tombstonePrices = 16n;
 const queuePrices = 4n;
-/** Bytes of `each` that cost one more: its record stays in the state, and has no deposit. */
+/**
+ * `each` costs one more unit of price per this many bytes, since its record is stored without a
+ * deposit.
+ */
 const recordPriceBytes = 256;
 
 /** Applies one change by an account. Returns null, or the code of a refusal. */
@@ -89,7 +95,7 @@ function create(
     deposit,
     createdHeight: ledger.height,
     isDeleted: false,
-    // They go on, so that an address and a version never name two states.
+    // The counters continue, so that an address and a version never identify two different states.
     version: before?.version ?? 0,
     transitions: before?.transitions ?? 0,
   });
@@ -130,7 +136,7 @@ function queueBatch(
   return null;
 }
 
-/** It grows with the places that are taken, so that taking all is dear. */
+/** The fee grows with the number of slots taken, so that filling the queue is expensive. */
 export function queueFee(taken: number, each: string | null, price: bigint): bigint {
   const kept = Math.floor(utf8(each ?? '').length / recordPriceBytes);
   return price * (queuePrices * BigInt(1 + taken) + BigInt(kept));
@@ -157,7 +163,7 @@ function cancel(
   return null;
 }
 
-/** What is queued fails when its time comes, so that one block has not to end it all. */
+/** Queued batches fail as they come up, so that a single block does not have to end them all. */
 function remove(ledger: MachineLedger, table: Uint8Array): void {
   mark('Z36');
   const store = tableStore(ledger.cursor);

@@ -1,4 +1,4 @@
-/** The jobs of a transition: their fuel and their time. */
+/** The jobs of a transition, with their fuel limits and deadlines. */
 import { mark } from '../../assert.ts';
 import type { Job } from '../../job/job.ts';
 import { batchFuelMax } from '../../machine/turn.ts';
@@ -19,12 +19,12 @@ import type { MachineLedger, TableTask } from '../machines/store.ts';
 import { batchMs, taskJob } from '../machines/task.ts';
 import type { TableHead, TableRun } from './store.ts';
 
-/** Named by the jobs that run no program. */
+/** The placeholder program id for jobs that run no program. */
 const noProgram = blobCid(new Uint8Array(0));
-/** Bytes that deadlines allow a millisecond for. */
+/** Deadlines allow one millisecond per this many bytes. */
 const msBytes = 2_048;
 
-/** @param work - Of the whole job: the bytes that it handles, and the fuel of its program. */
+/** @param work - For the whole job: the bytes that it handles, and the fuel of its program. */
 function tableJob(
   ledger: MachineLedger,
   { lossExponent, adversary }: TableHead,
@@ -47,7 +47,7 @@ function tableJob(
 }
 
 /**
- * @param bytes - About those of the messages that it sorts. Only for a batch does the ledger know them.
+  * @param bytes - The approximate size of the messages to sort. The ledger knows it only for a batch.
  * @see spec/protocol/table.md Z38
  */
 export function gatherTask(

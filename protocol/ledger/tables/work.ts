@@ -27,7 +27,7 @@ export function* runTableLane(
   }
   const parts: SteppedPart[] = [];
   let used = 0n;
-  // A later failure of this lane cannot be the lowest.
+  // Stop at the first failure: only the lowest failed part is reported, and later parts are higher.
   for (
     let part = lane;
     part < task.parts.length && parts.at(-1)?.kind !== 'failed';
