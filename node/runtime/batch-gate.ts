@@ -1,9 +1,9 @@
 /**
- * Keeps an `apply` out of the pool until this node has its batch and its program.
+ * Keeps an `apply` transaction out of the pool until this node has its batch and its program.
  *
- * All tables share 128 places for their jobs, and a job whose input nobody has keeps its place until
- * its seats give up. A leader that has the input can serve it to them. A node passes such a transaction
- * on only once it has the input, so the peer that brought it is the one to ask, and to limit.
+ * All tables share 128 job slots, and a job whose input nobody has occupies its slot until its seats
+ * give up. A leader that has the input can serve it to those seats. A node forwards such a transaction
+ * only once it has the input, so the peer that sent it is the peer to ask and to rate-limit.
  * @see spec/protocol/storage.md B26
  */
 import { type SignedTransaction, transactionId } from '../../protocol/account/transaction.ts';
@@ -16,10 +16,10 @@ import type { Blobs } from '../storage/blobs.ts';
 
 export const batchMissingCode = 'TABLE_BATCH_MISSING';
 
-/** Transactions of one source whose inputs are fetched at once, and that may wait for that. */
+/** Per source: how many transactions may fetch their inputs concurrently, and how many may wait. */
 const sourceFetchCountMax = 2;
 const sourceWaitingCountMax = 64;
-/** A fetch holds its blob in memory, so all sources together get only a few above this size. */
+/** A fetch holds its blob in memory, so only a few fetches above this size run across all sources. */
 const smallBytesMax = 1024 * 1024;
 const largeFetchCountMax = 4;
 
@@ -27,16 +27,17 @@ type NamedInput = { readonly cid: Uint8Array; readonly bytesMax: number };
 
 export type BatchGateParts = {
   readonly blobs: Pick<Blobs, 'storedBytes'>;
-  /** Asks `first` before other peers. Rejects if nobody gives the blob. */
+  /** Asks `first` before other peers. Rejects if no peer provides the blob. */
   readonly fetch: (input: NamedInput, first: string | null, signal: AbortSignal) => Promise<void>;
 };
 
 export type BatchGate = {
-  /** Whether a transaction names a batch or a program that is not here, or is longer than it may be. */
+  /** Whether a transaction refers to a batch or program that is missing locally or is too large. */
   readonly lacks: (signed: SignedTransaction) => boolean;
   /**
-   * Fetches what it lacks. False if that fails, or if the source has too many waiting or this one already.
-   * @param source - The peer that brought it; null for a client.
+   * Fetches the transaction's missing inputs. Returns false if the fetch fails, if the source has too
+   * many transactions waiting, or if this one is already waiting.
+   * @param source - The peer that sent the transaction; null for a client.
    */
   readonly bring: (signed: SignedTransaction, source: string | null) => Promise<boolean>;
   readonly stop: () => Promise<void>;
@@ -66,15 +67,15 @@ export function createBatchGate({ blobs, fetch }: BatchGateParts): BatchGate {
 
   const fetchAll = async (signed: SignedTransaction, source: string | null, places: Semaphore) => {
     const signal = AbortSignal.any([stopped.signal, AbortSignal.timeout(jobLifeMsMax)]);
-    const give = await places.take(signal);
+    const release = await places.take(signal);
     try {
       for (const input of inputsOf(signed).filter(isMissing)) {
         if (!isCid(input.cid)) return;
-        const giveLarge = input.bytesMax > smallBytesMax ? await large.take(signal) : undefined;
-        await fetch(input, source, signal).finally(giveLarge);
+        const releaseLarge = input.bytesMax > smallBytesMax ? await large.take(signal) : undefined;
+        await fetch(input, source, signal).finally(releaseLarge);
       }
     } finally {
-      give();
+      release();
     }
   };
   return {
@@ -87,7 +88,7 @@ export function createBatchGate({ blobs, fetch }: BatchGateParts): BatchGate {
         waiting: new Map(),
       };
       if (own.waiting.has(id) || own.waiting.size >= sourceWaitingCountMax) return false;
-      // Why a fetch failed does not matter: the result is whether the inputs are here.
+      // Fetch errors are ignored: all that matters is whether the inputs are available afterward.
       const work = fetchAll(signed, source, own.places).catch(() => undefined);
       sources.set(source, own);
       own.waiting.set(id, work);

@@ -2,7 +2,9 @@
 
 // These times are unsigned and relayed by peers, so they are only used for warnings.
 
-/** Milliseconds after which a newer vote of a seat is used, and after which an old one expires. */
+/**
+ * Milliseconds after which a seat's measurement is replaced by a newer one, and after which it expires.
+ */
 const renewMs = 20_000;
 const heardMs = 60_000;
 /**
@@ -37,7 +39,7 @@ export function createSeatClocks(own: number | null, now: () => number = Date.no
       // Anyone could resend a vote with another time, so only the first one of a view counts.
       if (known !== undefined && view <= known.view) return;
       const aheadMs = sentMs - now();
-      // Of the latest votes, the one with the shortest delay is the most accurate.
+      // Among the latest votes, the one with the shortest delay is the most accurate.
       const isNearer = known === undefined || isOlder(known, renewMs) || aheadMs >= known.aheadMs;
       seats.set(seat, isNearer ? { view, aheadMs, atMs: now() } : { ...known, view });
     },
@@ -57,8 +59,8 @@ export type ClockComparison = {
 };
 
 /**
- * This clock is wrong if more seats agree on another time than on ours. If as many agree with us,
- * it is unknown which is right, so only the difference is reported.
+ * This clock is considered wrong if more seats agree on another time than on ours. On a tie, it is
+ * unknown which time is right, so only the difference is reported.
  */
 export function clockWord(ahead: ReadonlyMap<number, number>): ClockComparison {
   const apart = [...ahead]

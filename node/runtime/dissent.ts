@@ -1,8 +1,8 @@
 /**
  * Counts how often each seat and each program has dissented from accepted results.
  *
- * The counts are in memory, and those that change are rows in the batch of their final block: after a
- * crash no job is counted twice, or left out. Nothing of the protocol reads them.
+ * The counts are kept in memory. Changed counts are written in the same batch as their final block, so a
+ * crash cannot cause a job to be counted twice or skipped. The protocol never reads them.
  */
 import { concatBytes, hex, sameBytes, utf8 } from '../../protocol/brand.ts';
 import { codec } from '../../protocol/codec/codec.ts';
@@ -27,12 +27,12 @@ import { readSignedJob } from '../storage/jobs.ts';
 import { pages } from '../storage/records.ts';
 import type { FinalStretch } from './duty-history.ts';
 
-/** Counts of each kind. Beyond them, the one that has not changed for longest is forgotten. */
+/** Maximum number of counters of each kind. The least recently updated counter is evicted first. */
 const defaultLimits = { all: 1, seat: 2 * seatCountMax, program: 1_024 };
 type CountKind = keyof typeof defaultLimits;
 const listedProgramsMax = 20;
-/** The rows lie in the bucket `meta`, behind those of the machine index. */
-const front = Uint8Array.of(3);
+/** The rows are stored in the `meta` bucket, after the rows of the machine index. */
+const keyPrefix = Uint8Array.of(3);
 const end = Uint8Array.of(4);
 
 const whole = uint(Number.MAX_SAFE_INTEGER);
@@ -45,13 +45,13 @@ type DissentCount = ReturnType<typeof countCodec.decode>;
 
 export type DissentCounter = {
   readonly restore: (store: Store, final: ChainState) => Promise<void>;
-  /** Counts the jobs that newly final blocks have ended. Returns what their batch must hold. */
+  /** Counts the jobs that ended in newly final blocks. Returns the changes to add to their batch. */
   readonly count: (stretch: FinalStretch, blocks: readonly SealedBlock[]) => StoreChange[];
-  /** @param program - A content id; without it, the programs with the most dissents. */
+  /** @param program - A content id. If omitted, the programs with the most dissents are listed. */
   readonly view: (seats: readonly Seat[], program?: string) => DissentView;
 };
 
-/** The answers in lanes that accepted a result. Who is silent, late or abstains has given none. */
+/** The answers in lanes that accepted a result. Silent, late and abstaining seats are not counted. */
 function answersOf({ id, record, lanes, hidden }: EndedJob, parameters: NetworkParameters) {
   // A seat that runs a lane alone always agrees.
   if (record.tier === 'none' || record.reason === jobFaultCode) return [];
@@ -73,13 +73,13 @@ function answersOf({ id, record, lanes, hidden }: EndedJob, parameters: NetworkP
 }
 
 export function createDissentCounter(rules: LedgerRules, limits = defaultLimits): DissentCounter {
-  /** In the order of their last change. */
+  /** Ordered by last update. */
   const counts: Record<CountKind, Map<string, DissentCount>> = {
     all: new Map(),
     seat: new Map(),
     program: new Map(),
   };
-  /** Of the open jobs that somebody has submitted: a record does not name its program. */
+  /** The program of each open, user-submitted job, because a job record does not name its program. */
   const programs = new Map<string, string>();
   const rateOf = (kind: CountKind, name: string) => {
     const { answers = 0, dissents = 0 } = counts[kind].get(name) ?? {};
@@ -88,7 +88,7 @@ export function createDissentCounter(rules: LedgerRules, limits = defaultLimits)
   return {
     restore: async (store, final) => {
       const rows: [string, DissentCount][] = [];
-      for await (const page of pages(store, 'meta', front, end))
+      for await (const page of pages(store, 'meta', keyPrefix, end))
         for (const [key, row] of page) rows.push([textOf(key.subarray(1)), countCodec.decode(row)]);
       for (const [key, count] of rows.sort(([, a], [, b]) => a.lastHeight - b.lastHeight)) {
         const [kind, name] = key.split('/');
@@ -135,7 +135,7 @@ export function createDissentCounter(rules: LedgerRules, limits = defaultLimits)
       }
       return [...changed].map(([key, count]) => ({
         bucket: 'meta',
-        key: concatBytes(front, utf8(key)),
+        key: concatBytes(keyPrefix, utf8(key)),
         value: count && countCodec.encode(count),
       }));
     },

@@ -1,4 +1,4 @@
-/** The main loop of a node: steps the replica by the inputs that wait, and performs their effects. */
+/** The main loop of a node: applies queued inputs to the replica and performs their effects. */
 import { mark } from '../../protocol/assert.ts';
 import type { Digest } from '../../protocol/crypto/hash.ts';
 import { type ChainState, childHistory } from '../../protocol/ledger/chain.ts';
@@ -15,12 +15,12 @@ import { appendHashes } from '../storage/history.ts';
 import { mustLast, storeChanges } from '../storage/records.ts';
 
 /**
- * Maximum number of waiting gossip messages, of all peers and of one. Local events (results of
- * jobs, requested answers) are never dropped; their number is limited at their source.
+ * Maximum number of queued gossip messages, in total and per peer. Local events (job results, answers to
+ * our requests) are never dropped; their number is limited at their source.
  */
 const heardCountMax = 65_536;
 const heardOfPeerCountMax = 8_192;
-/** Milliseconds of steps after which their effects no longer wait for those of further inputs. */
+/** Milliseconds of stepping after which effects are performed without waiting for more inputs. */
 const groupMsMax = 20;
 
 /** An input without its time, which the driver adds when it processes it. */
@@ -40,7 +40,7 @@ export type Driver = {
    */
   readonly whenWritten: <T>(read: (state: ReplicaState) => T | Promise<T>) => Promise<T>;
   /** Queues an input; false if it was dropped because too much gossip is waiting. */
-  readonly take: (happening: DriverInput) => boolean;
+  readonly take: (input: DriverInput) => boolean;
   /** Stops accepting inputs; resolves when the current one is processed. */
   readonly stop: () => Promise<void>;
   /** Rejects if the store fails; then the node must stop. */
@@ -63,8 +63,7 @@ export function drive(booted: Stepped, { store, keeper, clock, perform }: Driver
   const load = blockLoad();
   let running: Promise<void> | null = null;
   let stopped = false;
-  // The batch of the current step. A failed one stays here, because this state will never be on
-  // disk.
+  // The write of the current step. A failed write stays here, because that state will never be on disk.
   let writing: Promise<void> | null = null;
   let fail: (reason: unknown) => void = () => undefined;
   const failed = new Promise<never>((_, reject) => {
@@ -88,13 +87,14 @@ export function drive(booted: Stepped, { store, keeper, clock, perform }: Driver
     }
   };
 
-  /** Steps through the inputs that wait, so that they share one write and one flush. */
+  /** Processes queued inputs as a group, so that they share one write and one flush. */
   const stepGroup = (): readonly Effect[] => {
     const effects: Effect[] = [];
     let wake: Effect | null = null;
     const beganMs = performance.now();
     const usedMs = processorMs();
-    // Others wait for a vote, and a final chain is performed beside the state that it led to.
+    // A vote ends the group because other nodes are waiting for it. So does a `finalize` effect, because
+    // it must be performed with the state that it led to.
     for (let isUrgent = false; !isUrgent && queue.length > 0; ) {
       const next = queue.shift()!;
       if (next.kind === 'heard') heard.taken(next.from);
@@ -123,10 +123,10 @@ export function drive(booted: Stepped, { store, keeper, clock, perform }: Driver
     }
   };
 
-  const take = (happening: DriverInput): boolean => {
+  const take = (input: DriverInput): boolean => {
     if (stopped) return false;
-    if (happening.kind === 'heard' && !heard.admits(happening.from)) return false;
-    queue.push(happening);
+    if (input.kind === 'heard' && !heard.admits(input.from)) return false;
+    queue.push(input);
     running ??= run();
     return true;
   };
@@ -153,26 +153,26 @@ export function drive(booted: Stepped, { store, keeper, clock, perform }: Driver
 }
 
 function processorMs(): number {
-  // Node 22.18 counts only all threads together.
+  // Node 22.18 only reports the CPU time of all threads together.
   const { user, system } = process.threadCpuUsage?.() ?? process.cpuUsage();
   return (user + system) / 1_000;
 }
 
-/** Blocks of which the quickest counts: a single slow one, as after a start, is no load. */
+/** Load is the minimum over this many blocks, so one slow block, as after startup, is ignored. */
 const loadBlockCount = 3;
 
-/** Adds up the time of steps. When they make blocks final, it gives the time that one has lately taken. */
+/** Accumulates step time. When blocks become final, returns the recent time per block. */
 function blockLoad(): (ms: number, effects: readonly Effect[]) => number | null {
-  const lately = new Array<number>(loadBlockCount).fill(0);
+  const recentMs = new Array<number>(loadBlockCount).fill(0);
   let spentMs = 0;
   return (ms, effects) => {
     spentMs += ms;
     const final = effects.find((effect) => effect.kind === 'finalize');
     if (final === undefined) return null;
-    lately.shift();
-    lately.push(spentMs / final.blocks.length);
+    recentMs.shift();
+    recentMs.push(spentMs / final.blocks.length);
     spentMs = 0;
-    return Math.floor(Math.min(...lately));
+    return Math.floor(Math.min(...recentMs));
   };
 }
 
@@ -222,11 +222,11 @@ export function systemClock(): Clock {
   };
 }
 
-// Converts what a replica wants stored into one batch per step.
+// Converts the replica's storage effects into one batch per step.
 
 type FinalizeEffect = Extract<Effect, { kind: 'finalize' }>;
 
-/** More that is derived from a new final chain, such as a seat's duties. */
+/** Computes additional changes from a new final chain, such as a seat's duties. */
 export type DeriveChanges = (before: ChainState, effect: FinalizeEffect) => readonly StoreChange[];
 
 /** Tracks what the store contains, and computes what a new final chain adds. */

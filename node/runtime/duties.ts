@@ -1,4 +1,4 @@
-/** Runs the lanes that our seat was drawn for, a few at once, until each has its outcome. */
+/** Runs the lanes that our seat was drawn for, a few at a time, until each has an outcome. */
 import { hex } from '../../protocol/brand.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 import type { Duty } from '../../protocol/replica/effect.ts';
@@ -6,15 +6,15 @@ import type { LaneOutcome } from '../../protocol/replica/input.ts';
 import { rotation } from '../fair-queue.ts';
 import { type LaneParts, runLane } from './execute.ts';
 
-/** Lanes of one node that run at once: each may hold the trees of a million items in memory. */
+/** Maximum concurrent lanes per node. Each may hold the trees of a million items in memory. */
 export const laneCountMax = 8;
 /**
- * Lanes that wait for one of these places before the operator is told of each further one. They
- * are bounded by the jobs that may be open, and the replica holds them all anyway.
+ * Number of queued lanes above which each additional lane is reported to the operator. The queue is
+ * bounded by the limit on open jobs, and the replica holds all of these lanes anyway.
  */
 export const waitingLaneCountMax = 4_096;
 
-/** A lane that has not begun, and why. */
+/** A lane that has not started, and why. */
 export type WaitingLane = {
   readonly key: string;
   readonly job: string;
@@ -22,23 +22,23 @@ export type WaitingLane = {
   readonly reason: string;
 };
 
-/** The lanes under way. */
+/** The running and queued lanes. */
 export type Duties = {
   readonly execute: (duty: Duty) => void;
-  /** Breaks a lane off, or lets it wait no longer: nobody waits for it any more. */
+  /** Aborts a running lane or removes a queued one, because its outcome is no longer needed. */
   readonly forget: (key: string) => void;
-  /** Lanes that wait for a place. */
+  /** Lanes that are waiting for a free slot. */
   readonly waiting: () => readonly WaitingLane[];
-  /** Breaks all lanes off; resolves when none is running. */
+  /** Aborts all lanes; resolves when none is running. */
   readonly stop: () => Promise<void>;
 };
 
 export type DutiesParts = {
   readonly lane: (duty: Duty) => LaneParts;
   readonly finished: (key: string, outcome: LaneOutcome) => void;
-  /** Told of what nobody foresaw, such as a disk that is full. */
+  /** Called with unexpected errors, such as a full disk. */
   readonly failed: (reason: unknown) => void;
-  /** {@link laneCountMax} and {@link waitingLaneCountMax} unless given. */
+  /** Defaults: {@link laneCountMax} and {@link waitingLaneCountMax}. */
   readonly countMax?: number;
   readonly waitingCountMax?: number;
 };
@@ -46,13 +46,13 @@ export type DutiesParts = {
 type Running = { readonly stop: AbortController; readonly done: Promise<void> };
 
 /**
- * Starts without any lane. As many run at once as may; the others wait, and of these the job that
- * was served longest ago is served next: many lanes of one job do not hold up another's.
+ * Creates an empty lane scheduler. Lanes beyond the concurrency limit are queued, and the least recently
+ * served job goes next, so a job with many lanes does not hold up other jobs.
  */
 export function startDuties({ lane, finished, failed, ...limits }: DutiesParts): Duties {
   const { countMax = laneCountMax, waitingCountMax = waitingLaneCountMax } = limits;
   const running = new Map<string, Running>();
-  /** Those that were broken off and have not come to their end: they hold a place until then. */
+  /** Aborted lanes that have not finished yet. They occupy a slot until they do. */
   const leaving = new Set<Promise<void>>();
   const waiting = new Map<string, Duty>();
   const order = rotation<Duty>();
@@ -63,7 +63,7 @@ export function startDuties({ lane, finished, failed, ...limits }: DutiesParts):
     try {
       outcome = await runLane(duty, lane(duty), signal);
     } catch (error) {
-      // The seat says that it cannot, so that its lane does not wait for it in vain.
+      // The seat abstains, so that the lane does not keep waiting for it.
       outcome = { kind: 'local', class: 'killed' };
       if (!signal.aborted) failed(error);
     }
@@ -91,11 +91,11 @@ export function startDuties({ lane, finished, failed, ...limits }: DutiesParts):
     const duty = waiting.get(key);
     if (duty !== undefined) order.drop(hex(duty.job), duty);
     waiting.delete(key);
-    const under = running.get(key);
-    if (under === undefined) return;
+    const active = running.get(key);
+    if (active === undefined) return;
     running.delete(key);
-    leaving.add(under.done);
-    under.stop.abort();
+    leaving.add(active.done);
+    active.stop.abort();
   };
   return {
     execute: (duty) => {

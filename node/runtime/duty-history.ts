@@ -36,9 +36,9 @@ export type FinalStretch = {
 };
 
 /**
- * The rows of a seat that a range of final blocks changed, each with its latest state. A pure
+ * The rows of a seat that a range of final blocks changed, each with its latest state. This is a pure
  * function: the rows do not depend on how a range is divided.
- * @param isOf - Whether `seat` is the own one in a job: another epoch may have given it another number.
+ * @param isOf - Whether `seat` is our seat in a given job. Our seat number can differ between epochs.
  */
 export function dutyChanges(
   { before, ended, chain }: FinalStretch,
@@ -64,14 +64,14 @@ export function dutyChanges(
       for (const [number, lane] of hidden.entries())
         hiddenRows({ id, record, number, lane, paid }, parameters, seat).forEach(put);
     };
-    // Its lanes may run into the bug that the ledger has just survived.
+    // The job's lanes may trigger the same bug that the ledger has just recovered from.
     if (record.reason === jobFaultCode) unlessFault(putHidden, () => undefined, 'F24');
     else putHidden();
   }
   const old = new StateCursor(before.map);
   const putChanged = (known: readonly DutyRow[], rows: readonly DutyRow[]): void => {
-    for (const [place, row] of rows.entries()) {
-      const same = known[place];
+    for (const [index, row] of rows.entries()) {
+      const same = known[index];
       if (same === undefined || !sameRow(same, row)) put(row);
     }
   };
@@ -109,8 +109,8 @@ function paidTo<S extends { readonly seat: number }>(
 ): ReadonlyMap<S, bigint> {
   const slots = paidSlots.filter((slot) => slot.seat === seat);
   const paid = new Map(slots.map((slot) => [slot, 0n]));
-  for (const [place, { tokens }] of payments.filter((one) => one.seat === seat).entries()) {
-    const slot = slots[Math.min(place, slots.length - 1)];
+  for (const [index, { tokens }] of payments.filter((one) => one.seat === seat).entries()) {
+    const slot = slots[Math.min(index, slots.length - 1)];
     // Without a slot, the payment was not for a duty.
     if (slot !== undefined) paid.set(slot, paid.get(slot)! + tokens);
   }
@@ -175,7 +175,7 @@ export function dutyRows(at: LaneAt, rules: LedgerRules, seat: number): readonly
   return lane.slots
     .filter((slot) => slot.seat === seat)
     .map((slot) => {
-      const [state, why] = wordOf(at, slot);
+      const [state, why] = statusOf(at, slot);
       const pay = payText(at, slot, rules);
       return {
         job: id,
@@ -191,7 +191,7 @@ export function dutyRows(at: LaneAt, rules: LedgerRules, seat: number): readonly
     });
 }
 
-function wordOf(at: LaneAt, slot: Slot): DutyStatus {
+function statusOf(at: LaneAt, slot: Slot): DutyStatus {
   const { lane, record } = at;
   const wave = lane.waves[slot.wave]!;
   if (slot.equivocated)
@@ -199,27 +199,27 @@ function wordOf(at: LaneAt, slot: Slot): DutyStatus {
   if (slot.abstained === 'lawless') return ['abstained', lawlessWhy];
   if (slot.abstained !== null)
     return ['abstained', `it said that it could not run the lane: ${slot.abstained}`];
-  if (lane.accepted !== null) return acceptedWord(lane, slot, wave);
-  if (lane.closed !== null || record.ended !== null) return fruitlessWord(at, slot, wave);
-  return openWord(lane, slot, wave);
+  if (lane.accepted !== null) return acceptedStatus(lane, slot, wave);
+  if (lane.closed !== null || record.ended !== null) return noResultStatus(at, slot, wave);
+  return openStatus(lane, slot, wave);
 }
 
 /** The state of a slot in a lane that has accepted a result. */
-function acceptedWord(lane: LaneState, slot: Slot, wave: Wave): DutyStatus {
+function acceptedStatus(lane: LaneState, slot: Slot, wave: Wave): DutyStatus {
   const since = `the lane accepted at height ${lane.closed}`;
   if (slotVotes(slot))
     return slot.claim === lane.accepted
       ? ['counted', `its answer is the one that ${since}`]
       : ['dissenting', `its answer differs from the one that ${since}`];
-  const missed = missedWord(slot, wave);
+  const missed = missedStatus(slot, wave);
   if (missed !== null) return missed;
   const due = slot.commit === null ? 'commit' : slot.claim === null ? 'reveal' : 'opening';
   return ['late', `${since}, before its ${due} was ordered: the answers of others were enough`];
 }
 
 /** The state of a slot if the lane or its job ended without a result of the lane. */
-function fruitlessWord({ lane, record }: LaneAt, slot: Slot, wave: Wave): DutyStatus {
-  const missed = missedWord(slot, wave);
+function noResultStatus({ lane, record }: LaneAt, slot: Slot, wave: Wave): DutyStatus {
+  const missed = missedStatus(slot, wave);
   if (missed !== null) return missed;
   const end =
     lane.closed !== null
@@ -234,7 +234,7 @@ function fruitlessWord({ lane, record }: LaneAt, slot: Slot, wave: Wave): DutySt
 }
 
 /** The step that a seat missed before its deadline; null if it missed none. */
-function missedWord(slot: Slot, wave: Wave): DutyStatus | null {
+function missedStatus(slot: Slot, wave: Wave): DutyStatus | null {
   if (slot.commit === null)
     return wave.commitClose === null
       ? null
@@ -254,10 +254,10 @@ function missedWord(slot: Slot, wave: Wave): DutyStatus | null {
 }
 
 /** The state of a slot in an open lane. */
-function openWord(lane: LaneState, slot: Slot, wave: Wave): DutyStatus {
+function openStatus(lane: LaneState, slot: Slot, wave: Wave): DutyStatus {
   if (slot.commit === null)
     return (
-      missedWord(slot, wave) ?? [
+      missedStatus(slot, wave) ?? [
         'drawn',
         `its commit is awaited, until ${clock(wave.commitByMs)} chain time at least`,
       ]
@@ -265,7 +265,7 @@ function openWord(lane: LaneState, slot: Slot, wave: Wave): DutyStatus {
   if (wave.commitClose === null)
     return ['committed', 'its commit is ordered; it reveals once the commits are closed'];
   if (slot.claim === null) {
-    if (slot.wave > 0 && wave.closed !== null) return missedWord(slot, wave)!;
+    if (slot.wave > 0 && wave.closed !== null) return missedStatus(slot, wave)!;
     const overdue = wave.revealClose !== null;
     return [
       'committed',
@@ -277,7 +277,7 @@ function openWord(lane: LaneState, slot: Slot, wave: Wave): DutyStatus {
   if (slot.opened) return ['opened', 'its answer counts as a vote; the lane awaits more'];
   if (slotVotes(slot)) return ['revealed', 'its answer counts as a vote; the lane awaits more'];
   return (
-    missedWord(slot, wave) ?? [
+    missedStatus(slot, wave) ?? [
       'revealed',
       `its picked items are to be opened, until ${clock(currentWave(lane).closeMs)} chain time at least`,
     ]

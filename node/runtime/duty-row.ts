@@ -1,4 +1,4 @@
-/** The stored row of one draw of a seat: what became of it, and what it was paid. */
+/** The stored row for one draw of a seat: its outcome and its payment. */
 import { codec } from '../../protocol/codec/codec.ts';
 import {
   bigUint,
@@ -34,5 +34,5 @@ export const dutyRowCodec = codec('duty', 2_048, rowShape);
 export const lawlessWhy =
   'its own folds of the values differ: the result of the program depends on their order';
 
-/** The state of a draw, and why it is in it. */
+/** The state of a draw, and the reason for it. */
 export type DutyStatus = readonly [state: DutyState, why: string];

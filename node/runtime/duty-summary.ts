@@ -6,14 +6,14 @@ import { StateCursor } from '../../protocol/ledger/state.ts';
 import { formatRatio, type Ratio, ratio } from '../../protocol/ratio.ts';
 import { type DutySummaryView, type DutyView, dutyStates } from '../api-schema/duty-view.ts';
 
-/** Maximum number of jobs in a summary: the exact probability grows with their number. */
+/** Maximum number of jobs in a summary, because the exact fraction gets longer with each job. */
 export const summaryJobsMax = 1_000;
-/** Maximum length of an exact ratio that is readable. */
+/** Maximum length at which an exact ratio is still readable. */
 const exactLengthMax = 24;
 
 /**
- * Probability that a given seat is in the first wave of one of these jobs, all of one block: they
- * cut one permutation, so cuts that two of them share are counted once.
+ * Probability that a given seat is in the first wave of at least one of these jobs, which are all in one
+ * block. The jobs take slices of the same permutation, so a shared slice is counted once.
  */
 export function drawChance(plans: readonly JobPlan[]): Ratio {
   const [first] = plans;
@@ -27,7 +27,7 @@ export function drawChance(plans: readonly JobPlan[]): Ratio {
   return ratio(BigInt(covered.size), BigInt(first.seats));
 }
 
-/** Probability of at least one of some independent events. */
+/** Probability that at least one of several independent events occurs. */
 function anyOf(chances: readonly Ratio[]): Ratio {
   let none = 1n;
   let all = 1n;
@@ -65,7 +65,7 @@ export function dutySummary(
     blocks.set(includedHeight, [...(blocks.get(includedHeight) ?? []), plan]);
     const first = plan.lanes * plan.perLane;
     firstSlots += first;
-    // The record of a job that a bug has voided keeps no lanes.
+    // The record of a job that was voided by a bug has no lanes.
     laterSlots += Math.max(0, slotCount(cursor, id, record) - first);
   }
   const heights = [...blocks.keys()].map((height) => height + 1);
@@ -115,7 +115,7 @@ function textOf(summary: Omit<DutySummaryView, 'text'>, chance: Ratio): string {
     : `${draws}. Seat ${seat} was drawn ${drawn} ${drawn === 1 ? 'time' : 'times'}; the first waves draw a seat at least once with probability ${ratioText(chance)}.`;
 }
 
-/** A ratio: exact if that is short, else rounded up. */
+/** Formats a ratio exactly if the result is short, and otherwise rounded up. */
 function ratioText(value: Ratio): string {
   const exact =
     value.denominator === 1n ? `${value.numerator}` : `${value.numerator}/${value.denominator}`;

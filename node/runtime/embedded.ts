@@ -24,13 +24,13 @@ export type EmbeddedOptions = {
   readonly fault: FaultName | null;
   /** 32 bytes that make the id of this network unique. */
   readonly nonce: Uint8Array;
-  /** Folders with programs of the caller, which the executor must be able to read. */
+  /** The caller's program folders, which the executor must be able to read. */
   readonly readable: readonly string[];
-  /** Whether its nodes run programs without the law check. */
+  /** Whether the nodes run programs without the law check. */
   readonly unchecked?: boolean;
   /** Overrides for the parameters of development networks. */
   readonly parameters?: Partial<NetworkParameters>;
-  /** Version of its rules; 2 if it is left out. */
+  /** The rules version. If omitted, the default version is used. */
   readonly rules?: number;
   /** Makes the network persistent: its genesis, and the folder that stores its data. */
   readonly kept?: { readonly genesis: Genesis; readonly directory: string };
@@ -58,7 +58,7 @@ export type Embedded = {
   readonly stop: () => Promise<void>;
 };
 
-/** Bytes of a node's blobs; where items are shared, this share of the free disk if that is more. */
+/** Default blob quota per node. With shared items, this fraction of the free disk is used if larger. */
 const defaultQuotaBytes = 4 * 1024 * 1024 * 1024;
 const diskShare = 0.9;
 /** Maximum wait for the nodes to connect to each other, in ms. */
@@ -145,7 +145,7 @@ function createHosts({ listen }: EmbeddedOptions, genesis: Genesis): Promise<Lib
   );
 }
 
-/** 0 where the system does not tell. */
+/** Free disk space in bytes; 0 if the system does not report it. */
 function freeBytes(directory: string): Promise<number> {
   return statfs(directory).then(
     ({ bavail, bsize }) => bavail * bsize,

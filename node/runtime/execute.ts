@@ -43,30 +43,31 @@ import {
 } from './supply.ts';
 import { runTableTask, type TableLaneParts, tableTaskOf } from './table-lane.ts';
 
-/** What running a lane needs of its node. */
+/** What a lane needs from its node in order to run. */
 export type LaneParts = SupplyParts & {
   readonly executor: Executor;
-  /** Where it keeps its progress; absent if no restart could use that. */
+  /** Records the lane's progress; absent if it could not be used after a restart. */
   readonly journal?: LaneJournal | undefined;
-  /** Items finished, for people who watch, and the fuel that they took here. */
+  /** Reports finished items, and the fuel that they used on this node, to observers. */
   readonly progress: (key: string, items: number, fuel: bigint) => void;
-  /** Keeps a result from being evicted: a receipt needs it. */
+  /** Protects a result from eviction, because a receipt needs it. */
   readonly keep: (cid: Uint8Array) => void;
   /** Keeps the values of subtasks, for programs whose outputs are fetched from the seats. */
   readonly outputs?: Pick<KeptOutputs, 'put'>;
-  /** Absent where no lane is a table's. */
+  /** Absent if no table lanes are run. */
   readonly tables?: TableLaneParts;
-  /** Changes what is told, in a seat that plays a liar. */
+  /** Falsifies the reported result, for a seat that simulates a dishonest validator. */
   readonly lie: boolean;
-  /** Told of a program whose result depends on the order; null where nobody is to look at that. */
+  /** Called for a program whose result depends on the order of values; null disables that check. */
   readonly refused: ((program: Uint8Array) => void) | null;
 };
 
 /**
- * Executes a duty. A blob that is slow to come is waited for until `signal` fires: the seat is late
- * then, which says nothing about the job. It abstains from what nobody has.
- * An item is pinned until its subtask is done, so a lane may be larger than the quota. All other
- * pins are given back when it ends; its results stay kept.
+ * Executes a duty. The seat waits for a slow blob until `signal` fires; it is then merely late, which
+ * says nothing about the job. It abstains if no peer has a required blob.
+ *
+ * An item is only pinned until its subtask is done, so a lane may be larger than the quota. All other
+ * pins are released when the lane ends, but its results are kept.
  * @see spec/protocol/replica.md R46
  */
 export async function runLane(
@@ -115,26 +116,26 @@ async function execute(
   const fold = laneFold(programPath, duty, parts.executor, signal);
   const keepOutput = parts.outputs && (await laneOutputs(programPath, duty.job, parts.outputs));
   const leaves: LaneLeaf[] = [];
-  // Nobody knows before what is folded again, and how.
-  const chance = stream(new Uint8Array(randomBytes(32)));
-  const sample = sampleValues(chance);
+  // Nobody can predict which values are folded again, or in which order.
+  const random = stream(new Uint8Array(randomBytes(32)));
+  const sample = sampleValues(random);
   const subtasks = laneSubtasks(job.subtasks, duty.lanes, duty.lane);
   const rangeOf = (at: number) => subtaskItems(items, job.subtasks, subtasks[at]!);
   const { sources, executor }: ItemSupply =
     cids === null
-      ? { sources: (at) => calmly(generatedSources(rangeOf(at)), signal), executor: parts.executor }
+      ? { sources: (at) => runYielding(generatedSources(rangeOf(at)), signal), executor: parts.executor }
       : supplyItems(duty, parts, supply, { cids, subtasks: subtasks.length, rangeOf }, signal);
   const { beacon, wave, seat } = duty;
   const seedOf = (at: number) =>
     noiseSeed({ beacon, job: duty.job, subtask: subtasks[at]!, wave, seat });
   const planOf = (at: number) => {
     const { first, end } = rangeOf(at);
-    return calmly(foldPlanStretches(seedOf(at), end - first), signal);
+    return runYielding(foldPlanStretches(seedOf(at), end - first), signal);
   };
   const prepare = async (at: number): Promise<SubtaskRun> => {
     const found = await sources(at);
     const plan = await planOf(at);
-    // Only a program for rewriter 2 can encode.
+    // Only programs for rewriter 2 can encode their items.
     const noise = job.programBytes === undefined ? {} : { noise: seedOf(at) };
     return { programPath, parameters: job.parameters, items: found, plan, ...noise, fuel, turn };
   };
@@ -143,7 +144,7 @@ async function execute(
     const { first, end } = rangeOf(at);
     const { states, hashes, folds } = outcome;
     const trace = { subtask, first, plan, states, hashes, folds };
-    const work = await calmly(subtaskWorkStretches(trace, duty.saltKey), signal);
+    const work = await runYielding(subtaskWorkStretches(trace, duty.saltKey), signal);
     works.push(work);
     leaves.push({ subtask, result: work.result });
     if (outcome.value !== null && work.result.ok) {
@@ -167,11 +168,11 @@ async function execute(
   const { value, mapFuel, hasFailed } = await fold.end();
   if (hasFailed) leaves.push(laneFoldFailure(duty.lanes));
   if (value !== null && parts.refused !== null) {
-    const again = (values: readonly Uint8Array[], most: bigint) => {
-      const limits = { ...foldFuelOf(job), fold: most < job.fuelFold ? most : job.fuelFold };
+    const again = (values: readonly Uint8Array[], fuelMax: bigint) => {
+      const limits = { ...foldFuelOf(job), fold: fuelMax < job.fuelFold ? fuelMax : job.fuelFold };
       return parts.executor.fold(programPath, values, limits, signal, turn);
     };
-    if (await mindsOrder({ sample, value, fuel: mapFuel }, again, chance)) {
+    if (await mindsOrder({ sample, value, fuel: mapFuel }, again, random)) {
       parts.refused(job.program);
       throw new Abstention('lawless');
     }
@@ -179,8 +180,8 @@ async function execute(
   return finish(parts, works, { leaves, mapFuel }, value, signal);
 }
 
-/** Long work between other things; a lane that is broken off ends like a killed one. */
-async function calmly<T>(work: Resumable<T>, signal: AbortSignal): Promise<T> {
+/** Runs long work while yielding to the event loop. An aborted lane abstains as `killed`. */
+async function runYielding<T>(work: Resumable<T>, signal: AbortSignal): Promise<T> {
   try {
     return await unhurried(work, signal);
   } catch (error) {
@@ -200,8 +201,8 @@ async function itemCids(
   const cid = listCid(input.root);
   await bring(cid, listBlobBytesMax);
   const bytes = await parts.blobs.read(cid);
-  const cids = bytes === null ? null : await calmly(readListStretches(cid, bytes), signal);
-  // A list of another length than was signed has no items to run: nobody can have them.
+  const cids = bytes === null ? null : await runYielding(readListStretches(cid, bytes), signal);
+  // If the list's length differs from the signed length, the signed items cannot exist anywhere.
   if (cids === null || cids.count !== input.items) throw new Abstention('unavailable');
   return cids;
 }
@@ -223,21 +224,21 @@ async function finish(
   signal: AbortSignal,
 ): Promise<LaneOutcome> {
   const value = lie ? falseValue(honest) : honest;
-  const entries = await calmly(leafBytes(leaves), signal);
-  const { cid, bytes } = await calmly(listBlobStretches(entries), signal);
+  const entries = await runYielding(leafBytes(leaves), signal);
+  const { cid, bytes } = await runYielding(listBlobStretches(entries), signal);
   const kept = (stored: Uint8Array): Uint8Array => {
     keep(stored);
     return stored;
   };
-  // Together, because each waits for the disk several times.
+  // Write concurrently, because each write waits for the disk several times.
   const [, valueCid] = await Promise.all([
     blobs.putAs(cid, bytes).then(() => kept(cid)),
     value === null ? null : blobs.put(value).then(kept),
   ]);
-  const transcript = await calmly(laneTranscriptStretches(works), signal);
+  const transcript = await runYielding(laneTranscriptStretches(works), signal);
   return {
     kind: 'done',
-    // The list's id holds its root: laneRoot.
+    // The list's content id contains its root, which is the lane root.
     claim: { laneRoot: cidDigest(cid) as Digest, valueCid, mapFuel },
     transcript,
     workRoot: transcript.workRoot,
@@ -254,7 +255,7 @@ function* leafBytes(leaves: readonly LaneLeaf[]): Resumable<readonly Uint8Array[
   return entries;
 }
 
-/** What all liars of a development network tell alike. */
+/** The false value that all dishonest seats of a development network agree on. */
 function falseValue(value: Uint8Array | null): Uint8Array {
   const lie = Uint8Array.from(value ?? [0]);
   if (lie.length > 0) lie[0] = lie[0]! ^ 1;

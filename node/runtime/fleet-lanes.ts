@@ -1,4 +1,4 @@
-/** Runs the lanes of a seat on its fleet, and finds the worker behind a result that was not accepted. */
+/** Runs a seat's lanes on its fleet, and identifies the worker responsible for a rejected result. */
 import { laneLeafCodec } from '../../protocol/algebra/result.ts';
 import { hex } from '../../protocol/brand.ts';
 import { itemCount } from '../../protocol/job/job.ts';
@@ -18,15 +18,15 @@ import { type FleetLanes, fetch, laneParts, type Parts, tell } from './resources
 
 /** Lanes whose workers are remembered until their job ends. */
 const laneCountMax = 256;
-/** Subtasks of one lane that the seat runs again to find wrong workers. */
+/** Maximum number of subtasks per lane that the seat reruns to find faulty workers. */
 const suspectCountMax = 64;
-/** Milliseconds for which peers may say that they lack the accepted leaves. */
+/** Milliseconds to keep asking while peers report that they do not have the accepted leaves. */
 const absentMsMax = 10_000;
 
 type WorkedLane = {
   readonly duty: Duty;
   readonly testimonies: ReadonlyMap<number, Testimony>;
-  /** The seat's own; null until the lane is done. */
+  /** The seat's own claim; null until the lane is done. */
   claim: LaneClaim | null;
 };
 
@@ -54,18 +54,18 @@ export function fleetLanes(parts: Parts, fleet: Fleet): FleetLanes {
   return {
     lane: (duty) => {
       const { job } = duty.signed;
-      // The window under rules 2; that of rules 1 is longer.
+      // This is the window under rules 2. The window under rules 1 is longer.
       const workMs = 2 * job.slowItemMs * Math.ceil(itemCount(job) / duty.lanes);
       const { executor, testimonies } = fleet.lane({
         nameAt: (at) => subtaskName(duty, duty.lane + at * duty.lanes),
         program: job.program,
         windowMs: parts.rules.genesis.parameters.commitWindowMs + workMs,
       });
-      const usual = laneParts(parts, duty);
-      if (duty.task !== undefined) return usual;
+      const local = laneParts(parts, duty);
+      if (duty.task !== undefined) return local;
       lanes.set(duty.key, { duty, testimonies, claim: null });
       if (lanes.size > laneCountMax) lanes.delete(lanes.keys().next().value!);
-      return { ...usual, executor };
+      return { ...local, executor };
     },
     finished: (key, outcome) => {
       const lane = lanes.get(key);
@@ -90,7 +90,7 @@ function acceptedOf({ lanes, hidden }: EndedJob, lane: number): LaneClaim | null
   return accepted === null ? null : lanes[lane]!.claims[accepted]!;
 }
 
-/** Runs one subtask of each suspected worker again, on the seat. */
+/** Reruns one subtask of each suspected worker on the seat itself. */
 async function inquire(
   parts: Parts,
   fleet: Fleet,
@@ -108,7 +108,7 @@ async function inquire(
     return valueHash !== (result.ok ? hex(result.valueHash) : null);
   };
   const differing = [...testimonies].filter(differs);
-  // With equal leaves it is the fuel that differs, which no leaf has: each worker is sampled.
+  // If all leaves match, the fuel must differ. Leaves do not record fuel, so sample every worker.
   const suspects = differing.length > 0 ? differing : [...testimonies];
   const byWorker = new Map(suspects.map((suspect) => [suspect[1].worker, suspect]));
   const subtasks = laneSubtasks(duty.signed.job.subtasks, duty.lanes, duty.lane);
@@ -118,7 +118,7 @@ async function inquire(
   }
 }
 
-/** The seat's own outcome of a subtask, by the same plan; null if it cannot have the items. */
+/** The seat's own outcome for a subtask, using the same plan; null if the items are unavailable. */
 async function runAgain(
   parts: Parts,
   duty: Duty,
@@ -127,18 +127,18 @@ async function runAgain(
 ): Promise<SubtaskOutcome | null> {
   // With as many lanes as subtasks, a lane is one subtask.
   const alone = { ...duty, lanes: duty.signed.job.subtasks, lane: subtask };
-  const usual = laneParts(parts, alone);
+  const local = laneParts(parts, alone);
   let outcome: SubtaskOutcome | null = null;
   const runSubtask: Executor['runSubtask'] = async (run, signal) => {
-    outcome = await usual.executor.runSubtask(run, signal);
+    outcome = await local.executor.runSubtask(run, signal);
     if (outcome.kind === 'local') return outcome;
-    // The lane is broken off, so that nothing of it is kept or told.
+    // Abort the lane, so that nothing from it is stored or reported.
     return { kind: 'local', class: 'killed', reason: 'only its outcome was wanted' };
   };
   const runSubtasks: Executor['runSubtasks'] = async ([run], signal) => [
     await runSubtask(run!, signal),
   ];
-  const executor = { ...usual.executor, runSubtask, runSubtasks };
-  await runLane(alone, { ...usual, executor, journal: undefined }, signal);
+  const executor = { ...local.executor, runSubtask, runSubtasks };
+  await runLane(alone, { ...local, executor, journal: undefined }, signal);
   return outcome;
 }

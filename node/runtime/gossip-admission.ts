@@ -1,4 +1,4 @@
-/** Judges jobs and transactions from gossip: who can pay for them, and how many a peer sends. */
+/** Validates gossiped jobs and transactions: whether they can be paid for, and how many a peer sends. */
 import type { SignedTransaction, Transaction } from '../../protocol/account/transaction.ts';
 import { mark } from '../../protocol/assert.ts';
 import { accept, ignore, type Verdict } from '../../protocol/errors.ts';
@@ -20,35 +20,39 @@ import { type BatchGate, batchMissingCode } from './batch-gate.ts';
 export type GossipValidator = (topic: Topic, bytes: Uint8Array, from: string) => Verdict;
 
 export type GossipInputs = Pick<BatchGate, 'lacks' | 'bring'> & {
-  /** Takes a message that was ignored until its inputs were here, and passes it on. */
+  /** Accepts and forwards a message that was ignored until its inputs arrived. */
   readonly arrived: (bytes: Uint8Array, from: string) => void;
 };
 
-/** Bytes of jobs and transactions that a peer may bring in a second, and at once: more than a network can order. */
+/** Job and transaction bytes per peer (rate and burst). This is more than a network can order. */
 export const jobBytesPerSecondMax = blockBytesMax;
 const jobBytesAtOnceMax = 2 * blockBytesMax;
-/** Statements that no known seat has signed: each costs a check, and nobody can be blamed for it. */
+/** Limits on statements not signed by a known seat. Each costs a check, and nobody can be blamed. */
 const strangersPerSecondMax = 64;
 const strangersAtOnceMax = 512;
-/** Signature checks that a peer may cause with jobs and transactions that the chain would not take. */
+/** Limits on the signature checks a peer may cause with jobs and transactions the chain would refuse. */
 const unpaidPerSecondMax = 128;
 const unpaidAtOnceMax = 1_024;
-/** Milliseconds that the jobs and transactions of one peer may take to judge, and those of all peers. */
+/** Limits on the milliseconds spent validating jobs and transactions, per peer and for all peers. */
 const peerMsPerSecondMax = 150;
 const peerMsAtOnceMax = 1_000;
 const commonMsPerSecondMax = 300;
-/** Beyond that, time counts so many times: many peers together get little more, and each still some. */
+/**
+ * Once the shared budget is spent, time is charged at this multiple. Many peers together then get little
+ * extra time, but each peer still gets some.
+ */
 const scarceTimeFactor = 16;
-/** The proof of a seat's VRF key takes as long as about so many signatures. */
+/** Verifying the proof of a seat's VRF key takes about as long as this many signature checks. */
 const possessionChecks = 64;
-/** Peers that are remembered; the one that was heard longest ago is forgotten first. */
+/** Maximum number of tracked peers. The least recently heard peer is evicted first. */
 const peerCountMax = 1_024;
 
 /**
- * Passes on nothing that nobody can pay, and no flood of a single peer. All of it is ignored and not
- * refused: the peer may know a later block, or pass on what others flood.
- * @param judge - What can be said of a message by itself.
- * @param now - A clock in milliseconds that only goes forward.
+ * Stops messages that nobody can pay for, and floods from a single peer, from being forwarded. They are
+ * ignored rather than rejected, because the peer may know a later block or may be relaying another
+ * node's flood.
+ * @param judge - Validates a message on its own.
+ * @param now - A monotonic clock in milliseconds.
  * @see spec/protocol/network.md W52 to W55, W62; storage.md B26
  */
 export function judgeByChain(
@@ -104,14 +108,17 @@ export function judgeByChain(
       item.kind === 'job'
         ? paymentFault(state(), item.signed.job)
         : transactionFault(final, item.signed, rules.ledger);
-    if (fault === null) return item.kind === 'job' ? verdict : judgePlace(item.signed, bytes, from);
+    if (fault === null) return item.kind === 'job' ? verdict : judgeByPool(item.signed, bytes, from);
     mark('W52');
     wasted(from, item.kind === 'job' ? 1 : checksOf(item.signed.transaction));
     return ignore(fault);
   }
 
-  /** What this node would not keep is not passed on: it would cost every node time, and its sender nothing. */
-  function judgePlace(signed: SignedTransaction, bytes: Uint8Array, from: string): Verdict {
+  /**
+   * A transaction that this node's pool would refuse is not forwarded: it would cost every node time and
+   * its sender nothing.
+   */
+  function judgeByPool(signed: SignedTransaction, bytes: Uint8Array, from: string): Verdict {
     const { final, rules, pool } = state();
     const trial = tryTransaction(final, signed, rules.ledger);
     const refusal = poolRefusal(pool.transactions, signed, trial);
@@ -123,7 +130,7 @@ export function judgeByChain(
   }
 }
 
-/** What it costs at most to judge a transaction, in signature checks. */
+/** The maximum cost of validating a transaction, in signature checks. */
 function checksOf({ actions }: Transaction): number {
   const each = actions.map((one) =>
     'seat' in one ? possessionChecks : one.kind === 'accuse' ? 2 : 0,
@@ -131,7 +138,7 @@ function checksOf({ actions }: Transaction): number {
   return each.reduce<number>((sum, checks) => sum + checks, 1);
 }
 
-/** Takes something out of a peer's budget, which fills again with time; false if it is empty. */
+/** A token bucket per peer. The returned function deducts an amount; false if the bucket is empty. */
 function budgetOfPeers(
   perSecond: number,
   atOnce: number,
@@ -143,7 +150,7 @@ function budgetOfPeers(
     const known = budgets.get(from) ?? { left: atOnce, at };
     budgets.delete(from);
     const had = Math.min(known.left + ((at - known.at) * perSecond) / 1_000, atOnce);
-    // The last amount stays as a debt: if it were forgiven, each millisecond would pay for another.
+    // An overdraft is kept as debt. Otherwise each millisecond of refill would pay for another message.
     const left = had > 0 ? had - amount : had;
     budgets.set(from, { left, at });
     if (budgets.size > peerCountMax) budgets.delete(budgets.keys().next().value!);

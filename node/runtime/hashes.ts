@@ -1,4 +1,4 @@
-/** Chooses the fastest hashes and signatures of this host for a node. */
+/** Selects the fastest hash and signature implementations available on this host. */
 import { installSha256 } from '../../protocol/crypto/hash.ts';
 import { installPairHasher } from '../../protocol/merkle/map-node.ts';
 import { type CurveLibrary, hostLibrary, installCurveLibrary, nativeSha256 } from '../crypto.ts';
@@ -6,7 +6,7 @@ import { openSodium } from '../sodium.ts';
 
 let library: CurveLibrary | undefined;
 
-/** Returns whether the state map hashes many nodes at once: that addon is not built for every system. */
+/** Returns whether the state map hashes nodes in batches. That addon is not built for every system. */
 export async function installHashes(): Promise<boolean> {
   installSha256(nativeSha256);
   library ??= openSodium() ?? hostLibrary;

@@ -1,4 +1,4 @@
-/** Describes what became of a seat's draws in networks of version 2, whose lanes hide their claims. */
+/** Describes the outcome of a seat's draws in networks of version 2, whose lanes hide their claims. */
 
 import {
   acceptedClaim,
@@ -32,9 +32,9 @@ export function hiddenRows(
   const { id, record, number, lane, paid } = at;
   const rules = hiddenRules(id, record, parameters, number);
   const verdicts = hiddenVerdicts(lane, rules);
-  return lane.slots.flatMap((slot, place) => {
+  return lane.slots.flatMap((slot, index) => {
     if (slot.seat !== seat) return [];
-    const [state, why] = wordOf(at, slot, verdicts[place]!);
+    const [state, why] = statusOf(at, slot, verdicts[index]!);
     const pay = payText(at, slot, rules);
     return [
       {
@@ -52,7 +52,7 @@ export function hiddenRows(
   });
 }
 
-function wordOf(
+function statusOf(
   { lane, record }: HiddenLaneAt,
   slot: HiddenSlot,
   verdict: HiddenVerdict,

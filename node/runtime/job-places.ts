@@ -1,4 +1,4 @@
-/** What a node knows of the places of jobs, and of stores that failed; it asks and answers peers. */
+/** Tracks where job items are stored and which stores failed, and exchanges this with peers. */
 import { mark } from '../../protocol/assert.ts';
 import { hex, sameBytes } from '../../protocol/brand.ts';
 import { type CodecOf, tryDecode } from '../../protocol/codec/codec.ts';
@@ -10,15 +10,15 @@ import { placesAnswerCodec, placesRequestCodec, type StoreCause } from '../store
 
 export type PlacesAnswer = CodecOf<typeof placesAnswerCodec>;
 export type StoreFailure = NonNullable<PlacesAnswer['failure']>;
-/** A failure as the operator is told of it, and when by this machine's clock. */
+/** A store failure as reported to the operator, with its local time. */
 export type StoreTrouble = { readonly error: StoreError; readonly atMs: number };
 
-/** Jobs whose failures are remembered, and different failures of one that are told. */
+/** Maximum number of jobs with remembered failures, and of distinct failures reported per job. */
 const failedJobCountMax = 1_024;
-const toldCountMax = 8;
-/** Milliseconds for which a hint that has failed is not tried by further lanes of its job. */
-const shunnedMs = 60_000;
-/** Milliseconds that a peer has for its answer, which is short. */
+const reportedCountMax = 8;
+/** Milliseconds for which later lanes of a job skip a hint that has failed. */
+const skipMs = 60_000;
+/** Timeout for a peer's answer in milliseconds. The answer is small. */
 const answerMsMax = 3_000;
 
 const causes: Partial<Record<StoreErrorCode, StoreCause>> = {
@@ -35,13 +35,16 @@ export type JobPlaces = {
   /** What this node would answer. */
   readonly known: (job: Uint8Array) => Promise<PlacesAnswer>;
   readonly answer: (body: Uint8Array) => Promise<Uint8Array>;
-  /** An answer for each peer; null if it gives none, as those of earlier releases. */
+  /** One answer per peer; null if the peer does not answer, as with earlier releases. */
   readonly ask: (job: Uint8Array, signal?: AbortSignal) => readonly Promise<PlacesAnswer | null>[];
-  /** Keeps places that a peer gave, for other peers and the next start. */
+  /** Stores locations received from a peer, for other peers and for use after a restart. */
   readonly keep: (job: Uint8Array, places: Uint8Array) => Promise<void>;
-  /** Tells the operator, once. @param hint - The places that have failed, if a store was asked. */
+  /**
+   * Reports a failure to the operator, once.
+   * @param hint - The locations that failed, if a store was contacted.
+   */
   readonly failed: (job: Uint8Array, error: StoreError, hint?: Uint8Array) => void;
-  /** Whether a hint has failed a moment ago: the lane of a further wave need not wait for it again. */
+  /** Whether a hint failed recently, so that a later wave's lane need not wait for it again. */
   readonly hasFailed: (job: Uint8Array, hint: Uint8Array) => boolean;
   /** The failures of this node and of its peers. */
   readonly failures: (job: Uint8Array) => Promise<readonly StoreFailure[]>;
@@ -52,10 +55,10 @@ export type JobPlaces = {
 export function jobPlaces(
   store: Store,
   network: Network,
-  tell: (error: StoreError) => void,
+  report: (error: StoreError) => void,
 ): JobPlaces {
   const failed = recent<readonly StoreError[]>(failedJobCountMax);
-  const shunned = recent<number>(failedJobCountMax);
+  const skipUntil = recent<number>(failedJobCountMax);
   let lastTrouble: StoreTrouble | null = null;
   const known: JobPlaces['known'] = async (job) => {
     const error = failed.get(hex(job))?.[0];
@@ -88,18 +91,18 @@ export function jobPlaces(
       if (before.isOrigin || (before.places !== null && sameBytes(before.places, places))) return;
       await store.batch([placesChange(job, places)], { durable: false });
     },
-    hasFailed: (job, hint) => performance.now() < (shunned.get(hex(job) + hex(hint)) ?? 0),
+    hasFailed: (job, hint) => performance.now() < (skipUntil.get(hex(job) + hex(hint)) ?? 0),
     failed: (job, error, hint) => {
-      if (hint !== undefined) shunned.set(hex(job) + hex(hint), performance.now() + shunnedMs);
-      const told = failed.get(hex(job)) ?? [];
-      const isTold = told.some(
+      if (hint !== undefined) skipUntil.set(hex(job) + hex(hint), performance.now() + skipMs);
+      const reported = failed.get(hex(job)) ?? [];
+      const isReported = reported.some(
         ({ code, detail }) => code === error.code && detail.url === error.detail.url,
       );
-      if (isTold || told.length >= toldCountMax) return;
+      if (isReported || reported.length >= reportedCountMax) return;
       mark('W58');
-      failed.set(hex(job), [...told, error]);
+      failed.set(hex(job), [...reported, error]);
       lastTrouble = { error, atMs: Date.now() };
-      tell(error);
+      report(error);
     },
     failures: async (job) => {
       const answers = await Promise.all([known(job), ...ask(job)]);

@@ -1,4 +1,4 @@
-/** Folds the values of a lane's subtasks as they come, and counts the fuel that its claim has. */
+/** Folds the values of a lane's subtasks as they arrive, and counts the fuel for the lane's claim. */
 import { mark } from '../../protocol/assert.ts';
 import { hex } from '../../protocol/brand.ts';
 import { combineLimit } from '../../protocol/execution/evaluate.ts';
@@ -10,7 +10,7 @@ import type { Executor } from '../ports.ts';
 import type { DoneOutcome } from '../storage/lane-journal.ts';
 import { Abstention } from './supply.ts';
 
-/** Values of subtasks that a lane holds until it folds them: in number and bytes. */
+/** Maximum count and total size of the subtask values that a lane buffers before folding them. */
 const heldValueCountMax = 256;
 const heldValueBytesMax = 32 * 1024 * 1024;
 
@@ -21,7 +21,7 @@ type LaneFold = {
   readonly end: () => Promise<{
     /** Null if a subtask or the fold failed. */
     readonly value: Uint8Array | null;
-    /** The fold failed, and no subtask did. */
+    /** True if the fold failed although no subtask did. */
     readonly hasFailed: boolean;
     /** The fuel of the claim. */
     readonly mapFuel: bigint;
@@ -29,11 +29,11 @@ type LaneFold = {
 };
 
 /**
- * Folds now and then instead of at the end: a lane may have 65,536 values of 16 MiB. A left fold
- * may be broken off and taken up again anywhere, with the fuel that is left of it.
+ * Folds periodically instead of at the end, because a lane may have 65,536 values of 16 MiB. A left fold
+ * can be paused and resumed at any point with its remaining fuel.
  *
- * It ends before the first subtask that has no value. A job that pays for it has it run that far, so
- * that its fuel does not depend on how many values a seat holds.
+ * The fold ends before the first subtask that has no value. If the job pays for the fold, it always runs
+ * up to that point, so that its fuel does not depend on how many values a seat buffers.
  * @see spec/protocol/four.md F18, F45
  */
 export function laneFold(
@@ -51,7 +51,7 @@ export function laneFold(
   const ration = (): bigint => unpaidFuelMax(used.items) - used.combines - used.fold;
 
   const fold = async (): Promise<void> => {
-    // One value is its own fold, and needs no sandbox.
+    // A single value needs no folding, and therefore no sandbox.
     if (held.length < 2) return;
     const left = limits.fold - used.fold;
     const fuel = { ...limits, fold: duty.isRationed ? lesser(left, ration()) : left };
@@ -61,7 +61,7 @@ export function laneFold(
       [held, used.fold] = [[folded.value], used.fold + folded.fuel];
       return;
     }
-    // With all that the job allows, the failing combine would have had more.
+    // Whether the failing combine would have had more fuel under the job's full limit.
     const wasCut = folded.fuel < combineLimit({ ...limits, fold: folded.fuel + left - fuel.fold });
     if (folded.class === 'out-of-fuel' && wasCut) throw new Abstention('timeout');
     [held, hasFailed] = [[], true];
@@ -69,7 +69,7 @@ export function laneFold(
   return {
     add: async ({ value, mapFuel, spent }) => {
       used.items += mapFuel;
-      // A combine that traps at once counts its whole limit in the sum.
+      // A combine that traps immediately still adds its whole limit to the sum.
       used.combines += lesser(spent.combineSum, spent.used ?? spent.combineSum);
       if (duty.isRationed && ration() <= 0n) throw new Abstention('timeout');
       lacksValue ||= value === null;
@@ -81,7 +81,7 @@ export function laneFold(
     end: async () => {
       if (isPaid || !lacksValue) await fold();
       if (isPaid) mark('F18');
-      // Engines do not agree on what a failing call has used.
+      // Engines disagree on how much fuel a failing call has used.
       const foldFuel = hasFailed ? limits.fold : used.fold;
       return {
         value: lacksValue || hasFailed ? null : held[0]!,

@@ -1,4 +1,4 @@
-/** What a lane keeps of the values of its subtasks, for a program whose outputs seats keep. */
+/** Stores the values of a lane's subtasks, for programs whose outputs are kept by the seats. */
 import { readFile } from 'node:fs/promises';
 import { recent } from '../../protocol/lru.ts';
 import { valueBytesMax } from '../../protocol/params.ts';
@@ -6,14 +6,14 @@ import { isWholeValue } from '../program/kept-outputs.ts';
 import { programOutput } from '../program/output.ts';
 import type { KeptOutputs } from '../storage/kept-outputs.ts';
 
-/** Whether outputs are kept, by the path of a program. A path always has the same program. */
+/** Whether outputs are kept, by program path. A path always refers to the same program. */
 const keeping = recent<boolean>(1_024);
 
 /** Takes the values of a lane's subtasks in order; false once there is no room for them. */
 export type TakeOutput = (valueHash: Uint8Array, value: Uint8Array) => Promise<boolean>;
 
 /**
- * A lane whose files fit into its own value keeps nothing: the receipt has them.
+ * A lane whose files fit into its own value stores nothing, because the receipt contains them.
  * @returns Null for a program whose outputs are not kept.
  */
 export async function laneOutputs(

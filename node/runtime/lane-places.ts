@@ -1,4 +1,4 @@
-/** Finds the places of a lane's items among what peers say, and decides which ones the job may use. */
+/** Learns the store locations of a lane's items from peers, and decides which ones the job may use. */
 import { mark } from '../../protocol/assert.ts';
 import { hex } from '../../protocol/brand.ts';
 import { itemCount } from '../../protocol/job/job.ts';
@@ -13,35 +13,36 @@ import { StoreError } from '../stores/error.ts';
 import { decodePlaces, pagePlaceCount, placeBytesMax } from '../stores/places.ts';
 import type { JobPlaces } from './job-places.ts';
 
-/** Hints that a lane looks at, and times that it tries to get one. */
+/** Maximum number of hints per lane, and of attempts to load each hint. */
 const hintCountMax = 8;
 const loadCountMax = 3;
-/** Pages of a hint that are held decoded. */
+/** Number of decoded pages cached per hint. */
 const heldPageCount = 4;
 
-/** The places of all items, as one node gave them: the content id of a list of pages. */
+/** The locations of all items according to one node: the content id of a list of pages. */
 export type PlacesHint = {
   readonly cid: Uint8Array;
   /** Null for an item that was uploaded. */
   readonly locate: (item: number) => Promise<StoredPlace | StoreError | null>;
-  /** Its places are not used any more. */
+  /** If true, this hint's locations are no longer used. */
   hasFailed: boolean;
-  /** A subtask has had its items from these places. */
+  /** Whether a subtask has successfully read its items from these locations. */
   isProved: boolean;
 };
 
 /**
- * `stored`: the seat may fetch it there. `barred`: it is said to be in a store, which cannot be used.
- * `uploaded`: no hint has a place for it.
+ * - `stored`: the seat may fetch the item from this location.
+ * - `barred`: the item is reported to be in a store that cannot be used.
+ * - `uploaded`: no hint has a location for the item.
  */
 export type ItemWhereabouts =
   | { readonly kind: 'stored'; readonly place: StoredPlace; readonly hint: PlacesHint }
   | { readonly kind: 'barred' | 'uploaded' };
 
 export type LanePlaces = {
-  /** By the first hint that gives a place that can be used. */
+  /** Locates an item using the first hint that has a usable location. */
   readonly locate: (item: number) => Promise<ItemWhereabouts>;
-  /** Asks all peers, until one gives a further hint; false if none does. */
+  /** Asks all peers until one provides a new hint; false if none does. */
   readonly refresh: () => Promise<boolean>;
   readonly proved: (hint: PlacesHint) => Promise<void>;
   readonly failed: (hint: PlacesHint, error: StoreError) => void;
@@ -50,16 +51,16 @@ export type LanePlaces = {
 export type PlacesParts = {
   readonly jobs: JobPlaces;
   readonly stores: readonly StoreAccess[];
-  /** A blob, from here or from a peer; null if nobody has it. */
+  /** Reads a blob locally or from a peer; null if nobody has it. */
   readonly read: (cid: Cid, bytesMax: number) => Promise<Uint8Array | null>;
 };
 
-/** Asks nobody before an item is looked for. @see spec/protocol/network.md W59, W60 */
+/** Contacts no peer until the first item is looked up. @see spec/protocol/network.md W59, W60 */
 export function lanePlaces(duty: Duty, parts: PlacesParts, signal: AbortSignal): LanePlaces {
   const { jobs, stores } = parts;
   const hints: PlacesHint[] = [];
   const loads = new Map<string, number>();
-  /** Whether it is a further hint. */
+  /** Returns whether a new hint was added. */
   const load = async (cid: Uint8Array | null): Promise<boolean> => {
     if (cid === null || hints.length >= hintCountMax) return false;
     const count = loads.get(hex(cid)) ?? 0;
@@ -70,12 +71,12 @@ export function lanePlaces(duty: Duty, parts: PlacesParts, signal: AbortSignal):
     if (hints.push(hint) === 1) await jobs.keep(duty.job, cid);
     return true;
   };
-  /** @param isHasty - The word of a job's origin ends it: most jobs have no places. */
-  const search = async (isHasty: boolean): Promise<boolean> => {
+  /** @param stopAtOrigin - Stop once the job's origin has answered, since most jobs have no locations. */
+  const search = async (stopAtOrigin: boolean): Promise<boolean> => {
     mark('W59');
     const own = await jobs.known(duty.job);
     if (await load(own.places)) return true;
-    if (own.isOrigin && isHasty) return false;
+    if (own.isOrigin && stopAtOrigin) return false;
     const answers = jobs.ask(duty.job, signal);
     const open = new Map(answers.map((one, at) => [at, one.then((answer) => ({ at, answer }))]));
     const seen = new Set<string>();
@@ -85,7 +86,7 @@ export function lanePlaces(duty: Duty, parts: PlacesParts, signal: AbortSignal):
       const name = answer?.places ? hex(answer.places) : null;
       if (name !== null && !seen.has(name) && (await load(answer!.places))) return true;
       if (name !== null) seen.add(name);
-      else if (isHasty && answer?.isOrigin) break;
+      else if (stopAtOrigin && answer?.isOrigin) break;
     }
     return false;
   };
@@ -93,7 +94,7 @@ export function lanePlaces(duty: Duty, parts: PlacesParts, signal: AbortSignal):
   let searching: Promise<boolean> | undefined;
   return {
     locate: async (item) => {
-      // Without a store, places matter only once peers turn out not to have an item.
+      // With no stores configured, locations only matter once peers turn out not to have an item.
       await (first ??= stores.length === 0 ? Promise.resolve() : search(true));
       let isBarred = false;
       for (const hint of hints) {
@@ -120,7 +121,7 @@ export function lanePlaces(duty: Duty, parts: PlacesParts, signal: AbortSignal):
   };
 }
 
-/** Null if it cannot be had, or is no hint for this job. */
+/** Returns null if the hint is unavailable or is not valid for this job. */
 async function openHint(
   cid: Uint8Array,
   { job: id, signed: { job } }: Duty,
@@ -147,8 +148,8 @@ async function openHint(
     }
     return selected.get(url)!;
   };
-  // All pages now: a job that is too large is refused before it has cost anything, and peers can
-  // get every page here.
+  // Read all pages up front, so that an oversized job is refused before it costs anything, and so that
+  // peers can get every page from this node.
   const sums = new Map<StoreAccess, number>();
   for (let page = 0; page < pageCount; page++) {
     const places = await readPage(page);

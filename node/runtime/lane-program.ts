@@ -1,4 +1,4 @@
-/** Brings the program of a job to its seat, if the job may run it. */
+/** Fetches a job's program for the seat, and checks that the job may run it. */
 import { stat } from 'node:fs/promises';
 import { mark } from '../../protocol/assert.ts';
 import { hex } from '../../protocol/brand.ts';
@@ -8,7 +8,7 @@ import { largeProgramBytesMax, programBytesMax } from '../../protocol/params.ts'
 import type { Executor } from '../ports.ts';
 import { Abstention } from './supply.ts';
 
-/** Content ids of programs that rewriter 1 has admitted, so that a lane needs no further task. */
+/** Content ids of programs admitted by rewriter 1, cached so that later lanes can skip that task. */
 const admitted = recent<true>(1_024);
 
 type ProgramParts = {
@@ -17,7 +17,8 @@ type ProgramParts = {
 };
 
 /**
- * Its path. A sandbox runs what any rewriter admits, so the terms of the job are checked here.
+ * Returns the program's path. A sandbox runs anything that some rewriter admits, so the job's own terms
+ * are checked here.
  * @throws Abstention
  * @see spec/protocol/four.md F51
  */
@@ -29,7 +30,8 @@ export async function bringProgram(
 ): Promise<string> {
   mark('F51');
   if (programBytes !== undefined) {
-    // Up to the limit of all jobs: else only the seats that have it already would know why they abstain.
+    // Fetch up to the global size limit. Otherwise only the seats that already have the program would
+    // know why they abstain.
     const path = await bring(program, largeProgramBytesMax);
     const found = await stat(path).catch(() => null);
     if (found === null) throw new Abstention('unavailable');
@@ -38,7 +40,7 @@ export async function bringProgram(
   }
   const path = await bring(program, programBytesMax);
   if (admitted.get(hex(program)) === true) return path;
-  // It may be here for another job, and is not opened for one that has not paid for that.
+  // A large program may be here for another job. Do not open it for a job that has not paid for it.
   if (((await stat(path).catch(() => null))?.size ?? 0) > programBytesMax)
     throw new Abstention('inadmissible');
   const outcome = await executor.admit?.(path, rewriter, signal, turn);

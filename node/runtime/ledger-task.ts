@@ -22,7 +22,7 @@ import { bringProgram } from './lane-program.ts';
 type TaskParts = MachineSandbox & {
   readonly blobs: Pick<Blobs, 'read'>;
   readonly bring: (cid: Uint8Array, bytesMax: number) => Promise<string>;
-  /** In a seat that plays a liar. */
+  /** True for a seat that simulates a dishonest validator. */
   readonly lie: boolean;
 };
 
@@ -50,7 +50,7 @@ export async function runLedgerTask(
   return turnsOutcome(turns, true, hex(job), parts);
 }
 
-/** By machine, the last keys that its turns have asked for: their entries are sent ahead. */
+/** The keys most recently read by each machine's turns. Their entries are sent in advance. */
 const askedKeys = recent<readonly string[]>(4_096);
 const aheadCountMax = 8;
 
@@ -63,7 +63,7 @@ export function turnOutcome(
   return turnsOutcome([{ programPath, input: { ...input, hints: [] } }], false, turn, sandbox);
 }
 
-/** In one request to the sandbox, if that can run whole turns. */
+/** Runs the turns in a single sandbox request, if the executor can run whole turns. */
 export async function turnsOutcome(
   turns: readonly { readonly programPath: string; readonly input: SharedTurn }[],
   isShared: boolean,
@@ -136,7 +136,7 @@ async function finish(
   return fits ? taskOutcome(shown.value, used + shown.fuel) : taskOutcome(null, job.fuelItem);
 }
 
-/** The claim of such a job has no leaves, and its value always travels with it. */
+/** The claim of such a job has no leaves, and its value is always inline. */
 export function taskOutcome(
   value: Uint8Array | null,
   mapFuel: bigint,

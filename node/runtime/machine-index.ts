@@ -1,9 +1,10 @@
 /**
- * Lists what the state only has under hashed keys: machines, the entries of an owner, who holds what.
+ * Indexes what the state stores only under hashed keys: machines, entries and capability holders.
  *
- * The lists are in memory. A start decodes no value of the state for them: the names of entries are
- * in the keys that it reads anyway, and the rest is stored as *rows*. The row of a machine is its
- * program; of an entry, the machines for which it has capabilities; of a turn's job, its machines.
+ * The lists are kept in memory. At startup they are rebuilt without decoding any state value: entry
+ * names come from the keys, which are read anyway, and the rest is stored as *rows*. A machine's row is
+ * its program. An entry's row lists the machines that it has capabilities for. The row of a turn's job
+ * lists that job's machines.
  * @see spec/protocol/storage.md B21, B22
  */
 import { mark } from '../../protocol/assert.ts';
@@ -30,13 +31,13 @@ import { machineOf, serialOf } from '../program/machine.ts';
 import { noteMember, SortedSet } from '../sorted-set.ts';
 import { readRows, replaceRows, rowChanges } from '../storage/machine-rows.ts';
 
-/** Addresses are hexadecimal. Each list is in rising order, and begins at `least`. */
+/** Addresses are hexadecimal. Each list is in ascending order and starts at `least`. */
 export type MachineLists = {
-  /** The state that it lists. */
+  /** The indexed state. */
   readonly store: () => MachineStore;
   readonly addresses: (least?: string) => Iterable<string>;
   readonly keys: (owner: string, least?: string) => Iterable<string>;
-  /** Of each entry with a capability for a machine: its owner's address, and its key behind it. */
+  /** For each entry with a capability for a machine: the owner's address followed by the entry's key. */
   readonly holders: (machine: string, least?: string) => Iterable<string>;
   /** The N of each entry `inbox/N`. */
   readonly received: (account: string, least?: number) => Iterable<number>;
@@ -49,14 +50,14 @@ type IndexedChain = Pick<ChainState, 'map' | 'hash'>;
 export type MachineIndex = MachineLists & {
   /** To be called with each key of the stored state, before `restore`. */
   readonly noteKey: (key: Uint8Array) => void;
-  /** Reads the rows of the final chain of a start; makes and stores them if they are missing. */
+  /** Reads the rows for the final chain at startup, or builds and stores them if they are missing. */
   readonly restore: (store: Store, final: IndexedChain) => Promise<void>;
-  /** What the batch of a final chain must hold. The lists change only with `follow`. */
+  /** The changes to write in a final chain's batch. The lists themselves only change in `follow`. */
   readonly changes: (before: IndexedChain, final: IndexedChain) => readonly StoreChange[];
   readonly follow: (final: { readonly map: StateMap }) => void;
 };
 
-/** @param replaced - Hears of each machine that gets a program or is deleted, with the one that it had. */
+/** @param replaced - Called with the old and new program when a machine gets a program or is deleted. */
 export function createMachineIndex(
   replaced: (before: Uint8Array | null, after: Uint8Array | null) => void,
 ): MachineIndex {
@@ -66,9 +67,9 @@ export function createMachineIndex(
   const holders = new Map<string, SortedSet<string>>();
   const received = new Map<string, SortedSet<number>>();
   const turns = new Map<string, SortedSet<string>>();
-  /** The rows of jobs: the state forgets the machines of a shared lane when it ends. */
+  /** Job rows, kept because the state forgets a shared lane's machines when the lane ends. */
   const lanes = new Map<string, Uint8Array>();
-  /** What `changes` has found and `follow` has not yet taken, by the later state. */
+  /** Differences found by `changes` and not yet applied by `follow`, keyed by the later state. */
   const ahead = new Map<StateMap, { readonly from: StateMap; readonly found: Differences }>();
   const ownerOf = ownerReader();
 
@@ -79,11 +80,11 @@ export function createMachineIndex(
     if (name.startsWith('inbox/')) noteMember(received, owner, serialOf(name), isIn);
   };
   const noteRow = (key: Uint8Array, before: Row, after: Row): void => {
-    if (begins(key, fronts.machine)) {
-      addresses[after === null ? 'delete' : 'add'](hex(key.subarray(fronts.machine.length)));
+    if (begins(key, prefixes.machine)) {
+      addresses[after === null ? 'delete' : 'add'](hex(key.subarray(prefixes.machine.length)));
       replaced(before, after);
-    } else if (begins(key, fronts.job)) {
-      const job = hex(key.subarray(fronts.job.length));
+    } else if (begins(key, prefixes.job)) {
+      const job = hex(key.subarray(prefixes.job.length));
       for (const machine of targetsIn(after ?? lanes.get(job) ?? null))
         noteMember(turns, machine, job, after !== null);
       if (after === null) lanes.delete(job);
@@ -106,7 +107,7 @@ export function createMachineIndex(
     received: (account, least) => received.get(account)?.from(least) ?? [],
     turns: (machine) => turns.get(machine)?.from() ?? [],
     noteKey: (key) => {
-      if (begins(key, fronts.entry)) noteEntry(key, true);
+      if (begins(key, prefixes.entry)) noteEntry(key, true);
     },
     restore: async (store, final) => {
       map = final.map;
@@ -131,17 +132,17 @@ export function createMachineIndex(
   };
 }
 
-/** Null where a value of the state has none. */
+/** Null if a state value has no row. */
 type Row = Uint8Array | null;
 
-/** The entries that differ between two states, and the rows. */
+/** The entries and rows that differ between two states. */
 type Differences = {
   readonly entries: MapChange[];
   readonly rows: (MapChange & { readonly before: Row })[];
 };
 
-const fronts = { machine: utf8('machine/'), entry: utf8('entry/'), job: utf8('job/') };
-const nameAt = fronts.entry.length + digestBytes;
+const prefixes = { machine: utf8('machine/'), entry: utf8('entry/'), job: utf8('job/') };
+const nameAt = prefixes.entry.length + digestBytes;
 
 function differences(from: StateMap, to: StateMap): Differences {
   const found: Differences = { entries: [], rows: [] };
@@ -151,7 +152,7 @@ function differences(from: StateMap, to: StateMap): Differences {
     if (rowOf === null) continue;
     if (rowOf === entryRow) found.entries.push(change);
     const old = from === emptyMap ? null : mapGet(from, key);
-    // The record of a job changes often, its row never.
+    // A job's record changes often, but its row never does.
     if (rowOf === jobRow && old !== null && value !== null) continue;
     const shared = rowOf === jobRow && value !== null ? sharedRow(key, to) : null;
     const before = old && rowOf(old);
@@ -163,9 +164,9 @@ function differences(from: StateMap, to: StateMap): Differences {
 }
 
 function rowReader(key: Uint8Array): ((value: Uint8Array) => Row) | null {
-  if (begins(key, fronts.entry)) return entryRow;
-  if (begins(key, fronts.job)) return jobRow;
-  return begins(key, fronts.machine) ? machineRow : null;
+  if (begins(key, prefixes.entry)) return entryRow;
+  if (begins(key, prefixes.job)) return jobRow;
+  return begins(key, prefixes.machine) ? machineRow : null;
 }
 
 function machineRow(value: Uint8Array): Row {
@@ -174,12 +175,12 @@ function machineRow(value: Uint8Array): Row {
 }
 
 function sharedRow(key: Uint8Array, map: StateMap): Row {
-  const task = machineStore(new StateCursor(map)).task(key.subarray(fronts.job.length)).get();
+  const task = machineStore(new StateCursor(map)).task(key.subarray(prefixes.job.length)).get();
   return task?.kind === 'shared' ? concatBytes(...task.turns.map(({ machine }) => machine)) : null;
 }
 
 function entryRow(value: Uint8Array): Row {
-  // Anybody can make a capability whose context is no address.
+  // Anyone can create a capability whose context is not an address.
   const targets = heldIn(ownedEntryCodec.decode(value))
     .map(machineOf)
     .filter(({ length }) => length === digestBytes);
@@ -188,7 +189,7 @@ function entryRow(value: Uint8Array): Row {
 
 function jobRow(value: Uint8Array): Row {
   const { tier, submitter, fee } = recordCodec.decode(value);
-  // The end of a computation has the same tier, and a fee.
+  // The job that ends a computation has the same tier, but has a fee.
   return tier === 'ledger' && fee === 0n ? submitter : null;
 }
 
@@ -197,21 +198,21 @@ function* targetsIn(row: Row): Generator<string, void, undefined> {
     yield hex(row.subarray(at, at + digestBytes));
 }
 
-function begins(key: Uint8Array, front: Uint8Array): boolean {
-  for (let at = 0; at < front.length; at++) if (key[at] !== front[at]) return false;
+function begins(key: Uint8Array, prefix: Uint8Array): boolean {
+  for (let at = 0; at < prefix.length; at++) if (key[at] !== prefix[at]) return false;
   return true;
 }
 
 const nameOf = (key: Uint8Array): string => textOf(key.subarray(nameAt));
 
-/** Reads the owner in the key of an entry. A start brings the keys of one owner in a row. */
+/** Reads the owner from an entry's key, with caching: at startup, one owner's keys are consecutive. */
 function ownerReader(): (key: Uint8Array) => string {
-  let front: Uint8Array | null = null;
+  let prefix: Uint8Array | null = null;
   let owner = '';
   return (key) => {
-    if (front === null || !begins(key, front)) {
-      front = key.slice(0, nameAt);
-      owner = hex(front.subarray(fronts.entry.length));
+    if (prefix === null || !begins(key, prefix)) {
+      prefix = key.slice(0, nameAt);
+      owner = hex(prefix.subarray(prefixes.entry.length));
     }
     return owner;
   };

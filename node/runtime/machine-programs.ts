@@ -1,14 +1,14 @@
-/** Keeps the program of every machine on this node: any seat may be drawn for it, years later. */
+/** Keeps every machine's program on this node, since any seat may be drawn to run it years later. */
 import { type Hex, hex, sameBytes, unhex } from '../../protocol/brand.ts';
 import type { Blobs } from '../storage/blobs.ts';
 
 const fetchMsMax = 30_000;
-/** Tries for a program that nobody has. A draw for its machine, or a restart, tries again. */
+/** Fetch attempts for a program that nobody has. A draw for its machine, or a restart, tries again. */
 const tryCountMax = 3;
 
 export type KeptPrograms = {
   readonly replace: (before: Uint8Array | null, after: Uint8Array | null) => void;
-  /** Fetches, one after another, unless that is under way. */
+  /** Fetches missing programs sequentially, unless a fetch is already running. */
   readonly fetchMissing: () => void;
   readonly stop: () => Promise<void>;
 };

@@ -20,47 +20,47 @@ import type { MachineLists } from './machine-index.ts';
 import type { NodeOutputs } from './outputs.ts';
 import type { NodeTables } from './tables.ts';
 
-/** What watchers hear of. Each is a fact about this node, not a promise. */
+/** The events delivered to watchers. Each is a fact about this node, not a guarantee. */
 export type NodeEvent =
   | {
       readonly kind: 'final';
       readonly chain: ChainState;
-      /** Jobs that ended since the final block before. */
+      /** Jobs that ended since the previous final block. */
       readonly ended: readonly EndedJob[];
     }
   | { readonly kind: 'progress'; readonly job: Hex; readonly seat: number; readonly items: number }
-  /** This seat refused a program, by its content id: its result depends on the order of values. */
+  /** This seat refused the program with this content id, because its result depends on value order. */
   | { readonly kind: 'law'; readonly program: string }
   /**
-   * Something went wrong. `fatal`: the node has left its network and does nothing more, and only a
-   * start of its own helps; else one thing is lost, such as a lane of its seat, and it goes on.
+   * An error occurred. If `fatal`, the node has left the network and does nothing until it is restarted.
+   * Otherwise one piece of work is lost, such as a lane, and the node continues.
    */
   | { readonly kind: 'failed'; readonly reason: unknown; readonly fatal: boolean };
 
-/** A vote of the own seat that this node has not made, and when it was heard by this clock. */
+/** A vote by our seat that this node did not cast, and the local time at which it was received. */
 export type UnknownVote = { readonly view: number; readonly atMs: number };
 
-/** The end of a node that nobody asked for. */
+/** The reason that a node stopped unexpectedly. */
 export type NodeFailure = { readonly reason: unknown };
 
-/** A final block, and the certificate that finalized it directly, if one did. */
+/** A final block, and the certificate that finalized it directly, if any. */
 export type FinalBlock = {
   readonly block: SealedBlock;
   readonly certificate: Certificate | null;
 };
 
-/** Duties of one page, newest first. */
+/** One page of duties, newest first. */
 export type DutyPage = { readonly data: readonly DutyView[]; readonly next: string | null };
 
-/** What became of a transaction, by the last final block. */
+/** The status of a transaction as of the last final block. */
 export type TransactionStatus = {
   readonly signed: SignedTransaction;
   readonly state: 'pending' | 'ordered' | 'gone';
-  /** Of the block that ordered it; null otherwise. */
+  /** Height of the block that ordered the transaction, or null. */
   readonly height: number | null;
-  /** Why it is gone: it can never be ordered any more. Null otherwise. */
+  /** For `gone`, the reason that the transaction can never be ordered. Null otherwise. */
   readonly reason: string | null;
-  /** Once a block has ordered it. From rules 4 on that can be one in which it failed, and is gone. */
+  /** Set once a block has ordered it. From rules 4 on, this includes a failed transaction (`gone`). */
   readonly paid?: bigint;
 };
 
@@ -72,44 +72,44 @@ export type AnwansiNode = {
   readonly outputs: NodeOutputs;
   /** The seat of this node; null for an observer. */
   readonly seat: number | null;
-  /** Milliseconds since 1970 at which it started. */
+  /** The start time, in milliseconds since 1970. */
   readonly startedAt: number;
-  /** What the node could not go on from; null as long as it runs. */
+  /** The error that stopped the node; null while it is running. */
   readonly failure: () => NodeFailure | null;
   readonly state: () => ReplicaState;
   /**
-   * Judges a job; an accepted one is durably kept before this resolves, and announced until it is
-   * ordered or can no longer be. The same job again is accepted again and changes nothing.
-   * @param name - What the submitter calls it: kept by this node alone.
-   * @param places - Where its items lie in object stores: told to the seats that ask.
+   * Validates a job. An accepted job is stored durably before this resolves, and is announced until it
+   * is ordered or can no longer be ordered. Submitting the same job again succeeds and has no effect.
+   * @param name - The submitter's name for the job, stored only on this node.
+   * @param places - The locations of its items in object stores, sent to seats on request.
    */
   readonly submit: (
     signed: SignedJob,
     name?: string | null,
     places?: Uint8Array | null,
   ) => Promise<Verdict>;
-  /** Why this node would not read these objects for an account, given in digits; null if it would. */
+  /** Why this node would refuse to read these objects for an account (in hex); null if it would not. */
   readonly storeRefusal: (urls: readonly string[], submitter: string) => string | null;
   /** Why this node and its peers could not read the objects of a job. */
   readonly storeFailures: (job: Uint8Array) => Promise<readonly StoreFailure[]>;
-  /** The last time that the own seat could not read an object; null if it always could. */
+  /** The last time that our seat failed to read an object; null if it never has. */
   readonly storeTrouble: () => StoreTrouble | null;
-  /** Announces a job no more. It may still be ordered by whoever has heard of it. */
+  /** Stops announcing a job. A node that has already received the job may still order it. */
   readonly cancel: (job: Uint8Array) => Promise<'cancelled' | 'ordered' | 'unknown'>;
   /**
-   * Judges a transaction; an accepted one is announced until it is ordered or can no longer be, or the
-   * node stops. The same one again changes nothing.
+   * Validates a transaction. An accepted transaction is announced until it is ordered, can no longer be
+   * ordered, or the node stops. Submitting it again has no effect.
    */
   readonly submitTransaction: (signed: SignedTransaction) => Verdict;
-  /** After `TABLE_BATCH_MISSING`: fetches the transaction's inputs from peers. Whether they are here now. */
+  /** Fetches a transaction's inputs from peers after `TABLE_BATCH_MISSING`. Returns true on success. */
   readonly fetchInputs: (signed: SignedTransaction) => Promise<boolean>;
-  /** What became of a transaction; null if this node has not heard of it since it started. */
+  /** The status of a transaction; null if this node has not seen it since it started. */
   readonly transaction: (id: Uint8Array) => TransactionStatus | null;
-  /** What was submitted here, whatever became of it; null for jobs that came from elsewhere. */
+  /** The submission of a job, regardless of its outcome; null for jobs submitted elsewhere. */
   readonly submission: (job: Uint8Array) => Promise<Submission | null>;
-  /** What tells a job from others; null if this node never knew it. */
+  /** The details that identify a job in a list; null if this node has never seen it. */
   readonly label: (job: Uint8Array) => Promise<JobLabel | null>;
-  /** A job that was ordered or submitted here; null if this node never knew it. */
+  /** A job that was ordered, or was submitted here; null if this node has never seen it. */
   readonly signedJob: (job: Uint8Array) => Promise<SignedJob | null>;
   /** The record of a job that has ended and left the state; null for others. */
   readonly endedRecord: (job: Uint8Array) => Promise<JobRecord | null>;
@@ -121,23 +121,23 @@ export type AnwansiNode = {
   readonly heightOf: (hash: Uint8Array) => Promise<number | null>;
   readonly fetch: (cid: Uint8Array, bytesMax: number, signal: AbortSignal) => Promise<void>;
   readonly receipt: (job: Uint8Array) => Promise<Uint8Array>;
-  /** Proof bytes of what the last final state holds under a key, or that it holds nothing. */
+  /** An encoded proof of the value of a key in the last final state, or of its absence. */
   readonly stateProof: (key: Uint8Array) => Promise<Uint8Array>;
-  /** Draws of the own seat, newest first. @throws RangeError for an invalid cursor */
+  /** Our seat's draws, newest first. @throws RangeError for an invalid cursor */
   readonly duties: (cursor: string | null, limit: number) => Promise<DutyPage>;
-  /** What the draws of the latest jobs brought the own seat, and how likely it was to be passed. */
+  /** Summarizes our seat's draws for the latest jobs, and how likely it was not to be drawn. */
   readonly dutySummary: () => Promise<DutySummaryView>;
-  /** How often seats and programs have dissented; of the programs only one, if its content id is given. */
+  /** How often seats and programs have dissented. Pass a content id to list only that program. */
   readonly dissent: (program?: string) => DissentView;
-  /** Seats whose votes came in since a time of this machine's clock, the own seat included. */
+  /** Seats whose votes were received since a given local time, including our own seat. */
   readonly seatsHeardSince: (ms: number) => ReadonlySet<number>;
-  /** Milliseconds by which the clocks of seats that were heard lately are ahead of this one. */
+  /** For each recently heard seat, the milliseconds that its clock is ahead of ours. */
   readonly clocksAhead: () => ReadonlyMap<number, number>;
-  /** The latest vote of the own seat that somebody else must have made; null if there is none. */
+  /** The latest vote by our seat that someone else must have cast; null if there is none. */
   readonly unknownVote: () => UnknownVote | null;
-  /** Says from now on that the own seat is ready for a version of the rules; null ends that. */
+  /** Starts signaling that our seat is ready for a rules version; null stops signaling. */
   readonly readyFor: (version: number | null) => void;
   readonly watch: (listener: (event: NodeEvent) => void) => () => void;
-  /** Stops announcing and taking part, writes what is left, closes what was opened. */
+  /** Stops announcing and participating, finishes pending writes, and closes all resources. */
   readonly stop: () => Promise<void>;
 };

@@ -1,24 +1,24 @@
 /**
  * A running node: a replica of the chain with its disk, its network, and the lanes of its seat.
  *
- * `startNode` opens the parts (`resources.ts`), reads back what the store kept, and starts them in
- * order; `stop` ends them in reverse.
+ * `startNode` opens the parts (`resources.ts`), restores the stored state, and starts the parts in
+ * order; `stop` stops them in reverse.
  *
- * - The *driver* (`driver.ts`) is the only caller of the protocol core: it steps the replica by the
- *   inputs that wait, writes what must survive a crash, then performs the other effects.
- * - A *lane* is a share of a job that the own seat was drawn to execute. `duties.ts` queues lanes,
- *   `execute.ts` runs one, on all cores (`subtask-runner.ts`); `duty-history.ts` records what became
+ * - The *driver* (`driver.ts`) is the only caller of the protocol core. It applies queued inputs to the
+ *   replica, writes what must survive a crash, then performs the other effects.
+ * - A *lane* is a share of a job that our seat was drawn to execute. `duties.ts` queues lanes,
+ *   `execute.ts` runs one on all cores (`subtask-runner.ts`), and `duty-history.ts` records the outcome
  *   of each.
  * - `supply.ts` gets a lane's items: from the disk, from an object store (`lane-places.ts`,
  *   `job-places.ts`), or from peers.
- * - `tables.ts` computes, keeps and serves the pages of tables.
+ * - `tables.ts` computes, stores and serves the pages of tables.
  * - `dissent.ts` counts how often seats and programs have dissented.
- * - `order-check.ts` notices programs whose result depends on the order of values.
- * - `sync.ts` asks peers for blocks, `receipts.ts` gathers receipts, `queries.ts` answers the API.
+ * - `order-check.ts` detects programs whose result depends on the order of values.
+ * - `sync.ts` asks peers for blocks, `receipts.ts` assembles receipts, `queries.ts` answers the API.
  *
- * `node-interface.ts` has the interface `AnwansiNode`. `embedded.ts` runs a development network of such
- * nodes in one process. A node whose store failed stops for good, because it could forget its
- * votes.
+ * `node-interface.ts` defines the interface `AnwansiNode`. `embedded.ts` runs a development network of
+ * such nodes in one process. A node whose store has failed stops permanently, because it could otherwise
+ * forget its votes.
  */
 
 import { mark, unreachable } from '../../protocol/assert.ts';
@@ -78,14 +78,16 @@ import { answerSync, askPeers } from './sync.ts';
 export type { AnwansiNode, NodeEvent } from './node-interface.ts';
 export { blobDirectoryOf, type NodeOptions } from './resources.ts';
 
-/** Milliseconds after which things are announced, asked for, and voted again. */
-const paces = { repeatMs: 1_000, retryMs: 200, standstillMs: 3_000 };
-/** Pending jobs that a pool turned away and that are offered to it again after one final block. */
-const againCountMax = 64;
-/** How far two machines' clocks may differ before a pending job is forgotten too early. */
-const clockDoubtMs = 24 * 3_600_000;
+/** Intervals in milliseconds for repeating announcements, requests and votes. */
+const intervals = { repeatMs: 1_000, retryMs: 200, standstillMs: 3_000 };
+/** Maximum number of pending jobs that are resubmitted to the pool after each final block. */
+const resubmitCountMax = 64;
+/** Clock skew to tolerate between machines, so that a pending job is not forgotten too early. */
+const clockSkewMs = 24 * 3_600_000;
 
-/** A final block has rules that this software lacks, so nothing after it can be followed. */
+/**
+ * A final block uses rules that this software does not support, so it cannot follow the chain further.
+ */
 class UnknownRulesError extends ProtocolError<{ code: 'NETWORK_RULES_UNKNOWN'; version: number }> {
   constructor(version: number) {
     const message = `this network now has rules ${version}; this software knows 1 to ${latestRules()}`;
@@ -93,7 +95,7 @@ class UnknownRulesError extends ProtocolError<{ code: 'NETWORK_RULES_UNKNOWN'; v
   }
 }
 
-/** Starts a node, where its store stopped. Everything that it opened is closed by `stop`. */
+/** Starts a node from its stored state. `stop` closes everything that was opened. */
 export async function startNode(options: NodeOptions): Promise<AnwansiNode> {
   await installHashes();
   const parts = await openParts(options);
@@ -113,7 +115,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   const { options, rules, store, blobs, network, pins } = parts;
   const { seat, keys } = options;
   const directory = storeDirectoryOf(options.directory);
-  // Where seats change, a seat has another number in another epoch: its key tells.
+  // With epochs, a seat's number can change, so the store is checked against its key instead.
   const expected = hasEpochs(rules) ? undefined : seat;
   const kept = await readKept(store, directory, expected, (key) => {
     parts.machines.noteKey(key);
@@ -143,7 +145,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   let final = kept.final ?? genesis;
   const submissions = await readSubmissionsSince(
     store,
-    final.header.timeMs - jobLifeMsMax - clockDoubtMs,
+    final.header.timeMs - jobLifeMsMax - clockSkewMs,
   );
   await pins.restore(store, submissions, final);
   const open = openJobs(final);
@@ -208,7 +210,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
     void network.stop();
     tell(parts, { kind: 'failed', reason, fatal: true });
   };
-  // A node whose store failed must not go on: what it says could not be kept.
+  // A node whose store has failed must stop, because it can no longer persist what it sends.
   driver.failed.catch(halt);
   try {
     await network.start({
@@ -232,8 +234,8 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
       seatOf: async (peer) =>
         (await parts.peerSeats(knownSeats(driver.state()), 0)).get(peer) ?? null,
     });
-    // A boot whose words could not be kept is no start, and that is the first thing to be told.
-    takeUpSubmissions(parts, driver, submissions);
+    // Fail the start if the first writes cannot be persisted, and report that error first.
+    resumeSubmissions(parts, driver, submissions);
     await Promise.race([driver.failed, driver.whenWritten(() => undefined)]);
   } catch (error) {
     await driver.stop();
@@ -267,16 +269,19 @@ function gossipInputs({ batches, network }: Parts, driver: Driver): GossipInputs
   };
 }
 
-/** A network without machines gains them if it changes its rules. */
+/** Checked per block, because a rules change can enable machines on an existing network. */
 function hasMachines({ rules }: Parts, { header }: ChainState): boolean {
   return featuresOf(versionAt(header, rules.genesis)).machines;
 }
 
-/** Boots the replica. @throws StorageError STORE_CORRUPT where nothing may be signed on the disk */
+/**
+ * Boots the replica.
+ * @throws StorageError STORE_CORRUPT if the stored data makes it unsafe to sign anything
+ */
 function bootKept({ options, rules: ledger }: Parts, kept: Kept): Stepped {
   const { seat, keys } = options;
   try {
-    return boot({ ledger, seat, keys, ...paces }, kept, Date.now());
+    return boot({ ledger, seat, keys, ...intervals }, kept, Date.now());
   } catch (cause) {
     if (!(cause instanceof LogError)) throw cause;
     const directory = storeDirectoryOf(options.directory);
@@ -287,7 +292,7 @@ function bootKept({ options, rules: ledger }: Parts, kept: Kept): Stepped {
 type Finalize = Extract<Effect, { kind: 'finalize' }>;
 type Ask = (question: Extract<Effect, { kind: 'request' }>) => void;
 
-/** What a new final chain adds to the store besides itself: lists of jobs and machines, dissent, the own duties. */
+/** The derived data to store with a new final chain: job and machine indexes, dissent, our duties. */
 function derive(
   parts: Parts,
   before: ChainState,
@@ -314,14 +319,14 @@ function derive(
     });
     return [...lists, ...rows];
   } catch (reason) {
-    // The book is for people: a mistake in it must not keep a block from becoming final here.
+    // This history is only informational, so a bug in it must not keep a block from becoming final.
     tell(parts, { kind: 'failed', reason, fatal: false });
     return lists;
   }
 }
 
-/** Announces what was submitted here before and could still be ordered. */
-function takeUpSubmissions(
+/** Announces jobs that were submitted here before the restart and can still be ordered. */
+function resumeSubmissions(
   { pending }: Parts,
   driver: Driver,
   submissions: readonly Submission[],
@@ -332,12 +337,12 @@ function takeUpSubmissions(
     if (state === 'cancelled' || (fault !== null && fault !== 'JOB_ANCHOR_UNKNOWN')) continue;
     mark('B10');
     pending.set(hex(jobId(signed.job)), signed);
-    // The others follow block by block: what waits for a start is not shouted out at once.
-    if (pending.size <= againCountMax) driver.take({ kind: 'submitted', signed });
+    // The rest follow block by block, so that a restart does not announce the whole backlog at once.
+    if (pending.size <= resubmitCountMax) driver.take({ kind: 'submitted', signed });
   }
 }
 
-/** Submits again what a full pool turned away, and forgets what is ordered or too late. */
+/** Resubmits jobs that a full pool refused, and drops jobs that are ordered or expired. */
 function announcePending({ pending }: Parts, driver: Driver, { header, map }: ChainState): void {
   if (pending.size === 0) return;
   const cursor = new StateCursor(map);
@@ -346,7 +351,7 @@ function announcePending({ pending }: Parts, driver: Driver, { header, map }: Ch
   for (const [id, signed] of pending) {
     const { submitter, nonce, includeByMs } = signed.job;
     if (includeByMs <= header.timeMs || cursor.usedNonce(submitter, nonce)) pending.delete(id);
-    else if (!pooled.has(id as Hex) && again++ < againCountMax)
+    else if (!pooled.has(id as Hex) && again++ < resubmitCountMax)
       driver.take({ kind: 'submitted', signed });
   }
 }
@@ -358,7 +363,7 @@ type Heard = {
   readonly sentMs: number | undefined;
 };
 
-/** Carries over what is known of seats to the numbers that they have in another epoch. */
+/** Remaps per-seat data to the seat numbers of a new epoch. */
 function renumber(
   parts: Parts,
   before: readonly Seat[],
@@ -374,17 +379,17 @@ function renumber(
       return at === undefined ? [] : [[seat, at] as const];
     }),
   );
-  // The next votes tell the difference anew.
+  // Clock offsets are measured again from the next votes.
   parts.clocks = createSeatClocks(own);
 }
 
-/** Hands a message to the replica. Returns the vote of this epoch that it is, if it is one. */
+/** Passes a message to the replica. Returns the vote if the message is a vote in the current epoch. */
 function hear(parts: Parts, driver: Driver, { topic, bytes, from, sentMs }: Heard): Vote | null {
   const message = readGossip(topic, bytes);
   const isVote = message?.topic === 'votes' && message.ballot.kind === 'vote';
-  // The seats of other epochs have other numbers.
-  const isOfNow = isVote && message.ballot.vote.epoch === driver.state().rules.ledger.epoch;
-  const vote = isOfNow ? message.ballot.vote : null;
+  // Seat numbers differ between epochs.
+  const isCurrentEpoch = isVote && message.ballot.vote.epoch === driver.state().rules.ledger.epoch;
+  const vote = isCurrentEpoch ? message.ballot.vote : null;
   if (vote !== null) {
     parts.lastHeard.set(vote.seat, Date.now());
     if (sentMs !== undefined) parts.clocks.note(vote, sentMs);
@@ -396,17 +401,18 @@ function hear(parts: Parts, driver: Driver, { topic, bytes, from, sentMs }: Hear
 }
 
 /**
- * Notes a vote of the own seat that this node has not made: no lock sees a copy of a key on another
- * machine. It is no reason to stop: after a lost disk, any peer can bring such votes again for ever.
+ * Records a vote by our seat that this node did not cast, since no lock can detect a copy of the key on
+ * another machine. The node keeps running: after a disk loss, any peer could replay such votes
+ * indefinitely.
  */
 async function noteUnknownVote(parts: Parts, final: ChainState, vote: Vote): Promise<void> {
-  // Up to the final view a disk that was lost may have forgotten them, and nothing is voted there.
+  // Votes up to the final view may have been lost with a disk, and nobody votes in those views now.
   if (vote.view <= final.header.view || (await hasVote(parts.store, vote))) return;
   mark('B17');
   parts.unknownVote = { view: vote.view, atMs: Date.now() };
 }
 
-/** Performs one effect that the driver left: an exhaustive switch and nothing more. */
+/** Dispatches one effect that the driver does not handle itself. */
 function perform({ network, options }: Parts, duties: Duties, ask: Ask, effect: Effect): void {
   switch (effect.kind) {
     case 'publish':
@@ -424,7 +430,7 @@ function perform({ network, options }: Parts, duties: Duties, ask: Ask, effect: 
     case 'notice':
       options.log?.(effect.notice);
       return;
-    case 'finalize': // Watchers are told by whoever knows the chain before.
+    case 'finalize': // Watchers are notified by the caller, which knows the previous chain.
     case 'log-vote':
     case 'log-certificate':
     case 'log-statement':

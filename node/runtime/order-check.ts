@@ -4,65 +4,65 @@ import { sameBytes } from '../../protocol/brand.ts';
 import type { Stream } from '../../protocol/crypto/stream.ts';
 import type { CallOutcome } from '../ports.ts';
 
-/** Values of a lane that are folded again, and the bytes that they may have together. */
+/** Maximum count and total size of the lane values that are folded again. */
 const keptCountMax = 16;
 const keptBytesMax = 4 * 1024 * 1024;
-/** Part of a lane's fuel that this may use, and the least that it may. */
+/** The check may use the lane's fuel divided by `fuelParts`, but at least `fuelMin`. */
 const fuelParts = 8n;
 const fuelMin = 2n ** 24n;
 
-/** A sample of the values of a lane, of which each has the same chance. */
+/** A uniform random sample of a lane's values. */
 export type ValueSample = {
   readonly add: (value: Uint8Array) => void;
   readonly values: () => readonly Uint8Array[];
-  /** The sample is all values that were added, in their order. */
+  /** Whether the sample contains all added values, in their original order. */
   readonly isWhole: () => boolean;
 };
 
-/** @param chance - Must not be known before the job is. */
-export function sampleValues(chance: Stream): ValueSample {
+/** @param random - Must not be predictable before the job is known. */
+export function sampleValues(random: Stream): ValueSample {
   const kept: Uint8Array[] = [];
   let seen = 0;
   let bytes = 0;
   return {
     add: (value) => {
       seen += 1;
-      const place = kept.length < keptCountMax ? kept.length : chance.below(seen);
-      const freed = kept[place]?.length ?? 0;
-      if (place >= keptCountMax || bytes - freed + value.length > keptBytesMax) return;
+      const slot = kept.length < keptCountMax ? kept.length : random.below(seen);
+      const freed = kept[slot]?.length ?? 0;
+      if (slot >= keptCountMax || bytes - freed + value.length > keptBytesMax) return;
       bytes += value.length - freed;
-      kept[place] = value;
+      kept[slot] = value;
     },
     values: () => kept,
     isWhole: () => seen === kept.length,
   };
 }
 
-/** Folds values from left to right, with at most so much fuel. */
+/** Folds values from left to right, using at most `fuel`. */
 export type FoldValues = (values: readonly Uint8Array[], fuel: bigint) => Promise<CallOutcome>;
 
-/** What a seat has of its lane. */
+/** A seat's results for its lane. */
 export type FoldedLane = {
   readonly sample: Pick<ValueSample, 'values' | 'isWhole'>;
   /** All values, folded from left to right. */
   readonly value: Uint8Array;
-  /** What the lane has used. */
+  /** The fuel that the lane used. */
   readonly fuel: bigint;
 };
 
 /**
- * Whether the result of a program depends on the order or the bracket of its values. Only bytes that
- * differ count: a fold that fails or runs out of fuel says nothing.
+ * Whether a program's result depends on the order or bracketing of its values. Only differing bytes
+ * count as evidence: a fold that fails or runs out of fuel is inconclusive.
  * @see spec/protocol/laws.md T8, T9, T10
  */
 export async function mindsOrder(
   lane: FoldedLane,
   fold: FoldValues,
-  chance: Stream,
+  random: Stream,
 ): Promise<boolean> {
   const sample = lane.sample.values();
   if (sample.length < 2) return false;
-  // Two values have one bracket: taken twice they have several.
+  // Two values have only one bracketing, so repeat them to get several.
   const values = sample.length === 2 ? [...sample, ...sample] : sample;
   mark('T8');
   let left = lane.fuel / fuelParts;
@@ -76,21 +76,21 @@ export async function mindsOrder(
     return outcome.kind === 'ok' ? outcome.value : null;
   };
   const isFolded = values === sample && lane.sample.isWhole();
-  const rising = isFolded ? lane.value : await folded(values);
-  if (rising === null) return false;
+  const inOrder = isFolded ? lane.value : await folded(values);
+  if (inOrder === null) return false;
   mark('T9');
-  const order = otherOrder(values.length, chance).map((at) => values[at]!);
-  const cut = 1 + chance.below(values.length - 1);
+  const order = otherOrder(values.length, random).map((at) => values[at]!);
+  const cut = 1 + random.below(values.length - 1);
   const part = await folded(order.slice(cut));
   const own = part === null ? null : await folded([...order.slice(0, cut), part]);
-  const minds = own !== null && !sameBytes(own, rising);
-  if (minds) mark('T10');
-  return minds;
+  const differs = own !== null && !sameBytes(own, inOrder);
+  if (differs) mark('T10');
+  return differs;
 }
 
-/** An order by chance in which neither the first nor the last value stays where it was. */
-function otherOrder(count: number, chance: Stream): readonly number[] {
-  const order = chance.shuffled(count);
+/** A random order in which neither the first nor the last value keeps its position. */
+function otherOrder(count: number, random: Stream): readonly number[] {
+  const order = random.shuffled(count);
   const stays = order[0] === 0 || order.at(-1) === count - 1;
   return stays ? [...order].reverse() : order;
 }

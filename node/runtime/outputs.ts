@@ -1,4 +1,4 @@
-/** A node's part in outputs that seats keep: who gets them, and how they are fetched. */
+/** Serves and fetches the job outputs that seats keep. */
 import { mark } from '../../protocol/assert.ts';
 import { sameBytes, unhex } from '../../protocol/brand.ts';
 import type { ChainState } from '../../protocol/ledger/chain.ts';
@@ -32,7 +32,7 @@ type OutputParts = {
   readonly network: Network;
 };
 
-/** The blob of a value, once its job is settled: before that another seat could copy it. */
+/** The blob of a value, but only once its job is settled. Before that, another seat could copy it. */
 async function settledBlob(parts: OutputParts, key: Uint8Array): Promise<Uint8Array | null> {
   const found = parts.outputs.find(key);
   if (found === null) return null;
@@ -45,12 +45,12 @@ async function settledBlob(parts: OutputParts, key: Uint8Array): Promise<Uint8Ar
   return record?.state === 'settled' && (await parts.blobs.has(found.cid)) ? found.cid : null;
 }
 
-/** The key that every node answers which keeps outputs. */
+/** A probe key that every node with support for kept outputs answers. */
 const probeKey = outputKey(new Uint8Array(digestBytes), new Uint8Array(digestBytes));
 
 /**
- * The blobs as peers get them. A raw content id has no manifest, so that request is free to ask for
- * the blob of a value, and older nodes answer that they have none.
+ * The blob store as served to peers. A raw content id has no manifest, so a manifest request for one is
+ * reused to look up the blob of a value. Older nodes answer that they do not have it.
  * @see spec/protocol/outputs.md O6, O7
  */
 export function servedBlobs(parts: OutputParts): Blobs {
@@ -63,28 +63,28 @@ export function servedBlobs(parts: OutputParts): Blobs {
   return { ...parts.blobs, manifest };
 }
 
-/** Milliseconds for a peer's answer to whether it has a value, and for the value. */
+/** Timeouts in milliseconds: for a peer to say whether it has a value, and to send the value. */
 const answerMsMax = 5_000;
 const valueMsMax = 45_000;
 /** Milliseconds that a new peer may take to prove that it is a seat. */
 const introductionMs = 1_000;
-/** Peers whose failure is remembered. */
+/** Maximum number of peers whose failures are remembered. */
 const failedCountMax = 256;
 
 export type NodeOutputs = {
-  /** The value of a subtask of a settled job, from whoever has it; null if nobody gives it. */
+  /** The value of a subtask of a settled job, from any node that has it; null if none provides it. */
   readonly value: (
     job: Uint8Array,
     valueHash: Uint8Array,
     signal: AbortSignal,
   ) => Promise<Uint8Array | null>;
-  /** False if a third of the peers are too old to keep outputs. */
+  /** False if at least a third of the peers run a version too old to keep outputs. */
   readonly areKept: (signal: AbortSignal) => Promise<boolean>;
 };
 
 type OutputClaim = {
   readonly peer: string;
-  /** Whose failure it is if the value does not come: a seat with many peer ids counts once. */
+  /** Who is blamed if the value does not arrive. A seat with many peer ids counts as one party. */
   readonly party: string;
   readonly cid: Cid;
 };
@@ -102,7 +102,7 @@ export function nodeOutputs(
     return network.request(peer, 'blob', body, either).then(decodeBlobAnswer, () => null);
   };
   /**
-   * The peers that name a blob, in the order in which to fetch from them.
+   * The peers that claim to have a blob for this key, in the order in which to try them.
    * @see spec/protocol/outputs.md O6
    */
   async function* holders(key: Uint8Array, signal: AbortSignal): AsyncGenerator<OutputClaim> {
@@ -146,14 +146,15 @@ export function nodeOutputs(
   const areKept: NodeOutputs['areKept'] = async (signal) => {
     const peers = network.peers().filter((peer) => !isRoute(peer));
     const answers = await Promise.all(peers.map((peer) => ask(peer, probeKey, signal)));
-    // Anybody can be a peer, and one seat of a lane is enough to keep its outputs.
+    // Tolerate some old peers: anyone can be a peer, and one seat of a lane suffices to keep its
+    // outputs.
     const oldCount = answers.filter((answer) => answer?.kind === 'absent').length;
     return oldCount === 0 || 3 * oldCount < peers.length;
   };
   return { value, areKept };
 }
 
-/** A blob of one peer, which only passes through this node; null if the peer does not give it. */
+/** Fetches a blob from one peer without storing it; null if the peer does not provide it. */
 async function blobFrom(
   network: Network,
   peer: string,

@@ -34,18 +34,18 @@ import { makeReceipt, stateProofOf } from './receipts.ts';
 import { fetch, type Parts, suite } from './resources.ts';
 import { transactionAnswers } from './transactions.ts';
 
-/** Jobs that may wait here for their order: each is looked at after each final block. */
+/** Maximum number of jobs waiting here to be ordered. Each is checked after every final block. */
 const pendingCountMax = pooledJobCountMax;
-/** Of these, jobs whose escrow is not there yet: whoever has no tokens keeps nobody else out. */
+/** How many of them may lack their escrow, so that accounts without tokens cannot crowd out others. */
 const unfundedCountMax = 512;
-/** Latest jobs that a summary of duties looks at. */
+/** Number of recent jobs that a duty summary covers. */
 const summedJobCount = 256;
-/** Milliseconds that gathering a receipt may take. */
+/** Timeout for assembling a receipt, in milliseconds. */
 const receiptMsMax = 60_000;
-/** Milliseconds after which what the disk holds is used, even if the replica is ahead of it. */
+/** Milliseconds to wait for the disk to catch up with the replica before using what is stored. */
 const storeMsMax = 5_000;
 
-/** The face of a node whose parts run. */
+/** Creates the public interface of a running node. */
 export function nodeApi(parts: Parts, driver: Driver, stop: () => Promise<void>): AnwansiNode {
   const { blobs, store, listeners, options } = parts;
   const { genesis } = options;
@@ -110,12 +110,12 @@ export function nodeApi(parts: Parts, driver: Driver, stop: () => Promise<void>)
       const seat = seatNow();
       const { final, rules } = driver.state();
       const cursor = new StateCursor(final.map);
-      // Among other seats it had another number, or none.
-      const isOfNow = (id: Uint8Array): boolean => {
+      // Under a different seat set, our seat had a different number, or none.
+      const hasCurrentSeats = (id: Uint8Array): boolean => {
         const plan = cursor.job(id)?.plan ?? null;
         return plan !== null && sameBytes(plan.seatSetHash, rules.ledger.seatSet);
       };
-      const summary = dutySummary(final, ids.filter(isOfNow), data, seat ?? 0);
+      const summary = dutySummary(final, ids.filter(hasCurrentSeats), data, seat ?? 0);
       return seat === null
         ? { ...summary, seat, text: 'An observer has no seat and is never drawn.' }
         : summary;
@@ -130,8 +130,8 @@ export function nodeApi(parts: Parts, driver: Driver, stop: () => Promise<void>)
 }
 
 /**
- * The final chain, once the disk holds all of it: for a moment the replica is ahead, and what is
- * proved is read from the disk.
+ * The final chain, once all of it is on disk. The replica can briefly be ahead, and proofs are read from
+ * the disk.
  */
 async function storedChain(parts: Parts, driver: Driver): Promise<Parts['stored']> {
   const { height } = driver.state().final.header;
@@ -155,8 +155,8 @@ type JobAnswers = Pick<
 function jobAnswers({ store, pending, pins }: Parts, driver: Driver): JobAnswers {
   const isOrdered = (id: Uint8Array): boolean =>
     new StateCursor(driver.state().final.map).job(id) !== null;
-  /** Jobs that are being written down: each has its place among those that wait. */
-  const keeping = new Set<string>();
+  /** Jobs that are being written to the store. They count toward the limit on pending jobs. */
+  const saving = new Set<string>();
   const unfunded = new Set<string>();
   const hasJobs = (submitter: Uint8Array): boolean => {
     for (const { job } of pending.values()) if (sameBytes(job.submitter, submitter)) return true;
@@ -166,18 +166,18 @@ function jobAnswers({ store, pending, pins }: Parts, driver: Driver): JobAnswers
   const refusal = (signed: SignedJob, id: string): Verdict | null => {
     const code = jobFault(driver.state(), signed, false);
     if (code === 'JOB_ESCROW') {
-      // Only what comes back from a job that is under way can still pay for this one.
+      // This job can only still be paid for by a refund from another of the submitter's jobs.
       if (!hasJobs(signed.job.submitter)) return reject(code);
       if (unfunded.size >= unfundedCountMax)
         for (const one of unfunded)
-          if (!pending.has(one) && !keeping.has(one)) unfunded.delete(one);
+          if (!pending.has(one) && !saving.has(one)) unfunded.delete(one);
       if (unfunded.size >= unfundedCountMax) return ignore(code);
       unfunded.add(id);
     } else if (code !== null) {
-      // Its anchor may be a block that this node has yet to see; the rest stays as it is.
+      // The anchor may be a block that this node has not seen yet. All other faults are permanent.
       return code === 'JOB_ANCHOR_UNKNOWN' ? ignore(code) : reject(code);
     }
-    return pending.size + keeping.size >= pendingCountMax ? ignore('POOL_FULL') : null;
+    return pending.size + saving.size >= pendingCountMax ? ignore('POOL_FULL') : null;
   };
   return {
     submit: async (signed, jobName = null, places = null) => {
@@ -198,12 +198,12 @@ function jobAnswers({ store, pending, pins }: Parts, driver: Driver): JobAnswers
           ...(jobName === null ? [] : [jobNameChange(id, jobName)]),
           ...(places === null ? [] : [placesChange(id, places)]),
         ];
-        keeping.add(name);
+        saving.add(name);
         try {
           await pins.hold(signed.job, places);
           await store.batch(changes, { durable: true });
         } finally {
-          keeping.delete(name);
+          saving.delete(name);
         }
       }
       if (!isOrdered(id) && (isNew || refusal(signed, name) === null)) {

@@ -1,4 +1,4 @@
-/** Collects what a receipt is issued from: blocks of the store, results from peers. */
+/** Collects the data for a receipt: blocks from the store and results from peers. */
 
 import { createHash } from 'node:crypto';
 import { MerkleTree } from 'merkletreejs';
@@ -34,7 +34,7 @@ import { readHistory } from '../storage/history.ts';
 import { readEnded, readJobLog } from '../storage/jobs.ts';
 import { readBlock } from '../storage/records.ts';
 
-/** What a node lends for issuing. */
+/** What a node provides in order to issue a receipt. */
 export type ReceiptParts = {
   readonly genesis: Genesis;
   readonly store: Store;
@@ -88,7 +88,7 @@ export async function makeReceipt(job: Uint8Array, parts: ReceiptParts): Promise
   return receiptCodec.encode(receipt);
 }
 
-/** A final block, its root built a second time by another implementation. */
+/** Reads a final block, and cross-checks its root with a second implementation. */
 async function load(store: Store, height: number): Promise<SealedBlock | null> {
   const block = await readBlock(store, height);
   assert(
@@ -101,8 +101,8 @@ async function load(store: Store, height: number): Promise<SealedBlock | null> {
 }
 
 /**
- * The items that are statements about a job, by height. One block at a time is held, and of it
- * these items are kept: a job may be open for more blocks than fit into memory.
+ * The block items that are statements about a job, by height. Blocks are loaded one at a time and only
+ * these items are kept, because a job may span more blocks than fit in memory.
  */
 async function statementsOf(
   job: Uint8Array,
@@ -132,7 +132,7 @@ async function statementsOf(
   };
   const first = includedHeight + 1;
   const known = await readJobLog(store, job, first, ended);
-  // A store that was begun before it kept the heights lacks some: the sizes of the logs tell.
+  // A store created before heights were indexed lacks some of them. The log sizes reveal that.
   return (await gather(known)) ?? (await gather(range(first, ended))) ?? new Map();
 }
 
@@ -149,7 +149,7 @@ async function programOf(
   return blobs.read(signed.job.program);
 }
 
-/** Leaves and value of each accepted lane, by content, from whoever has them. */
+/** The leaves and value of each accepted lane, fetched by content id from any node that has them. */
 export async function lanePieces(
   record: JobRecord,
   { blobs, fetch }: Pick<ReceiptParts, 'blobs' | 'fetch'>,
@@ -171,7 +171,7 @@ export async function lanePieces(
   return pieces;
 }
 
-// Build list proofs with merkletreejs, and take none that the protocol's own code disputes.
+// Builds list proofs with merkletreejs, and cross-checks each with the protocol's own code.
 
 /** A leaf's path, with the root that it leads to. */
 export type ListProof = {
@@ -182,9 +182,8 @@ export type ListProof = {
 };
 
 /**
- * Root of a list by merkletreejs, which must be what the protocol computes.
- *
- * Two implementations that share no code agree on each root, or we stop.
+ * The root of a list according to merkletreejs. It must equal the root that the protocol computes: the
+ * node stops unless the two independent implementations agree.
  */
 export function rootWithMerkletreejs(leaves: readonly Uint8Array[]): Digest {
   return build(leaves).root;
@@ -196,7 +195,7 @@ export function proveWithMerkletreejs(leaves: readonly Uint8Array[], index: numb
   assert(leaf !== undefined, 'a leaf is in its list');
   const { root, tree } = build(leaves);
   assert(tree !== null, 'a list with a leaf has a tree');
-  // By index: by value it would search all leaves, and find the first of two that are equal.
+  // Look up by index. A lookup by value would scan all leaves and return the first of any duplicates.
   const steps = tree.getProof(tree.getLeaf(index), index);
   const proof = steps.map(({ data }: { data: Buffer }) => new Uint8Array(data) as Digest);
   const claim = { root, size: leaves.length, index, leaf, proof };
@@ -209,7 +208,7 @@ function build(leaves: readonly Uint8Array[]): {
   readonly tree: MerkleTree | null;
 } {
   const root = listRoot(leaves);
-  if (leaves.length === 0) return { root, tree: null }; // its empty tree has no root
+  if (leaves.length === 0) return { root, tree: null }; // An empty merkletreejs tree has no root.
   const tree = new MerkleTree(
     leaves.map((leaf) => prefixed(0, leaf)),
     nodeHash,
@@ -224,26 +223,26 @@ function build(leaves: readonly Uint8Array[]): {
   return { root, tree };
 }
 
-// The two prefixes are what keeps an inner node from passing as a leaf; its defaults have none.
+// The two prefixes keep an inner node from passing as a leaf. merkletreejs adds none by default.
 const nodeHash = (pair: Buffer): Buffer => prefixed(1, pair);
 
 function prefixed(prefix: number, bytes: Uint8Array): Buffer {
   return createHash('sha256').update(Uint8Array.of(prefix)).update(bytes).digest();
 }
 
-// Issue a proof of what the last final state of a node holds under a key.
+// Issues a proof of the value of a key in the node's last final state.
 
-/** What a node lends for issuing. */
+/** What a node provides in order to issue a state proof. */
 export type StateProofParts = {
   readonly genesis: Genesis;
   readonly store: Store;
-  /** The last final chain, all of which the store holds. */
+  /** The last final chain, which must be completely stored. */
   readonly chain: ChainState;
   /** The Final votes for its header; null at height 0. */
   readonly certificate: Certificate | null;
 };
 
-/** What is below height 0. */
+/** The empty history before height 0. */
 const noHistory: History = { hash: () => null, subtree: () => null };
 
 /**

@@ -1,4 +1,4 @@
-/** Opens what a node is made of before it runs: store, blobs, network. */
+/** Opens the resources that a node needs before it runs: store, blobs and network. */
 
 import { join } from 'node:path';
 import { type Hex, hex, unhex } from '../../protocol/brand.ts';
@@ -39,12 +39,12 @@ import { createTransactionBook, type TransactionTracker } from './transactions.t
 
 /** Maximum number of jobs whose first sender is remembered. */
 const originCountMax = 4_096;
-/** Maximum number of results of own lanes that are pinned for peers. */
+/** Maximum number of our lane results that are pinned for peers. */
 const keptResultCountMax = 2_048;
 
-/** Share of the quota that the outputs of jobs may have. */
+/** Fraction of the quota that job outputs may use. */
 const outputShare = 1 / 2;
-/** Replaced versions of tables may have as many bytes as this share of the quota. */
+/** Size limit for replaced table versions, as a fraction of the quota. */
 const retiredShare = 1 / 4;
 
 // Nodes of one process share this cache of verified signatures.
@@ -57,18 +57,18 @@ export type NodeOptions = {
   readonly keys: SeatKeys | null;
   readonly network: Network;
   readonly executor: Executor;
-  /** The stores that jobs may use; the executor takes their items (`withStores`). */
+  /** The stores that jobs may use. The executor fetches items from them (`withStores`). */
   readonly stores?: readonly StoreAccess[] | undefined;
   /** The node's data directory. */
   readonly directory: string;
   readonly blobQuotaBytes: number;
-  /** Of a node whose network lives in one process, with one client and one executor. */
+  /** Set if the node's whole network runs in one process, with one client and one executor. */
   readonly embedded?: EmbeddedSeat | undefined;
   readonly fault?: FaultName | null;
   /** Whether to skip the checks of the programs' laws. */
   readonly unchecked?: boolean;
   readonly log?: (notice: Notice) => void;
-  /** Of a seat with a fleet. */
+  /** Set if the seat has a fleet. */
   readonly fleet?: ((parts: Parts) => FleetLanes) | undefined;
 };
 
@@ -83,11 +83,11 @@ export type FleetLanes = {
 export type EmbeddedSeat = {
   /** The blob stores of the other nodes that answer requests. */
   readonly neighbours: () => readonly Blobs[];
-  /** Its directory ends with the process. */
+  /** Whether the node's directory is deleted when the process ends. */
   readonly isTemporary: boolean;
 };
 
-/** Share of an embedded node's quota that uploads may have: the rest is for results. */
+/** Fraction of an embedded node's quota that uploads may use. The rest is for results. */
 const embeddedUploadShare = 0.95;
 
 /** Directory of a node's blobs, which the executor must be able to read. */
@@ -106,7 +106,7 @@ export type Parts = {
   readonly network: Network;
   readonly peerSeats: PeerSeats;
   readonly listeners: Set<(event: NodeEvent) => void>;
-  /** When each seat of this epoch was heard last, milliseconds since 1970. */
+  /** When each seat of this epoch was last heard from, in milliseconds since 1970. */
   lastHeard: Map<number, number>;
   clocks: SeatClocks;
   /** Jobs submitted here that are neither ordered nor expired, by id. */
@@ -124,9 +124,9 @@ export type Parts = {
   stored: { readonly chain: ChainState; readonly certificate: Certificate } | null;
   /** The error that stopped the node; null while it runs. */
   failure: NodeFailure | null;
-  /** The latest received vote of the own seat that is not in the store; null if there was none. */
+  /** The latest received vote by our seat that is not in the store; null if there was none. */
   unknownVote: UnknownVote | null;
-  /** Results of own lanes for peers, oldest first. */
+  /** Results of our lanes that are pinned for peers, oldest first. */
   readonly results: Uint8Array[];
   /** The peer that first announced a job, which most likely has its program and items. */
   readonly origin: (job: Uint8Array) => string | null;
@@ -240,7 +240,7 @@ export function tell(
     }
 }
 
-/** How often a lane asks peers for many blobs again after they failed: each time can take 10 s. */
+/** Maximum retries of a batch fetch per lane after peers have failed. Each retry can take 10 s. */
 const batchRetryCountMax = 2;
 
 /** What the execution of a lane needs from this node. */

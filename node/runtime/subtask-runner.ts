@@ -3,30 +3,30 @@ import { valueBytesMax } from '../../protocol/params.ts';
 import type { Executor, SubtaskOutcome, SubtaskRun } from '../ports.ts';
 import { outcomeBytes } from '../storage/lane-journal.ts';
 
-/** Items that are looked for together, and that small subtasks have that are run together. */
+/** Number of items that are looked up together, and at which a group of small subtasks is full. */
 export const groupItemCount = 4_096;
-/** Subtasks that are run together. */
+/** Maximum number of subtasks in a group. */
 const groupSubtaskCount = 64;
-/** Items of small subtasks that are prepared at once, so that their fetches overlap. */
+/** Number of items of small subtasks that are prepared concurrently, so that their fetches overlap. */
 const preparedItemCount = 4;
-/** Bytes of outcomes that wait for an earlier one, or are expected from running subtasks. */
+/** Maximum bytes of outcomes that are waiting for an earlier one or expected from running subtasks. */
 export const outcomeBytesMax = 256 * 1024 * 1024;
-/** Milliseconds of work above which a group does not grow: the way to a sandbox no longer counts. */
+/** Milliseconds of work above which a group stops growing: the sandbox round trip is then negligible. */
 const groupMsMax = 50;
-/** Milliseconds for which a lane keeps to one core: a further sandbox takes as long to start. */
+/** Milliseconds for which a lane uses only one core. Starting another sandbox takes about this long. */
 const defaultAloneMs = 100;
 
 export type LaneSubtasks = {
-  /** Places from `first` on, and below `count`, are run. */
+  /** Subtasks are run from index `first` up to, but not including, `count`. */
   readonly first: number;
   readonly count: number;
-  /** Called in the order of the places; for small subtasks, before the last call has ended. */
+  /** Called in index order. For small subtasks, calls may overlap. */
   readonly prepare: (at: number) => Promise<SubtaskRun>;
   readonly aloneMs?: number;
 };
 
 export type RanSubtask = {
-  /** Place among the subtasks of the lane. */
+  /** Index among the subtasks of the lane. */
   readonly at: number;
   readonly plan: SubtaskRun['plan'];
   readonly outcome: SubtaskOutcome;
@@ -35,19 +35,19 @@ export type RanSubtask = {
 type PreparedSubtask = { readonly at: number; readonly run: SubtaskRun };
 
 /**
- * While some subtasks are executed, the next ones are prepared and the outcomes of the last ones are
- * used. A *group* is as many as the executor can do quickly in one task. Twice as many groups are
- * under way as it has cores, so that none of them waits for this process. The cores of a fleet come
- * and go, so they are counted again and again.
- * @param signal - Must fire once the caller has left: it ends the groups that are still under way.
- * @throws what `prepare` throws
+ * Pipelines the work: while some subtasks execute, the next ones are prepared and earlier outcomes are
+ * consumed. A *group* is as many subtasks as the executor can finish quickly in one task. Two groups per
+ * core are in flight, so that no core waits for this process. A fleet's cores come and go, so they are
+ * recounted periodically.
+ * @param signal - Must fire once the caller stops iterating; it aborts the groups still in flight.
+ * @throws any error from `prepare`
  */
 export async function* runSubtasks(
   executor: Executor,
   { first, count, prepare, aloneMs = defaultAloneMs }: LaneSubtasks,
   signal: AbortSignal,
 ): AsyncGenerator<RanSubtask, void, undefined> {
-  /** In the order of their places. */
+  /** Sorted by index. */
   const ready: PreparedSubtask[] = [];
   const done = new Map<number, RanSubtask>();
   const failures: unknown[] = [];
@@ -60,18 +60,18 @@ export async function* runSubtasks(
   let running = 0;
   let runningMax = 1;
   let groupSize = 1;
-  /** Most bytes that a group has returned; null before the first. */
+  /** The most bytes that any group has returned; null before the first group. */
   let groupBytes: number | null = null;
   let isOver = false;
   let wake = (): void => undefined;
 
   const isFull = (): boolean =>
     begun === count || ready.length >= groupSize || readyItems >= groupItemCount;
-  // Items in files stay pinned until all subtasks before theirs are done. Other subtasks go on
-  // while one waits for the lease of a lost worker.
+  // File items stay pinned until all earlier subtasks are done, so they may not run far ahead. Other
+  // subtasks continue while one waits for a lost worker's lease to expire.
   const isNear = ({ at, run }: PreparedSubtask): boolean =>
     at - next < (runningMax + 1) * groupSize * 2 || !run.items.some(({ kind }) => kind === 'file');
-  // Before anything is known of the values, each core gets one group.
+  // Until the size of the values is known, each core gets one group.
   const fits = (): boolean =>
     (groupBytes === null && 2 * running < runningMax) ||
     doneBytes + (running + 1) * (groupBytes ?? valueBytesMax) <= outcomeBytesMax;
@@ -100,11 +100,11 @@ export async function* runSubtasks(
     running -= 1;
     const bytes = outcomes.reduce((sum, outcome) => sum + bytesOf(outcome), 0);
     groupBytes = Math.max(groupBytes ?? 0, bytes);
-    // Values are far larger than expected: these are computed again once there is room.
+    // The values are far larger than expected. Drop these and recompute them once there is room.
     if (doneBytes > outcomeBytesMax && group[0]!.at !== next) return enqueue(group);
     let workMs = 0;
-    for (const [place, outcome] of outcomes.entries()) {
-      const { at, run } = group[place]!;
+    for (const [index, outcome] of outcomes.entries()) {
+      const { at, run } = group[index]!;
       done.set(at, { at, plan: run.plan, outcome });
       if (outcome.kind === 'done') workMs += outcome.slowestItemMs * run.items.length;
     }

@@ -1,4 +1,4 @@
-/** Supplies a lane with its program and items: from the own disk, an allowed store, or peers. */
+/** Supplies a lane with its program and items, from the local disk, an allowed store, or peers. */
 import { mark } from '../../protocol/assert.ts';
 import type { AbstainClass } from '../../protocol/job/statement.ts';
 import type { PackedList } from '../../protocol/merkle/blob.ts';
@@ -18,13 +18,13 @@ import {
 } from './lane-places.ts';
 import { groupItemCount } from './subtask-runner.ts';
 
-/** Blobs of one lane that are fetched at the same time. */
+/** Maximum concurrent blob fetches per lane. */
 export const laneFetchCountMax = 8;
-/** Items that come one by one: then another peer is asked beside one that is slow. */
+/** Up to this many items are fetched individually, which lets a second peer back up a slow one. */
 const fewItemCount = 32;
-/** Milliseconds for which peers are asked for what is unlikely to be with them. */
+/** Milliseconds to keep asking peers for a blob that they are unlikely to have. */
 const unlikelyMsMax = 1_000;
-/** Milliseconds that an item takes from peers before they are asked for places; doubled each time. */
+/** Milliseconds to wait for an item before asking peers for store locations; doubled each time. */
 const placesPauseMs = { first: 500, most: 8_000 };
 /** Milliseconds before a store that has served this lane is tried again. */
 const storePauseMs = 1_000;
@@ -35,8 +35,8 @@ export type SupplyParts = {
   /** Stores of other nodes in this process, whose files the executor can read. */
   readonly neighbours?: readonly Blobs[];
   /**
-   * Brings a blob here from whoever has it. Rejects when `signal` fires first, and when all peers
-   * have said for `absentMsMax` that they have not got it.
+   * Fetches a blob from any peer that has it. Rejects if `signal` fires first, or if all peers have
+   * reported for `absentMsMax` that they do not have it.
    */
   readonly fetch: (
     cid: Uint8Array,
@@ -44,13 +44,13 @@ export type SupplyParts = {
     signal: AbortSignal,
     absentMsMax: number,
   ) => Promise<void>;
-  /** Brings those of many blobs here that a peer can send together; whatever else is left out. */
+  /** Fetches the blobs that a peer can send in a batch, and skips the others. */
   readonly fetchAll?: (
     cids: readonly Cid[],
     signal: AbortSignal,
     isRetry: boolean,
   ) => Promise<void>;
-  /** Absent where no item lies in an object store. */
+  /** Absent if no item is in an object store. */
   readonly places?: Omit<PlacesParts, 'read'>;
 };
 
@@ -65,7 +65,7 @@ export class Abstention extends Error {
 
 type FetchLimits = { readonly signal: AbortSignal; readonly absentMsMax: number };
 
-/** Brings blobs here and pins them: for the subtask at a place, or else for the whole lane. */
+/** Fetches and pins blobs, either for the subtask at index `at` or for the whole lane. */
 export type Supply = {
   /** @throws Abstention */
   readonly bring: (
@@ -74,11 +74,11 @@ export type Supply = {
     at?: number,
     limits?: FetchLimits,
   ) => Promise<string>;
-  /** Those of some blobs that are neither here nor at a neighbour, and could come together. */
+  /** Indexes of the blobs that neither this node nor a neighbor has, and that can be batched. */
   readonly missing: (cids: readonly Cid[]) => Promise<readonly number[]>;
-  /** Brings together what can come together. */
+  /** Fetches as many of the blobs as possible in batches. */
   readonly seek: (cids: readonly Cid[], isRetry: boolean) => Promise<void>;
-  /** Null for what is neither here nor at a neighbour. */
+  /** The file of each blob; null if neither this node nor a neighbor has it. */
   readonly find: (cids: readonly Cid[], at: number) => Promise<readonly (FileSource | null)[]>;
   readonly release: (at: number) => void;
   readonly releaseAll: () => void;
@@ -91,7 +91,7 @@ export function openSupply(duty: Duty, parts: SupplyParts, signal: AbortSignal):
   const stores = [blobs, ...neighbours];
   const pins = new Map<number, { readonly store: Blobs; readonly cids: readonly Uint8Array[] }[]>();
   const pin = (store: Blobs, cids: readonly Uint8Array[], at: number): void => {
-    // Nobody would give back a pin that is taken now.
+    // A pin taken after the abort would never be released.
     if (signal.aborted) throw new Abstention('killed');
     for (const cid of cids) store.pin(cid);
     if (!pins.has(at)) pins.set(at, []);
@@ -101,15 +101,15 @@ export function openSupply(duty: Duty, parts: SupplyParts, signal: AbortSignal):
     for (const { store, cids } of pins.get(at) ?? []) for (const cid of cids) store.release(cid);
     pins.delete(at);
   };
-  const usual = { signal, absentMsMax: duty.patienceMs };
-  const bring: Supply['bring'] = async (cid, bytesMax, at = wholeLane, limits = usual) => {
+  const defaultLimits = { signal, absentMsMax: duty.patienceMs };
+  const bring: Supply['bring'] = async (cid, bytesMax, at = wholeLane, limits = defaultLimits) => {
     try {
       pin(blobs, [cid], at);
       await parts.fetch(cid, bytesMax, limits.signal, limits.absentMsMax);
       const path = await blobs.path(cid);
       if (path !== null) return path;
     } catch {
-      // Nobody has it, it is not what was signed, or there is no room for it here.
+      // Nobody has the blob, it does not match what was signed, or there is no room for it here.
     }
     throw new Abstention('unavailable');
   };
@@ -119,12 +119,12 @@ export function openSupply(duty: Duty, parts: SupplyParts, signal: AbortSignal):
   };
   const missing: Supply['missing'] = async (cids) => {
     const places: number[] = [];
-    // Only blobs of one block can come together.
+    // Only single-block blobs can be batched.
     for (const [place, cid] of cids.entries())
       if (cidCodec(cid) === rawCodec && !(await isNear(cid))) places.push(place);
     return places;
   };
-  // What fails here is tried again one by one, with a reason.
+  // Errors are ignored here, because missing blobs are fetched again individually.
   const seek: Supply['seek'] = async (cids, isRetry) =>
     parts.fetchAll?.(cids, signal, isRetry).catch(() => undefined);
   const find: Supply['find'] = async (cids, at) => {
@@ -134,7 +134,7 @@ export function openSupply(duty: Duty, parts: SupplyParts, signal: AbortSignal):
       if (missing.length === 0) break;
       const wanted = missing.map((place) => cids[place]!);
       pin(store, wanted, at);
-      // A damaged file has been removed: its items are fetched anew.
+      // On error, a damaged file has been removed, and its items will be fetched again.
       const sources = await store.places(wanted).catch(() => []);
       for (const [place, source] of sources.entries()) found[missing[place]!] = source;
       missing = missing.filter((place) => found[place] === null);
@@ -157,7 +157,7 @@ export type LaneItems = {
 export type ItemSupply = {
   /** Where the items of a subtask are; called in the order of subtasks. @throws Abstention */
   readonly sources: (at: number) => Promise<readonly ItemSource[]>;
-  /** Runs subtasks with these sources. What a store does not give, it gets elsewhere. */
+  /** Runs subtasks with these sources. Items that a store fails to provide are fetched elsewhere. */
   readonly executor: Executor;
 };
 
@@ -180,7 +180,7 @@ export function supplyItems(
     places?.locate(item) ?? { kind: 'uploaded' };
   const used = new WeakMap<readonly ItemSource[], UsedHint>();
 
-  /** Its file, from peers; or its place, if that becomes known meanwhile. */
+  /** Fetches an item from peers, or returns its store location if one becomes known in the meantime. */
   const obtain = async (item: number, at: number): Promise<ObtainedItem> => {
     const cid = cidOf(item);
     const known = await locate(item);
@@ -198,9 +198,9 @@ export function supplyItems(
       if (typeof path === 'string') return { kind: 'file', path };
       // A peer that is slow to answer must not hold up an item that arrives.
       const refreshing = signal.aborted ? undefined : places?.refresh();
-      const isNews = await (path === null ? refreshing : Promise.race([refreshing, fetching]));
+      const hasNewHint = await (path === null ? refreshing : Promise.race([refreshing, fetching]));
       if ((await locate(item)).kind !== known.kind) break;
-      if (path === null && !isNews) throw new Abstention('unavailable');
+      if (path === null && !hasNewHint) throw new Abstention('unavailable');
     }
     stop.abort();
     return obtain(item, at);
@@ -210,7 +210,7 @@ export function supplyItems(
     for (const place of await supply.missing(items.map(cidOf)))
       if ((await locate(items[place]!)).kind !== 'stored') wanted.push(items[place]!);
     if (wanted.length <= fewItemCount || parts.fetchAll === undefined) return;
-    // The connection may have been lost. Once one item has come, the others can come together.
+    // The connection may have been lost. Once one item has arrived, the rest can be batched again.
     if (isRetry && (await obtain(wanted[0]!, wholeLane)).kind === 'stored') return;
     await supply.seek(wanted.map(cidOf), isRetry);
     if (!isRetry) await seek(wanted, true);
@@ -249,7 +249,7 @@ export function supplyItems(
 }
 
 type ObtainedItem = FileSource | Extract<ItemWhereabouts, { kind: 'stored' }>;
-/** Whose places a subtask has; the first, if several. */
+/** The hint that supplied a subtask's locations; the first one if there are several. */
 type UsedHint = { readonly at: number; readonly hint: PlacesHint };
 
 function* groupsOf(first: number, end: number): Generator<readonly number[], void, undefined> {
@@ -257,7 +257,7 @@ function* groupsOf(first: number, end: number): Generator<readonly number[], voi
     yield Array.from({ length: Math.min(groupItemCount, end - from) }, (_, at) => from + at);
 }
 
-/** Maps {@link laneFetchCountMax} items at a time, and begins none after a failure. */
+/** Maps {@link laneFetchCountMax} items at a time, and starts no more after a failure. */
 async function fewAtOnce<T>(
   items: readonly number[],
   map: (item: number, place: number) => T | Promise<T>,
@@ -276,8 +276,8 @@ async function fewAtOnce<T>(
 }
 
 /**
- * Looks for the items of a lane, those of several small subtasks at a time.
- * @returns What to call, in order, before each subtask.
+ * Prefetches the items of a lane, for several small subtasks at a time.
+ * @returns A function to call before each subtask, in order.
  */
 function itemSeeker(
   { subtasks, rangeOf }: LaneItems,
@@ -311,7 +311,7 @@ type Perseverance = {
   readonly patienceMs: number;
 };
 
-/** Runs a subtask again whose stored items were unavailable: with other places, or with files. */
+/** Retries a subtask whose stored items were unavailable, using other locations or files. */
 function withStoreRetry(
   executor: Executor,
   { places, used, gatherAnew, patienceMs }: Perseverance,
@@ -326,9 +326,9 @@ function withStoreRetry(
       mark('W61');
       const { url } = items.find((item) => item.kind === 'stored')!.place;
       const error = reasonError(outcome.reason, url);
-      // A long lane outlasts an outage of its store, and the renewal of its keys.
-      const mayPass = hint.isProved && /UNREACHABLE|DENIED/.test(error.code);
-      if (mayPass && performance.now() < untilMs) await wait(storePauseMs, signal);
+      // Let a long lane survive a store outage or a renewal of the store's credentials.
+      const mayBeTransient = hint.isProved && /UNREACHABLE|DENIED/.test(error.code);
+      if (mayBeTransient && performance.now() < untilMs) await wait(storePauseMs, signal);
       else places.failed(hint, error);
       items = await gatherAnew(at!);
       outcome = await executor.runSubtask({ ...run, items }, signal);

@@ -107,7 +107,7 @@ async function stretch(
   let bytes = 0;
   for (let height = from; height < from + stretchBlockCountMax; height++) {
     const block = await readBlock(store, height);
-    // Who is in an earlier epoch can check nothing of a later one: the answer ends with it.
+    // A node in an earlier epoch cannot verify blocks of a later one, so stop at the epoch boundary.
     if (block === null || block.header.epoch !== (blocks[0] ?? block).header.epoch) break;
     bytes += sealedBlockCodec.encode(block).length;
     if (bytes > blockBytesMax && blocks.length > 0) break;

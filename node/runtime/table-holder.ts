@@ -1,7 +1,7 @@
 /**
- * Makes a seat hold its share of every table, and says `stored` for a new version when it does.
+ * Stores a seat's share of every table, and confirms each new version with `stored` once it has it.
  *
- * It works on a table only when it is told to look at it, so tables that do not change cost nothing.
+ * A table is only processed on request (`look`), so tables that do not change cost nothing.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -27,9 +27,9 @@ import type { TableNeeds, TableShelf } from '../storage/table-shelf.ts';
 import { scheduleTables } from './table-schedule.ts';
 import type { ListedPage, PageListing, TableSupply } from './table-supply.ts';
 
-/** Milliseconds for which peers may lack a page in one try. */
+/** Milliseconds that one attempt keeps asking peers that do not have a page. */
 const patienceMs = 1_000;
-/** Milliseconds before a `stored` that is in no pool and in no block is signed again. */
+/** Milliseconds before a `stored` transaction that is in no pool or block is signed again. */
 const repeatMs = 1_000;
 
 /** A final chain, and the rules of the block after it. */
@@ -41,19 +41,19 @@ export type HolderParts = {
   readonly keys: SeatKeys | null;
   readonly final: () => FinalView;
   readonly submit: (signed: SignedTransaction) => void;
-  /** Whether a transaction is in the own pool. */
+  /** Whether a transaction is in this node's pool. */
   readonly isWaiting: (id: Hex) => boolean;
   readonly failed: (reason: unknown) => void;
 };
 
 export type TableHolder = {
-  /** The state of a table has changed, or what is on the disk of it. */
+  /** Rechecks a table, because its state or its data on disk has changed. */
   readonly look: (table: Uint8Array) => void;
-  /** The same, and what it had of the table may be lost. */
+  /** Like `look`, but assumes that some of the table's stored data may be lost. */
   readonly doubt: (table: Uint8Array) => void;
-  /** Looks at the tables of which it still holds pages that have passed to other seats. */
+  /** Rechecks the tables for which this seat still holds pages that were reassigned to other seats. */
   readonly lookAtHandovers: () => void;
-  /** To be called after each final block: repeats each `stored` that was lost. */
+  /** Call after each final block to resend any `stored` transaction that was lost. */
   readonly tick: () => void;
   readonly stop: () => Promise<void>;
 };
@@ -81,29 +81,29 @@ type Confirmations = {
   readonly repeat: () => void;
 };
 
-/** Says `stored`, and again until the state shows it. */
+/** Sends `stored` transactions, and resends them until the state reflects them. */
 function startConfirmations(parts: HolderParts): Confirmations {
   const { keys } = parts;
-  /** By table, the new version that it holds, and what it has said of that. */
-  const words = new Map<
+  /** For each table, the new version that the seat holds and the last confirmation sent for it. */
+  const confirmed = new Map<
     Hex,
     { readonly root: Uint8Array; readonly seatSet: Uint8Array; id?: Hex; atMs?: number }
   >();
-  const say = (name: Hex): void => {
+  const confirm = (name: Hex): void => {
     const final = parts.final();
     const table = unhex(name)!;
-    const word = words.get(name)!;
+    const confirmation = confirmed.get(name)!;
     const stage = storingOf(final, table);
     const { seatSet } = final.rules;
-    // Among other seats it has other buckets.
-    if (stage === null || !sameBytes(stage.root, word.root) || !sameBytes(seatSet, word.seatSet)) {
-      words.delete(name);
+    // Under a different seat set, the seat has different buckets.
+    if (stage === null || !sameBytes(stage.root, confirmation.root) || !sameBytes(seatSet, confirmation.seatSet)) {
+      confirmed.delete(name);
       return;
     }
-    const said = sameBytes(stage.seatSet, seatSet) ? stage.stored : [];
-    if (said.some((key) => sameBytes(key, keys!.publicKey))) return;
+    const signers = sameBytes(stage.seatSet, seatSet) ? stage.stored : [];
+    if (signers.some((key) => sameBytes(key, keys!.publicKey))) return;
     const now = performance.now();
-    if (word.id !== undefined && (parts.isWaiting(word.id) || now < word.atMs! + repeatMs)) return;
+    if (confirmation.id !== undefined && (parts.isWaiting(confirmation.id) || now < confirmation.atMs! + repeatMs)) return;
     mark('B23');
     const transaction: Transaction = {
       network: final.rules.network,
@@ -111,23 +111,23 @@ function startConfirmations(parts: HolderParts): Confirmations {
       price: 0n,
       nonce: randomBytes(8).readBigUInt64BE(),
       latestMs: final.chain.header.timeMs + jobLifeMsMax / 2,
-      actions: [{ kind: 'table', change: { kind: 'stored', table, root: word.root, seatSet } }],
+      actions: [{ kind: 'table', change: { kind: 'stored', table, root: confirmation.root, seatSet } }],
     };
-    [word.id, word.atMs] = [hex(transactionId(transaction)), now];
+    [confirmation.id, confirmation.atMs] = [hex(transactionId(transaction)), now];
     parts.submit({ transaction, signature: keys!.sign(transactionMessage(transaction)) });
   };
   return {
     add: (name, root, seatSet) => {
-      words.set(name, { root, seatSet });
-      say(name);
+      confirmed.set(name, { root, seatSet });
+      confirm(name);
     },
     repeat: () => {
-      for (const name of words.keys()) say(name);
+      for (const name of confirmed.keys()) confirm(name);
     },
   };
 }
 
-/** The deposit is paid for the size in the state, which a captured gather can make up. */
+/** The deposit is based on the size in the state, which a compromised gather could falsify. */
 function hasSize({ pages, count }: PageListing, size: TableSize): boolean {
   const sum = (field: 'rows' | 'bytes'): number =>
     pages.reduce((all, page) => all + page[field], 0);
@@ -136,7 +136,7 @@ function hasSize({ pages, count }: PageListing, size: TableSize): boolean {
 
 type HeldVersion = {
   readonly all: readonly ListedPage[];
-  /** The names of its list and of the seat's pages. */
+  /** The names of the version's list and of the seat's pages. */
   readonly own: readonly Hex[];
   readonly isWhole: boolean;
 };
@@ -176,7 +176,7 @@ export function startHolder(parts: HolderParts): TableHolder {
   const { shelf, keys } = parts;
   const stopped = new AbortController();
   const confirmations = startConfirmations(parts);
-  /** By table, the epoch and the roots that it has settled last. */
+  /** For each table, the epoch and roots that were last settled. */
   const settled = new Map<Hex, string>();
   const handovers = new Set<Hex>();
   const settle = async (table: Uint8Array, needs: TableNeeds): Promise<void> => {
@@ -184,7 +184,7 @@ export function startHolder(parts: HolderParts): TableHolder {
     else handovers.delete(hex(table));
   };
 
-  /** Returns false if it lacks something that a later try may bring. */
+  /** Returns false if data is still missing that a later attempt may obtain. */
   const reconcile = async (name: Hex): Promise<boolean> => {
     const final = parts.final();
     const table = unhex(name)!;
@@ -248,7 +248,7 @@ export function startHolder(parts: HolderParts): TableHolder {
   return {
     look: (table) => work.add(hex(table)),
     doubt: (table) => {
-      // Work that is under way would note the table as settled.
+      // Wait for running work first, because it would mark the table as settled.
       void work.ended(hex(table)).then(() => {
         settled.delete(hex(table));
         work.add(hex(table));

@@ -1,4 +1,4 @@
-/** Lists the tables of the final state, which has them only under hashed keys. */
+/** Indexes the tables of the final state, which stores them only under hashed keys. */
 import { type Hex, hex, sameBytes, unhex } from '../../protocol/brand.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { type TableStore, tableKeys, tableStore } from '../../protocol/ledger/tables/store.ts';
@@ -15,25 +15,25 @@ export type ListedTable = {
 export type TableIndex = {
   /** To be called with each key of the stored state, before `restore`. */
   readonly noteKey: (key: Uint8Array) => void;
-  /** Takes the final state of a start. Returns all tables, also deleted ones. */
+  /** Loads the final state at startup. Returns all tables, including deleted ones. */
   readonly restore: (map: StateMap) => readonly Uint8Array[];
   /** Returns the tables whose head, queue or run has changed. */
   readonly follow: (map: StateMap) => readonly Uint8Array[];
-  /** Those that are not deleted. */
+  /** The tables that are not deleted. */
   readonly list: () => readonly ListedTable[];
-  /** Their addresses in rising order, from `least` on: of one owner, or of all. All are hexadecimal. */
+  /** Table addresses in ascending order from `least`, optionally for one owner. All are hexadecimal. */
   readonly addresses: (least: string, owner?: string) => Iterable<string>;
-  /** The state that it lists. */
+  /** The indexed state. */
   readonly store: () => TableStore;
 };
 
 const none = new Uint8Array(0);
-const fronts = [tableKeys.head(none), tableKeys.queue(none), tableKeys.run(none)];
+const prefixes = [tableKeys.head(none), tableKeys.queue(none), tableKeys.run(none)];
 
 function tableOf(key: Uint8Array): Hex | null {
   const at = key.length - digestBytes;
-  const isOfTable = fronts.some(
-    (front) => front.length === at && sameBytes(front, key.subarray(0, at)),
+  const isOfTable = prefixes.some(
+    (prefix) => prefix.length === at && sameBytes(prefix, key.subarray(0, at)),
   );
   return isOfTable ? hex(key.subarray(at)) : null;
 }

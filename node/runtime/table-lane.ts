@@ -1,4 +1,4 @@
-/** Executes a lane of a table's gather or step: is the host of `runTableLane` on a seat. */
+/** Executes a lane of a table's gather or step, acting as the seat's host for `runTableLane`. */
 
 import { mark, unreachable } from '../../protocol/assert.ts';
 import { hex, sameBytes } from '../../protocol/brand.ts';
@@ -25,18 +25,18 @@ import { taskOutcome } from './ledger-task.ts';
 import { Abstention, laneFetchCountMax } from './supply.ts';
 import type { TableSupply } from './table-supply.ts';
 
-/** Milliseconds of work after which consensus has its turn. */
-const spellMs = 8;
-/** Writes of one lane that are under way while it goes on. */
+/** Milliseconds of work after which the lane yields, so that consensus can run. */
+const timeSliceMs = 8;
+/** Maximum background writes per lane. */
 const writeCountMax = 8;
-/** Milliseconds for which all peers may lack a blob. The queue of a table waits as long as its job does. */
+/** Milliseconds to keep asking for a blob that no peer has. The table's queue is blocked meanwhile. */
 const timeoutMsMax = 5_000;
 
-/** What the lanes of tables need of their node, beside what all lanes need. */
+/** What table lanes need from their node, in addition to what all lanes need. */
 export type TableLaneParts = {
   readonly shelf: TableShelf;
   readonly supply: TableSupply;
-  /** A lane has ended: its transition may have ended before it. */
+  /** Called when a lane has ended. Its transition may have ended earlier. */
   readonly wrote: (table: Uint8Array) => void;
   readonly running: Map<string, RunningTableLane>;
 };
@@ -52,21 +52,21 @@ type TableHostParts = TableLaneParts & {
   readonly blobs: Blobs;
   readonly executor: Executor;
   readonly bring: (cid: Uint8Array, bytesMax: number) => Promise<string>;
-  /** In a seat that plays a liar. */
+  /** True for a seat that simulates a dishonest validator. */
   readonly lie: boolean;
 };
 
 type SeatHostParts = TableHostParts & { readonly programPath: string | null };
 
-/** The task of a duty, if it is a table's. */
+/** The task of a duty if it is a table task; otherwise null. */
 export function tableTaskOf({ job, task: state }: Duty): TableTask | null {
   const task = state && machineStore(new StateCursor(state.map)).task(job).get();
   return task && 'table' in task ? task : null;
 }
 
 /**
- * A seat that is late is drawn anew. Its result does not depend on the draw, so it goes on where it is:
- * else a long lane on a slow machine would begin again with each wave, and never end.
+ * A late seat can be drawn again. Its result does not depend on the draw, so it continues the work in
+ * progress. Otherwise a long lane on a slow machine would restart with each wave and never finish.
  * @throws Abstention
  */
 export async function runTableTask(
@@ -104,7 +104,11 @@ export async function runTableTask(
   }
 }
 
-/** Nothing is claimed before all that the next job needs is written. @throws Abstention @see spec/protocol/storage.md B24 */
+/**
+ * Returns a claim only after everything that the next job needs has been written.
+ * @throws Abstention
+ * @see spec/protocol/storage.md B24
+ */
 async function runOnce(
   duty: Duty,
   task: TableTask,
@@ -136,13 +140,13 @@ async function compute(
   signal: AbortSignal,
 ) {
   const work = runTableLane(task, duty);
-  let untilMs = performance.now() + spellMs;
+  let untilMs = performance.now() + timeSliceMs;
   for (let next = work.next(); ; ) {
     if (next.done === true) return next.value;
     const reply = await answer(next.value);
     if (performance.now() >= untilMs) {
       await immediate();
-      untilMs = performance.now() + spellMs;
+      untilMs = performance.now() + timeSliceMs;
     }
     if (signal.aborted) throw new Abstention('killed');
     next = work.next(reply);
@@ -152,7 +156,7 @@ async function compute(
 function seatHost(duty: Duty, task: TableTask, parts: SeatHostParts, signal: AbortSignal) {
   const { shelf, supply, blobs, executor } = parts;
   const { table, job } = task;
-  // A cancelled transition has no run, and its job runs on.
+  // A cancelled transition has no run, but its job keeps running.
   const runMs = tableStore(new StateCursor(duty.task!.map)).run(table).get()?.timeMs ?? 0;
   const limits = {
     signal,
@@ -161,7 +165,7 @@ function seatHost(duty: Duty, task: TableTask, parts: SeatHostParts, signal: Abo
   };
   const writes = boundedWork(writeCountMax, signal);
   const batch = task.kind === 'gather' ? task.input.batch : null;
-  /** A batch is an upload, so it is in a blob store however short it is. */
+  /** A batch is an upload, so it is in the blob store no matter how small it is. */
   const isShelved = (cid: Uint8Array): boolean =>
     cidCodec(cid as Cid) === rawCodec && !(batch !== null && sameBytes(cid, batch.cid));
 
@@ -226,7 +230,7 @@ function seatHost(duty: Duty, task: TableTask, parts: SeatHostParts, signal: Abo
         return unreachable(request);
     }
   };
-  /** For a day, beyond its transition. */
+  /** Keeps a blob for a day, even after its transition has ended. */
   const keep = async (cid: Uint8Array): Promise<void> =>
     shelf.pin(table, cid, (await blobs.size(cid)) ?? 0, { untilMs: Date.now() + retiredMs });
   return { answer, keep, written: writes.finish };

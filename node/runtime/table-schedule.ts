@@ -1,27 +1,27 @@
-/** Decides which tables a holder works on next. Each decision costs the same however many wait. */
+/** Schedules a holder's work on tables. Each decision takes constant time, however many are queued. */
 import type { Hex } from '../../protocol/brand.ts';
 import { immediate } from '../async.ts';
 
-/** Tables that are worked on at once. Urgent ones have as many places again. */
+/** Maximum tables processed concurrently. Urgent tables have the same number of extra slots. */
 const tableCountMax = 4;
-/** Milliseconds between two tries of a table. */
+/** Milliseconds between attempts for a table. */
 const retryMs = { min: 250, max: 60_000 };
 
 export type ScheduledWork = {
   readonly isUrgent: (name: Hex) => boolean;
-  /** Resolves with false if it has to be tried again. Never rejects. */
+  /** Resolves to false if the work must be retried. Never rejects. */
   readonly run: (name: Hex) => Promise<boolean>;
 };
 
 export type TableSchedule = {
-  /** The work on a table begins after this call, and never runs twice at once. */
+  /** Schedules work on a table. It starts after this call, and never runs concurrently with itself. */
   readonly add: (name: Hex) => void;
-  /** Resolves when the work that is under way on a table has ended. */
+  /** Resolves when the running work on a table has ended. */
   readonly ended: (name: Hex) => Promise<void>;
   readonly drained: () => Promise<unknown>;
 };
 
-/** First in, first out, without duplicates. A new iterator would first pass all deleted members. */
+/** A FIFO queue without duplicates. It reuses its iterator: a new one would scan all deleted members. */
 function uniqueQueue() {
   const members = new Set<Hex>();
   let reader = members.values();
@@ -50,7 +50,7 @@ export function scheduleTables(stopped: AbortSignal, work: ScheduledWork): Table
     clearTimeout(last?.timer);
     retries.delete(name);
     const isDone = await work.run(name);
-    // Tables that need no disk would otherwise follow each other without a turn for consensus.
+    // Yield, because a series of tables that need no disk access would otherwise starve consensus.
     await immediate();
     running.delete(name);
     if (!isDone && !stopped.aborted) {

@@ -1,4 +1,4 @@
-/** Gets the pages and lists of tables: from the own disk, else from peers. */
+/** Gets the pages and lists of tables from the local disk, or otherwise from peers. */
 import { type Hex, hex, sameBytes } from '../../protocol/brand.ts';
 import type { LedgerRules } from '../../protocol/ledger/chain.ts';
 import type { TableHead } from '../../protocol/ledger/tables/store.ts';
@@ -14,9 +14,9 @@ import { askedPageCountMax } from '../network/page-requests.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import type { NamedPage, TableShelf } from '../storage/table-shelf.ts';
 
-/** Requests for pages that one caller has under way. */
+/** Maximum concurrent page requests per caller. */
 const requestCountMax = 6;
-/** Lists that are kept decoded: of a transition, the one before and the one after. */
+/** Number of decoded lists to cache. A transition uses the list before it and the list after it. */
 const listCountMax = 4;
 
 export type TableSupplyParts = {
@@ -24,39 +24,39 @@ export type TableSupplyParts = {
   readonly blobs: Blobs;
   readonly fetchPages: PageFetcher;
   readonly fetchBlob: (cid: Uint8Array, bytesMax: number, limits: FetchTimeouts) => Promise<void>;
-  /** Those of the final state. */
+  /** The rules of the final state. */
   readonly rules: () => LedgerRules;
 };
 
-/** For how long peers may say that they lack something. */
+/** How long to keep asking peers that report that they do not have something. */
 export type FetchTimeouts = Pick<PageFetch, 'signal' | 'patienceMs' | 'waitsForPeers'>;
 
-/** Without a prefix it is a short blob of a round, which has no holders. */
+/** A null prefix means a small blob from a round, which has no holders. */
 export type WantedPage = { readonly cid: Uint8Array; readonly prefix: string | null };
-/** A table, and what decides the number of its holders. */
+/** A table, and the setting that determines its number of holders. */
 export type HeldTable = Pick<TableHead, 'adversary'> & { readonly table: Uint8Array };
 
 export type TableSupply = {
-  /** Hands over what peers give of some pages, as it comes. */
+  /** Fetches pages from peers and passes them to `take` as they arrive. */
   readonly fetch: (
     of: HeldTable,
     wanted: readonly WantedPage[],
     limits: FetchTimeouts,
     take: (pages: readonly NamedPage[]) => Promise<void> | void,
   ) => Promise<void>;
-  /** Null for a page that nobody gives. What is fetched is not stored. */
+  /** Null for a page that no peer provides. Fetched pages are not stored. */
   readonly pages: (
     of: HeldTable,
     wanted: readonly WantedPage[],
     limits: FetchTimeouts,
   ) => Promise<readonly (Uint8Array | null)[]>;
-  /** A list or another blob; null if nobody gives it, or if it is longer. */
+  /** A list or other blob; null if no peer provides it, or if it exceeds `bytesMax`. */
   readonly blob: (
     cid: Uint8Array,
     bytesMax: number,
     limits: FetchTimeouts,
   ) => Promise<Uint8Array | null>;
-  /** The pages of a version that have rows, and the bytes of its list. */
+  /** The non-empty pages of a version, and the size of its list in bytes. */
   readonly list: (root: Uint8Array, limits: FetchTimeouts) => Promise<PageListing | null>;
 };
 
@@ -64,7 +64,7 @@ export type ListedPage = TablePage & { readonly name: Hex };
 export type PageListing = {
   readonly pages: readonly ListedPage[];
   readonly bytes: number;
-  /** The entries of the list, with those of empty pages. */
+  /** The number of list entries, including those for empty pages. */
   readonly count: number;
 };
 
@@ -75,7 +75,7 @@ export function tableSupply(parts: TableSupplyParts): TableSupply {
   const fetch: TableSupply['fetch'] = async (of, wanted, limits, take) => {
     const rules = parts.rules();
     const holders = tableHolders(of, rules);
-    // Buckets with the same holders share requests: among few seats, many have.
+    // Buckets with the same holders share requests. This is common when there are few seats.
     const sets = holders.map((seats) => seats.toSorted((a, b) => a - b).join());
     const groups = Map.groupBy(wanted, ({ prefix }) =>
       prefix === null ? -1 : sets.indexOf(sets[bucketOf(of.table, prefix)]!),
@@ -93,7 +93,7 @@ export function tableSupply(parts: TableSupplyParts): TableSupply {
             cids,
             holders: keys,
             signal,
-            // The patience is that of all pages together.
+            // The timeout applies once, to all pages together.
             patienceMs: isLacking ? 0 : limits.patienceMs,
           });
           isLacking ||= found.includes(null);

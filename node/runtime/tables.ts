@@ -1,15 +1,16 @@
 /**
- * Tables on a node: what it computes, keeps and serves of them.
+ * Computes, stores and serves tables on a node.
  *
- * - `table-lane.ts` runs the gathers and steps that the own seat is drawn for. What they write is kept
- *   until their transition has ended.
- * - `table-holder.ts` fetches the seat's share of each version, and says `stored`; `table-schedule.ts`
- *   orders that work.
- * - `table-supply.ts` gets pages and lists for both and for readers, through `../network/page-fetch.ts`.
- * - `../storage/table-shelf.ts` has the pages, and knows why each is kept.
+ * - `table-lane.ts` runs the gathers and steps that our seat is drawn for. Their output is kept until
+ *   their transition has ended.
+ * - `table-holder.ts` fetches the seat's share of each version and confirms it with `stored`;
+ *   `table-schedule.ts` schedules that work.
+ * - `table-supply.ts` gets pages and lists for both of these and for readers, through
+ *   `../network/page-fetch.ts`.
+ * - `../storage/table-shelf.ts` stores the pages and tracks why each is kept.
  * - `table-index.ts` lists the tables of the final state.
  *
- * This file joins them, and keeps the programs of tables and the batches that wait.
+ * This file connects them, and pins table programs and queued batches.
  */
 import { randomInt } from 'node:crypto';
 import { type Hex, hex, sameBytes } from '../../protocol/brand.ts';
@@ -35,44 +36,47 @@ import { createTableIndex, type ListedTable, type TableIndex } from './table-ind
 import type { TableLaneParts } from './table-lane.ts';
 import { type TableSupplyParts, tableSupply } from './table-supply.ts';
 
-/** Milliseconds for which peers may lack what a reader wants, and for a seat to say what it has. */
+/** Timeouts in milliseconds: for peers to supply a reader's page, and for a seat to list its pages. */
 const readTimeoutMs = 1_000;
 const holdingMsMax = 5_000;
-/** Pages that a seat must send of those which it says it has. */
+/** Number of pages that a seat must send as a sample of those it claims to have. */
 const sampleCount = 4;
 
 export type WantedTableBlob = {
   readonly cid: Uint8Array;
-  /** That of a page; null for a list, a batch or refusals. */
+  /** The prefix of a page; null for a list, a batch or refusals. */
   readonly prefix: string | null;
   readonly bytesMax: number;
 };
 
-/** What one seat has of the current version of a table. Empty pages do not count. */
+/** How much of a table's current version one seat holds. Empty pages do not count. */
 export type TableHolding = {
   readonly seat: number;
-  /** The pages of its buckets. */
+  /** The number of pages in the seat's buckets. */
   readonly due: number;
-  /** Those that it says it has; 0 if it then fails to send a sample; null if it does not answer. */
+  /** How many it claims to have; 0 if it fails to send a sample; null if it does not answer. */
   readonly held: number | null;
 };
 
 export type NodeTables = {
-  /** The tables of the final state that are not deleted, in no order. */
+  /** The tables of the final state that are not deleted, in no particular order. */
   readonly list: () => readonly ListedTable[];
   readonly addresses: TableIndex['addresses'];
-  /** From the disk, else from holders; checked. Null if nobody gives it. @throws the signal's reason */
+  /**
+   * Reads and verifies a blob, from the disk or otherwise from holders. Null if nobody provides it.
+   * @throws the signal's reason
+   */
   readonly read: (
     table: Uint8Array,
     wanted: WantedTableBlob,
     signal: AbortSignal,
   ) => Promise<Uint8Array | null>;
-  /** Asks every seat. Null for an unknown table, and if nobody gives its list. */
+  /** Asks every seat. Null if the table is unknown or its list is unavailable. */
   readonly holdings: (
     table: Uint8Array,
     signal: AbortSignal,
   ) => Promise<readonly TableHolding[] | null>;
-  /** Bytes of a table's pages on this node: those that it holds, and all. */
+  /** Bytes of a table's pages on this node: those it stores as a holder, and the total. */
   readonly bytes: (table: Uint8Array) => { readonly held: number; readonly all: number };
 };
 
@@ -81,21 +85,21 @@ export type TableKeeping = {
   readonly lane: TableLaneParts;
   /** To be called with each key of the stored state, before `restore`. */
   readonly noteKey: (key: Uint8Array) => void;
-  /** Pins what the tables of a start need. */
+  /** Pins what the tables need at startup. */
   readonly restore: (final: FinalView['chain']) => void;
   readonly start: (driver: Pick<Driver, 'state' | 'take'>) => void;
   readonly follow: (final: FinalView) => void;
   /** Answers a peer's request about pages. */
   readonly answer: (body: Uint8Array) => Promise<Uint8Array>;
   readonly stop: () => Promise<void>;
-  /** After the last lane and the last answer. */
+  /** Call after the last lane and the last answer have finished. */
   readonly close: () => Promise<void>;
 };
 
 export type TableKeepingParts = Pick<TableSupplyParts, 'blobs' | 'fetchBlob'> & {
   readonly directory: string;
   readonly retiredBytesMax: number;
-  /** Those of the genesis. */
+  /** The genesis rules. */
   readonly rules: LedgerRules;
   readonly keys: SeatKeys | null;
   readonly network: Network;
@@ -130,7 +134,7 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
     isWaiting: (id) => driver.state().pool.transactions.own.has(id),
   });
 
-  /** By table: its program, and the blobs that its run and its queue name. */
+  /** For each table: its program, and the blobs that its run and its queue refer to. */
   const inputs = new Map<Hex, { program: Uint8Array | null; pinned: readonly Uint8Array[] }>();
   const keepInputs = (table: Uint8Array): void => {
     const store = index.store();
@@ -155,7 +159,7 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
     const limits = { signal, patienceMs: readTimeoutMs };
     const head = index.store().head(table).get();
     if (head !== null && cidCodec(cid) === rawCodec && /^[01]*$/.test(prefix ?? '')) {
-      // Short refusals are kept like pages, a batch never is.
+      // Small refusals are stored like pages, but a batch never is.
       const first = prefix === null ? { signal, patienceMs: 0 } : limits;
       const [page] = await supply.pages(
         { table, adversary: head.adversary },
@@ -235,7 +239,7 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
   };
 }
 
-/** How many of some pages a seat has. @throws if it does not answer */
+/** Counts how many of the given pages a seat has. @throws if the seat does not answer */
 async function countHeld(
   table: Uint8Array,
   cids: readonly Uint8Array[],

@@ -1,4 +1,4 @@
-/** Transactions as a node knows them: those that were submitted to it, and what became of each. */
+/** Tracks the transactions that were submitted to a node, and the outcome of each. */
 import {
   admitTransaction,
   type SignedTransaction,
@@ -22,19 +22,19 @@ import { batchMissingCode } from './batch-gate.ts';
 import type { Driver } from './driver.ts';
 import type { AnwansiNode } from './node-interface.ts';
 
-/** Transactions that are remembered: of those submitted here, and of those in final blocks. */
+/** Maximum number of remembered transactions, separately for local submissions and final blocks. */
 const knownCountMax = 4_096;
 
-/** A memory of transactions, which ends with the node: none of them waits longer than a minute. */
+/** Tracks transactions in memory only, since none of them stays pending for more than a minute. */
 export type TransactionTracker = {
   readonly add: (signed: SignedTransaction) => void;
-  /** Takes in the transactions of blocks that became final, up to this chain. */
+  /** Records the transactions of newly final blocks, up to `chain`. */
   readonly follow: (
     blocks: readonly SealedBlock[],
     chain: ChainState,
     charges?: ReadonlyMap<Hex, Charge>,
   ) => void;
-  /** The chain up to which blocks were taken in; null before the first. */
+  /** The chain up to which blocks have been recorded; null before the first. */
   readonly chain: () => ChainState | null;
   readonly find: (id: Hex) => Entry | undefined;
 };
@@ -42,7 +42,7 @@ export type TransactionTracker = {
 type Entry = {
   readonly signed: SignedTransaction;
   height: number | null;
-  /** Why a block would have refused it when it was last asked for in its time. */
+  /** Why a block would have refused the transaction at the last status query before it expired. */
   refusal?: string | null;
   charge?: Charge | undefined;
 };
@@ -73,7 +73,7 @@ export function createTransactionBook(): TransactionTracker {
   };
 }
 
-/** What others may ask of a node about transactions. */
+/** The transaction methods of the node's interface. */
 export function transactionAnswers(
   { find, add, chain }: TransactionTracker,
   driver: Pick<Driver, 'state' | 'take'>,
@@ -81,7 +81,8 @@ export function transactionAnswers(
 ): Pick<AnwansiNode, 'submitTransaction' | 'transaction'> {
   const judge = (signed: SignedTransaction): Verdict => {
     const { final, pool, rules } = driver.state();
-    // A signature costs less than most trials. A network without transactions says that first.
+    // Check the signature first, as it is cheaper than most trials. On a network without transactions,
+    // skip it so that the lack of support is reported first.
     const verdict = rules.ledger.features.transactions
       ? admitTransaction(signed, rules.ledger)
       : accept;
@@ -97,11 +98,11 @@ export function transactionAnswers(
     submitTransaction: (signed) => {
       const id = hex(transactionId(signed.transaction));
       const known = find(id);
-      // One that waits may still be ordered, whatever would refuse it just now.
+      // A pending transaction may still be ordered, even if it would be refused right now.
       const isWaiting = driver.state().pool.transactions.own.has(id);
       if (known !== undefined && (known.height !== null || isWaiting)) return accept;
       const verdict = judge(signed);
-      // After a new start, only the state tells that its nonce was used in vain.
+      // After a restart, only the state shows that the nonce was consumed by a failed transaction.
       const { account, nonce } = signed.transaction;
       const isReplayed = verdict.verdict === 'reject' && verdict.code === 'TRANSACTION_REPLAYED';
       const charge =
@@ -128,7 +129,7 @@ export function transactionAnswers(
       if (height !== null) return { signed, state: 'ordered', height, reason: null, paid };
       const { account, nonce, latestMs } = signed.transaction;
       const gone = (reason: string) => ({ signed, state: 'gone', height, reason }) as const;
-      // Not by the replica's own chain: it is ahead of the blocks that were taken in.
+      // Do not use the replica's chain, which is ahead of the recorded blocks.
       const final = chain();
       if (final !== null && latestMs <= final.header.timeMs)
         return gone(entry.refusal ?? 'TRANSACTION_NOT_INCLUDED_IN_TIME');
