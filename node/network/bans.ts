@@ -1,4 +1,4 @@
-/** The peers that are banned, each for a while; `watchdog.ts` decides who is. */
+/** The list of temporarily banned peers; `watchdog.ts` decides whom to ban. */
 import { banCountMax, banMs } from './limits.ts';
 
 export type BanList = {

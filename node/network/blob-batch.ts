@@ -1,4 +1,4 @@
-/** Asks a peer for many small blobs at once: a request for each takes longer than the blob. */
+/** Fetches many small blobs in one request, because a round trip takes longer than a small blob. */
 import { mark } from '../../protocol/assert.ts';
 import { concatBytes, sameBytes } from '../../protocol/brand.ts';
 import { CodecError } from '../../protocol/codec/error.ts';
@@ -10,28 +10,28 @@ import type { Network } from '../ports.ts';
 import type { Blobs } from '../storage/blobs.ts';
 import { isRoute } from './route.ts';
 
-/** The first byte of such a request; that of any other one is the head of a dag-cbor value. */
+/** The first byte of a batch request. Other blob requests start with a dag-cbor header byte. */
 const batchMark = 0;
-/** The first byte of an answer, beside the kinds of `blob-codec.ts`. */
+/** The first byte of a batch answer, distinct from the kinds in `blob-codec.ts`. */
 const answerKind = 3;
-/** Blobs of one request. */
+/** Maximum number of blobs per request. */
 export const batchCountMax = 1_024;
-/** Milliseconds for all requests of a fetch to one peer, and peers that are asked; as many routes. */
+/** Timeout for all of a fetch's requests to one peer, and how many peers (and routes) are asked. */
 const batchMsMax = 10_000;
 const batchPeerCountMax = 4;
-/** Bytes that are held until they are stored together. */
+/** Bytes to buffer before the blobs are stored together. */
 const heldBytesMax = 1024 * 1024;
 
 export const isBatchRequest = (body: Uint8Array): boolean => body[0] === batchMark;
 
-/** Encodes a request: the mark, then the digests. */
+/** Encodes a request: the marker byte, then the digests. */
 export function encodeBatchRequest(digests: readonly Uint8Array[]): Uint8Array {
   return concatBytes(Uint8Array.of(batchMark), ...digests);
 }
 
 /**
- * Answers a request from a store: the number of blobs that it is about, the length of each plus
- * one, 0 for those that are not here or not small, then their bytes.
+ * Answers a request from a store. The answer has the number of blobs that it covers, then each blob's
+ * length plus one (0 if the blob is missing or not small), then the blobs' bytes.
  * @throws {@link CodecError}
  * @see spec/protocol/network.md W48
  */
@@ -64,8 +64,8 @@ export function encodeBatchAnswer(found: readonly (Uint8Array | null)[]): Uint8A
 }
 
 /**
- * The blobs of an answer, null for those that the peer has not; fewer than were asked for where the
- * rest must be asked for again. Returns null for anything that is not an answer to this request.
+ * The blobs in an answer, with null for each that the peer does not have. If there are fewer than
+ * requested, the rest must be requested again. Returns null if the answer is invalid for this request.
  */
 export function readBatchAnswer(
   digests: readonly Uint8Array[],
@@ -78,15 +78,15 @@ export function readBatchAnswer(
   if (count < 1 || count > digests.length || answer.length < 5 + 4 * count) return null;
   const found: (Uint8Array | null)[] = [];
   let at = 5 + 4 * count;
-  for (let place = 0; place < count; place++) {
-    const length = view.getUint32(5 + 4 * place) - 1;
+  for (let index = 0; index < count; index++) {
+    const length = view.getUint32(5 + 4 * index) - 1;
     if (length < 0) {
       found.push(null);
       continue;
     }
     const bytes = answer.subarray(at, at + length);
     at += length;
-    if (length > bytesMax || !sameBytes(nativeSha256(bytes), digests[place]!)) return null;
+    if (length > bytesMax || !sameBytes(nativeSha256(bytes), digests[index]!)) return null;
     found.push(bytes);
   }
   return at === answer.length ? found : null;
@@ -98,15 +98,15 @@ export type BatchFetch = {
   readonly cids: readonly Cid[];
   /** Peers that may have them, best first. */
   readonly peers: readonly string[];
-  /** Peers that did not answer such requests: they are not asked, and others are added. */
+  /** Peers that failed to answer a batch request. They are skipped, and new failures are added. */
   readonly unfit: Set<string>;
   readonly signal: AbortSignal;
 };
 
 /**
- * Brings small blobs into the store, as far as that goes quickly: each peer is asked until it has
- * nothing more. Whatever is missing afterwards must be fetched by itself, as from older peers, which
- * refuse such requests.
+ * Fetches small blobs into the store on a best-effort basis, asking each peer until it has no more.
+ * Blobs that are still missing afterward must be fetched individually. This is also the case with older
+ * peers, which refuse batch requests.
  * @throws errors of the store; the signal's reason
  * @see spec/protocol/network.md W49
  */
@@ -139,11 +139,11 @@ export async function fetchBatch(fetch: BatchFetch): Promise<void> {
         heldBytes += bytes.length;
         given += 1;
       }
-      // Files of many blobs are the reason for all this.
+      // Buffer the blobs, because storing many of them in one file is the point of batching.
       if (heldBytes >= heldBytesMax) await store();
       missing.push(...asked.slice(0, found.length).filter((_, at) => found[at] === null));
       wanted = wanted.slice(found.length);
-      if (given === 0) break; // It has other blobs than these.
+      if (given === 0) break; // This peer does not have these blobs.
     }
     await store();
     wanted = [...missing, ...wanted];
@@ -152,7 +152,7 @@ export async function fetchBatch(fetch: BatchFetch): Promise<void> {
   mark('W49');
 }
 
-/** Null from a peer that refuses, is gone or too slow, or gives something else. */
+/** Returns null if the peer refuses, disconnects, times out or sends invalid data. */
 async function askBatch(
   network: Pick<Network, 'request'>,
   peer: string,

@@ -22,7 +22,7 @@ export type BlobRequest =
   | { readonly kind: 'list'; readonly cid: Cid; readonly index: number };
 
 /**
- * The piece, or that it is missing. For a list it includes the total size, because a list has no
+ * The requested piece, or `absent`. A piece of a list includes the total size, because a list has no
  * manifest.
  */
 export type BlobAnswer =
@@ -59,8 +59,8 @@ export const blobRequestCodec: Codec<BlobRequest> = codec(
 /** The first byte of an answer: its kind. */
 const kinds = { absent: 0, piece: 1, listPiece: 2 } as const;
 /** Length of the header of a piece: its kind and, for a list, the size (4 bytes). */
-const pieceFront = 1;
-const listPieceFront = 1 + 4;
+const pieceHeaderBytes = 1;
+const listPieceHeaderBytes = 1 + 4;
 const pieceBytesMax = Math.max(blobBlockBytes, manifestBytesMax);
 
 /**
@@ -70,11 +70,11 @@ const pieceBytesMax = Math.max(blobBlockBytes, manifestBytesMax);
  */
 export function encodeBlobAnswer(answer: BlobAnswer): Uint8Array {
   if (answer.kind === 'absent') return Uint8Array.of(kinds.absent);
-  const front = answer.kind === 'piece' ? pieceFront : listPieceFront;
-  const body = new Uint8Array(front + answer.bytes.length);
+  const headerBytes = answer.kind === 'piece' ? pieceHeaderBytes : listPieceHeaderBytes;
+  const body = new Uint8Array(headerBytes + answer.bytes.length);
   body[0] = kinds[answer.kind];
   if (answer.kind === 'listPiece') new DataView(body.buffer).setUint32(1, answer.size);
-  body.set(answer.bytes, front);
+  body.set(answer.bytes, headerBytes);
   return body;
 }
 
@@ -84,14 +84,14 @@ export function decodeBlobAnswer(body: Uint8Array): BlobAnswer | null {
     case kinds.absent:
       return body.length === 1 ? { kind: 'absent' } : null;
     case kinds.piece:
-      if (body.length > pieceFront + pieceBytesMax) return null;
-      return { kind: 'piece', bytes: body.subarray(pieceFront) };
+      if (body.length > pieceHeaderBytes + pieceBytesMax) return null;
+      return { kind: 'piece', bytes: body.subarray(pieceHeaderBytes) };
     case kinds.listPiece: {
-      if (body.length < listPieceFront || body.length > listPieceFront + blobBlockBytes)
+      if (body.length < listPieceHeaderBytes || body.length > listPieceHeaderBytes + blobBlockBytes)
         return null;
       const size = new DataView(body.buffer, body.byteOffset).getUint32(1);
       if (size > listBlobBytesMax) return null;
-      return { kind: 'listPiece', size, bytes: body.subarray(listPieceFront) };
+      return { kind: 'listPiece', size, bytes: body.subarray(listPieceHeaderBytes) };
     }
     default:
       return null;

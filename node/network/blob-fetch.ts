@@ -55,7 +55,7 @@ export type BlobFetch = {
   readonly peers: () => readonly string[];
   readonly signal: AbortSignal;
   /**
-   * Gives up when all responding peers have not had the blob for so many milliseconds. By default,
+   * The fetch gives up once no responding peer has had the blob for this many milliseconds. By default,
    * only the signal ends the fetch.
    */
   readonly absentMsMax?: number;
@@ -69,7 +69,7 @@ type SharedFetch = {
   waiting: number;
   readonly stop: AbortController;
   readonly crowd: BlobPeers;
-  /** Callbacks for the time for which no responding peer has had a block. */
+  /** Callbacks that receive how long no responding peer has had a block, in milliseconds. */
   readonly absent: Set<(ms: number) => void>;
   /** Resolves to the size in bytes once the blob is in the store. */
   done: Promise<number>;
@@ -148,7 +148,7 @@ function share(fetch: BlobFetch, cid: Cid, arrivals: Arrivals): SharedFetch {
       standing: arrivals.standing,
       hedgeMs: defaultHedgeMs,
       absent: (ms) => {
-        for (const told of absent) told(ms);
+        for (const listener of absent) listener(ms);
       },
     }),
     absent,
@@ -352,7 +352,7 @@ export function partials(): Partials {
   return { take, keep };
 }
 
-// The answers to such requests of peers.
+// Answers blob requests from peers.
 
 type AnswerStore = Pick<Blobs, 'manifest' | 'readBlock' | 'size' | 'readAll'>;
 

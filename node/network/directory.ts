@@ -1,9 +1,10 @@
 /**
  * The distributed hash table of address records.
  *
- * Records lie with the nodes whose ids are nearest to their address, by the distance of Kademlia. Since
- * a search dials nobody, a request travels over the connections that exist: to several near peers, and
- * from each on to a nearer one. Publishing and finding are one request, with and without a record.
+ * A record is stored on the nodes whose ids are closest to its address by Kademlia distance. A search
+ * never dials, so a request travels over existing connections: first to several close peers, and from
+ * each of them on to a closer one. Publishing and finding use the same request, with and without a
+ * record.
  */
 
 import {
@@ -25,15 +26,15 @@ import { nativeSuite } from '../crypto.ts';
 import type { Network } from '../ports.ts';
 import { answerCountMax, connectionCountMax } from './limits.ts';
 
-/** Peers with which a request begins, how often each may pass it on, and milliseconds for each hop. */
+/** Number of peers that a request starts with, maximum hops per path, and milliseconds per hop. */
 const pathCount = 8;
 const hopCountMax = 3;
 const hopMs = 1_000;
-/** About 8 MiB. */
+/** Maximum number of stored records (about 8 MiB). */
 const addressCountMax = 4_096;
-/** Requests that are being passed on: silent peers must leave room for other answers. */
+/** Maximum requests being forwarded at once, so that silent peers leave room for other answers. */
 const passingCountMax = answerCountMax / 8;
-/** Signatures that one peer's requests may have checked in a second. */
+/** Maximum signature checks per second for one peer's requests. */
 export const addressCheckCountMax = 32;
 
 const requestCodec = codec(
@@ -47,9 +48,9 @@ const requestCodec = codec(
 );
 
 export type AddressDirectory = {
-  /** The latest record that this node or those near the address have; it may have expired. */
+  /** The latest record known to this node or to the nodes close to the address. It may have expired. */
   readonly find: (address: Uint8Array) => Promise<SignedAddress | null>;
-  /** Returns why it is refused, or the number of peers that have confirmed it. */
+  /** Returns the reason for a refusal, or the number of peers that confirmed the record. */
   readonly publish: (signed: SignedAddress) => Promise<string | number>;
 };
 
@@ -60,9 +61,9 @@ export function addressDirectory(
 ): AddressDirectory & { readonly answer: (body: Uint8Array, from: string) => Promise<Uint8Array> } {
   const records = new Map<string, SignedAddress>();
   const checks = recent<{ readonly second: number; count: number }>(connectionCountMax);
-  const place = (peer: string): Uint8Array => sha256(utf8(peer));
+  const positionOf = (peer: string): Uint8Array => sha256(utf8(peer));
   const distance = (a: Uint8Array, b: Uint8Array) => a.map((byte, at) => byte ^ b[at]!);
-  const own = place(peers.self);
+  const own = positionOf(peers.self);
   let passing = 0;
 
   const held = (address: Uint8Array): SignedAddress | undefined => {
@@ -73,7 +74,7 @@ export function addressDirectory(
     const found = held(address);
     return found === undefined ? new Uint8Array(0) : signedAddressCodec.encode(found);
   };
-  /** An expired record goes first, else the farthest. */
+  /** Evicts an expired record if there is one, and otherwise the farthest record. */
   const makeRoom = (): void => {
     const nowMs = now();
     const ownName = BigInt(`0x${hex(own)}`);
@@ -85,9 +86,9 @@ export function addressDirectory(
     }
     records.delete(worst);
   };
-  const isNews = (address: Uint8Array, one: SignedAddress): boolean =>
+  const isNewer = (address: Uint8Array, one: SignedAddress): boolean =>
     replaces(one, held(address)) && sameBytes(resourceAddress(one.record.resource), address);
-  /** Returns why not. */
+  /** Stores a record. Returns the reason if it is invalid, and otherwise null. */
   const keep = (address: Uint8Array, one: SignedAddress): string | null => {
     const fault = addressFault(one, { network, verify }, now());
     if (fault !== null) return fault;
@@ -103,23 +104,23 @@ export function addressDirectory(
     checks.set(peer, used);
     return ++used.count <= addressCheckCountMax;
   };
-  /** Asks the nearest peers until so many have answered, and returns their records. */
+  /** Queries the closest peers until each path has an answer, and returns their records. */
   const ask = async (address: Uint8Array, hops: number, isFirst: boolean) => {
     mark('W79');
     const nearest = peers
       .peers()
-      .map((peer) => ({ peer, far: distance(place(peer), address) }))
+      .map((peer) => ({ peer, far: distance(positionOf(peer), address) }))
       .filter(({ far }) => isFirst || compareBytes(far, distance(own, address)) < 0)
       .sort((a, b) => compareBytes(a.far, b.far));
     const body = requestCodec.encode({ address, hops, offered: heldBytes(address) });
     const signal = AbortSignal.timeout((hops + 1) * hopMs);
     const path = async (): Promise<SignedAddress | null> => {
       for (let next = nearest.shift(); next && !signal.aborted; next = nearest.shift()) {
-        // Nodes of earlier releases lack the protocol.
+        // Nodes of earlier releases do not support this protocol.
         const answer = await peers.request(next.peer, 'address', body, signal).catch(() => null);
         if (answer === null) continue;
         const found = tryDecode(signedAddressCodec, answer);
-        if (found !== null && isNews(address, found)) keep(address, found);
+        if (found !== null && isNewer(address, found)) keep(address, found);
         return found;
       }
       return null;
@@ -136,7 +137,7 @@ export function addressDirectory(
       const address = resourceAddress(signed.record.resource);
       const isIt = (one?: SignedAddress | null) =>
         one && sameBytes(one.signature, signed.signature);
-      const fault = isNews(address, signed) ? keep(address, signed) : null;
+      const fault = isNewer(address, signed) ? keep(address, signed) : null;
       if (fault !== null) return fault;
       const answers = isIt(held(address)) ? await ask(address, hopCountMax, true) : [];
       return isIt(held(address)) ? answers.filter(isIt).length : 'a later record exists';
@@ -144,7 +145,7 @@ export function addressDirectory(
     answer: async (body, from) => {
       const { address, hops, offered } = requestCodec.decode(body);
       const one = tryDecode(signedAddressCodec, offered);
-      if (one !== null && isNews(address, one) && mayCheck(from)) keep(address, one);
+      if (one !== null && isNewer(address, one) && mayCheck(from)) keep(address, one);
       if (hops > 0 && passing < passingCountMax) {
         passing += 1;
         await ask(address, hops - 1, false).finally(() => {

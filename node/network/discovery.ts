@@ -1,4 +1,4 @@
-/** Finds peers through those that are connected (Kademlia). */
+/** Discovers new peers through connected ones (Kademlia). */
 
 import { randomBytes } from 'node:crypto';
 import {
@@ -51,11 +51,10 @@ const neverMs = 2 ** 31 - 1;
 const updateCountMax = 256;
 
 /**
- * Makes the service of one network.
+ * Creates the discovery service for one network.
  *
- * By itself the library would store and dial every address that a peer reports, and store records
- * for others. Here it only sends and answers queries over existing connections; we decide whom to
- * dial.
+ * By default the library would store and dial every address that a peer reports, and store records for
+ * others. Here it only sends and answers queries over existing connections; we decide whom to dial.
  * @see spec/protocol/network.md W38
  */
 export function discovery(names: NetworkNames): (components: KadDHTComponents) => Discovery {
@@ -144,7 +143,7 @@ function restrict({ rpc, network }: Inside): void {
   };
 }
 
-/** Closes a stream that delivers more than a few answers need. */
+/** Aborts a stream that delivers more bytes than a few answers need. */
 function bound(stream: Stream): void {
   let bytes = 0;
   stream.addEventListener('message', ({ data }) => {
@@ -177,8 +176,8 @@ export type Searches = {
 };
 
 /**
- * Searches near our own id and near a random key, soon after each new connection, then less and
- * less often, down to about every half minute.
+ * Searches near our own id and near a random key. A search runs soon after each new connection, and the
+ * interval then grows to about half a minute.
  * @param named - Called for each reported peer.
  */
 export function startSearches(

@@ -1,21 +1,23 @@
-/** In a small network, sends each message to each node once: peers tell whom they serve themselves. */
+/**
+ * In a small network, delivers each message to each node once: peers announce whom they send to directly.
+ */
 import { TopicValidatorResult } from '@chainsafe/libp2p-gossipsub';
 import { mark } from '../../protocol/assert.ts';
 import { utf8 } from '../../protocol/brand.ts';
 import type { GossipInternals } from './gossip-patches.ts';
 
-/** Peers up to which a node serves all of them. */
+/** Maximum number of peers for which a node sends directly to all of them. */
 const directPeerCountMax = 16;
-/** Milliseconds after which a list is told again, and after which it is no longer believed. */
-const retellMs = 20_000;
-const believedMs = 60_000;
+/** Milliseconds after which a list is announced again, and after which a received list expires. */
+const reannounceMs = 20_000;
+const listTtlMs = 60_000;
 const listBytesMax = 4_096;
 
 /**
- * A mesh brings a message three to five times, which is a third of a small network's work.
- * @param topic - The name of the topic of these lists; older nodes do not subscribe to it.
- * @param mayHear - Whether a peer's score lets it have our messages.
- * @returns What to call when peers have come or gone.
+ * A mesh delivers each message three to five times, which is a third of a small network's work.
+ * @param topic - The topic name for these lists; older nodes do not subscribe to it.
+ * @param mayHear - Whether a peer's score is high enough to receive our messages.
+ * @returns A function to call when peers have connected or disconnected.
  * @see spec/protocol/network.md W63, W64
  */
 export function gossipDirectly(
@@ -26,24 +28,24 @@ export function gossipDirectly(
   const lists = new Map<string, { readonly served: ReadonlySet<string>; readonly atMs: number }>();
   let isSmall = false;
   let isDirect = false;
-  let told = { text: '', hearers: '', atMs: -Infinity };
+  let announced = { text: '', hearers: '', atMs: -Infinity };
 
   const review = (): void => {
     const peers = [...inside.streamsOutbound.keys()];
     const nowMs = performance.now();
     for (const [peer, { atMs }] of lists)
-      if (nowMs - atMs > believedMs || !inside.streamsInbound.has(peer)) lists.delete(peer);
+      if (nowMs - atMs > listTtlMs || !inside.streamsInbound.has(peer)) lists.delete(peer);
     isSmall = peers.length <= directPeerCountMax;
     isDirect = isSmall && peers.every((peer) => lists.has(peer));
     Object.assign(inside.opts, { floodPublish: isDirect });
     const text = isDirect ? peers.filter(mayHear).join(' ') : '';
-    // A new peer has not heard it.
+    // Announce again when the subscribers change, because a new peer has not received the list.
     const hearers = isSmall ? [...(inside.topics.get(topic) ?? [])].join(' ') : '';
-    const isTold = text === told.text && hearers === told.hearers;
-    if (isTold && (!isSmall || nowMs - told.atMs < retellMs)) return;
+    const isAnnounced = text === announced.text && hearers === announced.hearers;
+    if (isAnnounced && (!isSmall || nowMs - announced.atMs < reannounceMs)) return;
     mark('W63');
-    told = { text, hearers, atMs: nowMs };
-    // Two nodes may have the same list, and one node the same twice: each is a new message.
+    announced = { text, hearers, atMs: nowMs };
+    // The random prefix makes each announcement a new message, even if the same list was sent before.
     const list = utf8(`${crypto.randomUUID()} ${text}`);
     inside.publish(topic, list, { floodPublish: true }).catch(() => undefined);
   };
@@ -58,7 +60,7 @@ export function gossipDirectly(
 
   const ofMesh = inside.selectPeersToForward.bind(inside);
   inside.selectPeersToForward = (name, source, excluded) => {
-    // In a large network one false list could hold a message back from many.
+    // In a large network, one false list could withhold a message from many nodes.
     const served = isSmall ? lists.get(source ?? '')?.served : undefined;
     const peers = isDirect ? (inside.topics.get(name) ?? []) : ofMesh(name, source, excluded);
     const chosen = new Set<string>();
@@ -67,7 +69,7 @@ export function gossipDirectly(
       else if (peer !== source && mayHear(peer)) chosen.add(peer);
     return chosen;
   };
-  // A list may be false, so peers of the mesh are told of new messages too. Lists are never named.
+  // A list may be false, so also announce new messages to mesh peers. Lists are never gossiped.
   const emit = inside.emitGossip.bind(inside);
   inside.emitGossip = (candidates) => {
     candidates.delete(topic);

@@ -20,7 +20,7 @@ type Frame = {
 /** The score of a peer, kept for an hour after it disconnected. */
 type PeerScore = {
   connected: boolean;
-  /** When it expires, by the machine's clock; 0 while the peer is connected. */
+  /** When it expires, by the system clock; 0 while the peer is connected. */
   expire: number;
   behaviourPenalty: number;
   readonly topics: Readonly<{ [topic: string]: { invalidMessageDeliveries: number } }>;
@@ -90,7 +90,7 @@ function sendInParts(inside: GossipInternals): void {
   };
 }
 
-/** Messages in order, in groups within the size limit; a longer message is alone. */
+/** Splits messages, in order, into groups within the size limit. A larger message gets its own group. */
 function partsOf(messages: readonly RawMessage[]): RawMessage[][] {
   const parts: RawMessage[][] = [];
   let bytes = Infinity;

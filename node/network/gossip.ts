@@ -39,7 +39,7 @@ import {
   unwantedBytesMin,
 } from './limits.ts';
 
-/** Scores below which a peer gets no gossip, gets none of our own messages, and is ignored. */
+/** Scores below which a peer gets no gossip, gets none of our own messages, or is ignored. */
 export const scoreThresholds = {
   gossipThreshold: -100,
   publishThreshold: -200,
@@ -99,7 +99,7 @@ export function meshShape(peerCount: number): MeshShape {
   return meshShapes.find(([peersMax]) => peerCount <= peersMax)![1];
 }
 
-/** The topic on which nodes tell whom they serve. Nothing on it is passed on. */
+/** The topic on which nodes announce whom they send to directly. Its messages are never relayed. */
 const listTopic = (names: NetworkNames): string => names.topic('served' as Topic);
 
 /** Options of the gossip library for one network. @see spec/protocol/network.md W3, W5 */
@@ -272,7 +272,7 @@ function judgeOf(
   };
 }
 
-/** Counts invalid messages; one is forgiven after some time. */
+/** Counts invalid messages per peer. One is forgiven every `forgiveMs`. */
 function blamer(ruined: (peer: string) => void): (peer: string, nowMs: number) => void {
   const counts = new Map<string, { count: number; atMs: number }>();
   return (peer, nowMs) => {
@@ -333,7 +333,7 @@ export function messageId(topic: string, message: Uint8Array): Uint8Array {
   return Buffer.from(messageKey(topic, message), 'latin1');
 }
 
-/** The same as a string, which is cheaper to get. */
+/** The message id as a string, which is cheaper to compute. */
 function messageKey(topic: string, message: Uint8Array): string {
   mark('W5');
   return hash('sha256', Buffer.concat([Buffer.from(`${topic}\0`), message]), 'binary');
@@ -341,15 +341,15 @@ function messageKey(topic: string, message: Uint8Array): string {
 
 /** Remembers recently relayed payloads. */
 export type RepeatWindow = {
-  /** Whether this payload was relayed within the hold; otherwise records it. */
+  /** Whether this payload was relayed within the hold time. If not, records it. */
   readonly isRepeat: (topic: string, payload: Uint8Array, nowMs: number) => boolean;
   /** Forgets a payload. */
   readonly forget: (topic: string, payload: Uint8Array) => void;
 };
 
 /**
- * A sender can choose ticks freely and could flood the network with one payload under many ticks.
- * So a node relays equal payloads at most once per hold, whatever their tick.
+ * A sender can choose ticks freely and could flood the network with one payload under many ticks. So a
+ * node relays equal payloads at most once per hold time, regardless of their tick.
  * @see spec/protocol/network.md W8
  */
 export function repeatWindow(): RepeatWindow {
@@ -376,9 +376,10 @@ const subjectCountMax = 4_096;
 const enoughMs = 5_000;
 
 /**
- * A validator that accepts one certificate of each subject within some time. Every seat makes its
- * own, with different voters, and all are equivalent: relaying all of them was half of the traffic
- * of an idle network. Afterwards another one is accepted, in case the first was lost.
+ * A gossip validator that accepts one certificate per subject within a time window. Every seat builds
+ * its own certificate, with different voters, and they are all equivalent; relaying all of them would be
+ * half the traffic of an idle network. After the window another one is accepted, in case the first was
+ * lost.
  * @see spec/protocol/network.md W42
  */
 export function judging(

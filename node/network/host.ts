@@ -41,7 +41,7 @@ export type HostParts = {
   readonly bans: BanList;
   /** Whether it finds peers through connected ones. */
   readonly discover: boolean;
-  /** Multiaddrs that peers are told instead of those that it listens on; none for those. */
+  /** Multiaddrs to advertise instead of the listen addresses. If empty, those are advertised. */
   readonly announce?: readonly string[];
 };
 
@@ -106,7 +106,7 @@ export async function createHost(
   return { host, discovery: found as Discovery | null };
 }
 
-/** The addresses on which a host listens, with its peer id, whatever it announces. */
+/** The addresses that a host actually listens on, with its peer id, regardless of what it announces. */
 export function listeningOf(host: Host): readonly string[] {
   const { components } = host as unknown as {
     components: { transportManager: { getAddrs: () => readonly Multiaddr[] } };
@@ -114,7 +114,7 @@ export function listeningOf(host: Host): readonly string[] {
   return components.transportManager.getAddrs().map((address) => `${address}/p2p/${host.peerId}`);
 }
 
-/** Stops a host, and a timer that it would leave running. */
+/** Stops a host, including a timer that the library would leave running. */
 export async function stopHost(host: Host): Promise<void> {
   await host.stop();
   const { components } = host as unknown as {

@@ -1,4 +1,4 @@
-/** The limits of the network layer, with its unit, and the names of topics and protocols. */
+/** The limits of the network layer, with their units, and the names of topics and protocols. */
 import { assert, mark } from '../../protocol/assert.ts';
 import { hex } from '../../protocol/brand.ts';
 import {
@@ -91,7 +91,7 @@ export const politeMs = 400;
 /** Discovered peers: maximum number, and maximum number of addresses of each. */
 export const foundPeerCountMax = 128;
 export const foundAddressCountMax = 8;
-/** Number of connections from which on no more discovered peers are dialled. */
+/** Number of connections at which no more discovered peers are dialed. */
 export const wantedPeerCountMax = 32;
 /**
  * Milliseconds after which an unreachable discovered peer is dropped, and the maximum delay between
@@ -102,8 +102,8 @@ export const foundRedialMsMax = 60_000;
 /** The same delay as `politeMs` for discovered peers: the other one may not know us yet. */
 export const foundPoliteMs = 1_500;
 /**
- * Milliseconds: from a new connection to a search, between two searches in the long run, and for
- * one search.
+ * Milliseconds: delay from a new connection to a search, steady-state interval between searches, and
+ * timeout of one search.
  */
 export const searchSoonMs = 400;
 export const searchMs = 30_000;
@@ -166,22 +166,22 @@ const ourVersion = protocolName.slice(protocolName.indexOf('/') + 1);
 export function networkNames(network: Uint8Array): NetworkNames {
   assert(network.length === digestBytes, 'a network is named by a digest');
   const prefix = hex(network.subarray(0, prefixBytes));
-  const front = `/${protocolName}/${prefix}`;
-  const topic = (word: Topic): string => `${front}/${word}`;
+  const root = `/${protocolName}/${prefix}`;
+  const topic = (word: Topic): string => `${root}/${word}`;
   const byName = new Map(topics.map((word) => [topic(word), word]));
   const protocol = (word: StreamProtocol): string => {
     mark('W2');
-    return `${front}/${word}`;
+    return `${root}/${word}`;
   };
   mark('W1');
   return {
     topic,
     protocol,
     topicOf: (name) => byName.get(name) ?? null,
-    discovery: `${front}/kad`,
-    ping: front.slice(1),
+    discovery: `${root}/kad`,
+    ping: root.slice(1),
     strangerReason: (protocols) =>
-      protocols.includes(`${front}/sync`) ? null : strangerReason(prefix, protocols),
+      protocols.includes(`${root}/sync`) ? null : strangerReason(prefix, protocols),
   };
 }
 

@@ -1,20 +1,20 @@
 /**
  * The network of a node, on libp2p: TCP, Noise, Yamux, gossipsub, and request streams.
  *
- * It implements the interface `Network` of `node/ports.ts`: publish on a topic, ask a peer, answer
- * peers.
+ * It implements the interface `Network` of `node/ports.ts`: publish on a topic, send a request to a
+ * peer, and answer requests.
  *
  * - *Gossip* (`gossip.ts`) has five topics: jobs, proposals, votes, statements, rules. Each message is
  *   validated before it is relayed; a peer that sends invalid ones loses score.
  * - *Requests* (`requests.ts`, `responses.ts`) fetch blocks and blobs over streams that stay open.
- * - *Peers*: `peers.ts` dials known ones again with backoff, `discovery.ts` finds others,
- *   `watchdog.ts` bans those with a low score.
- * - *Blobs* (`blob-fetch.ts`) come from several peers at once; `peer-choice.ts` picks them.
- * - `directory.ts` keeps and finds address records.
- * - `relay.ts` adds requests to nodes that cannot be dialled, through a peer that both have.
- *   `relay-quota.ts` limits them, and keeps room for seats.
+ * - *Peers*: `peers.ts` redials known peers with backoff, `discovery.ts` finds new ones, and
+ *   `watchdog.ts` bans peers with a low score.
+ * - *Blobs* (`blob-fetch.ts`) come from several peers at once; `peer-choice.ts` picks the peers.
+ * - `directory.ts` stores and finds address records.
+ * - `relay.ts` sends requests to nodes that cannot be dialed, through a common peer. `relay-quota.ts`
+ *   limits these requests and reserves capacity for seats.
  *
- * Names of topics and protocols begin with the network's id, so that networks never mix; a peer of
+ * Names of topics and protocols begin with the network's id, so that networks never mix. A peer of
  * another network is a *stranger*, and is disconnected with a reason.
  *
  * All limits are in `limits.ts`. The rules that other implementations need are in
@@ -64,7 +64,7 @@ export type Libp2pNetworkOptions = {
   readonly privateKeySeed: Uint8Array;
   /** Multiaddrs to listen on. By default a free port on loopback. */
   readonly listen?: readonly string[];
-  /** Multiaddrs that peers are told instead, such as a port that a router forwards. */
+  /** Multiaddrs to advertise instead, such as a port that a router forwards. */
   readonly announce?: readonly string[];
   /** Multiaddrs of known peers, preferably ending in `/p2p/…`. */
   readonly peers?: readonly string[];
@@ -80,7 +80,7 @@ export type KnownPeer = {
   readonly addresses: readonly string[];
   /** Whether it is connected as a peer of our network. */
   readonly connected: boolean;
-  /** Why it is not, in one sentence. */
+  /** Why it is not connected, in one sentence. */
   readonly reason: string | null;
   readonly score: number;
 };
@@ -138,8 +138,8 @@ export async function createLibp2pNetwork(options: Libp2pNetworkOptions): Promis
 
   const addresses = (): readonly string[] => {
     if (running === null) return [];
-    const told = running.host.getMultiaddrs().map((address) => address.toString());
-    return announce.length === 0 ? told : [...new Set([...told, ...listeningOf(running.host)])];
+    const advertised = running.host.getMultiaddrs().map((address) => address.toString());
+    return announce.length === 0 ? advertised : [...new Set([...advertised, ...listeningOf(running.host)])];
   };
   const start = async (handlers: NetworkHandlers): Promise<void> => {
     assert(running === null, 'a network is started once until it is stopped');
@@ -227,7 +227,7 @@ function boundAgain(listen: readonly string[], addresses: readonly string[]): re
 
 // Starts everything that exists only while the network runs, and stops it in reverse order.
 
-/** What is kept while the network is stopped. */
+/** The state that persists while the network is stopped. */
 export type Setup = {
   readonly privateKey: PrivateKey;
   readonly names: NetworkNames;
@@ -242,7 +242,7 @@ export type Setup = {
   readonly log: NetworkLog;
 };
 
-/** A network that runs. */
+/** A running network. */
 export type RunningNetwork = {
   readonly host: Host;
   readonly gossip: Gossip;
@@ -323,9 +323,9 @@ async function startOn(
 
 /**
  * Maintains the set of connected peers of our network. Returns a function that stops it.
- * @param came - Called when a peer was added.
+ * @param onPeerAdded - Called when a peer was added.
  */
-function followPeers(host: Host, setup: Setup, came: () => void): () => void {
+function followPeers(host: Host, setup: Setup, onPeerAdded: () => void): () => void {
   const { names, redial, here, log, strangers } = setup;
   const leaving = new Set<NodeJS.Timeout>();
   const refuse = (peer: string, address: string, reason: string): void => {
@@ -352,7 +352,7 @@ function followPeers(host: Host, setup: Setup, came: () => void): () => void {
     redial.welcome(peer);
     strangers.remove(peer);
     log({ kind: 'connected', peer });
-    came();
+    onPeerAdded();
   };
   const gone = ({ detail }: CustomEvent<PeerId>): void => {
     const peer = detail.toString();

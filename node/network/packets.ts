@@ -1,4 +1,4 @@
-/** Sends fewer packets: batches flow control updates, and what one turn of the event loop writes. */
+/** Reduces packet count by batching flow control updates and the writes of each event loop turn. */
 import type {
   ConnectionEncrypter,
   MessageStream,
@@ -113,7 +113,10 @@ type FrameDecoder = { lengthDecoder: (data: { readonly length: number }) => numb
 
 const noFrame = new RangeError('no further frame has arrived');
 
-/** The library ends each packet with a new error, whose stack trace costs as much as decrypting. */
+/**
+ * The library throws a new error at the end of each packet, and its stack trace costs as much as
+ * decrypting. This reuses one error instead.
+ */
 function reuseEndError(connection: MessageStream): void {
   const { decoder } = connection as { readonly decoder?: FrameDecoder };
   if (decoder === undefined) return;

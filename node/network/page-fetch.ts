@@ -1,4 +1,4 @@
-/** Fetches pages of a table: from the quickest holder, and from the next one too if that is slow. */
+/** Fetches table pages from the fastest holder, and also from the next one if the first is slow. */
 import { mark } from '../../protocol/assert.ts';
 import type { Hex } from '../../protocol/brand.ts';
 import { recent } from '../../protocol/lru.ts';
@@ -7,35 +7,35 @@ import type { Network } from '../ports.ts';
 import { encodePageRequest, readPageAnswer } from './page-requests.ts';
 import type { PeerKeys } from './seat-peers.ts';
 
-/** Milliseconds for one request, and for which a new peer may take to say which seat it is. */
+/** Timeouts in milliseconds: for one request, and for a new peer to identify its seat. */
 const requestMsMax = 20_000;
 const introductionMs = 250;
-/** A further peer is asked after so many times the usual time of a request, within these milliseconds. */
+/** Another peer is asked after this multiple of the average request time, bounded by `hedgeMs`. */
 const hedgeFactor = 2;
 const hedgeMs = { min: 2, first: 100, max: 2_000 };
 /** Milliseconds between two rounds in which no peer had a page. */
 const roundMs = { min: 50, max: 1_000 };
-/** What a failure or a lie counts as, in milliseconds; and the time in which a peer's past halves. */
+/** The latency charged for a failure or invalid data, and the half-life of a peer's latency, in ms. */
 const failureMs = 5_000;
 const forgiveMs = 60_000;
 /** Weight of the last request in a moving average. */
-const newest = 0.25;
+const latestWeight = 0.25;
 const peerCountMax = 1_024;
 
 export type PageFetch = {
   readonly table: Uint8Array;
-  /** At most those of one request. */
+  /** At most as many pages as fit in one request. */
   readonly cids: readonly Uint8Array[];
-  /** The keys of the seats that are asked first. Any other may have computed or held the pages. */
+  /** The keys of the seats to ask first. Other peers may also have computed or held the pages. */
   readonly holders: ReadonlySet<Hex>;
-  /** It gives up at the end of the first round after so many milliseconds. */
+  /** The fetch gives up at the end of the first round after this many milliseconds. */
   readonly patienceMs: number;
-  /** The time counts only from when a peer is connected. */
+  /** If true, the timeout only starts once a peer is connected. */
   readonly waitsForPeers?: boolean;
   readonly signal: AbortSignal;
 };
 
-/** Each page, checked; null for one that nobody gave. @throws the signal's reason */
+/** Returns the verified pages, with null for each that no peer provided. @throws the signal's reason */
 export type PageFetcher = (fetch: PageFetch) => Promise<readonly (Uint8Array | null)[]>;
 
 type PeerPace = { ms: number; atMs: number; busy: number };
@@ -46,8 +46,8 @@ export function pageFetcher(
   keysOf: PeerKeys,
 ): PageFetcher {
   const paces = recent<PeerPace>(peerCountMax);
-  /** Of requests that brought pages, by the binary logarithm of their number. */
-  const usualMs: number[] = [];
+  /** Average duration of successful requests, bucketed by the binary logarithm of the page count. */
+  const averageMs: number[] = [];
   const paceOf = (peer: string): PeerPace => {
     const now = performance.now();
     const pace = paces.get(peer) ?? { ms: 0, atMs: now, busy: 0 };
@@ -60,15 +60,15 @@ export function pageFetcher(
     return (ms + 1) * (busy + 1);
   };
 
-  /** Fills in what one peer has. */
+  /** Asks one peer for the missing pages, and fills in the ones it has. */
   const ask = async (
     peer: string,
     { table, cids }: PageFetch,
     pages: (Uint8Array | null)[],
     signal: AbortSignal,
   ): Promise<void> => {
-    const places = [...pages.keys()].filter((at) => pages[at] === null);
-    const wanted = places.map((at) => cids[at]!);
+    const indexes = [...pages.keys()].filter((at) => pages[at] === null);
+    const wanted = indexes.map((at) => cids[at]!);
     const pace = paceOf(peer);
     const beganMs = performance.now();
     pace.busy += 1;
@@ -79,13 +79,13 @@ export function pageFetcher(
       .catch(() => null);
     pace.busy -= 1;
     const tookMs = performance.now() - beganMs;
-    // Where another peer was quicker, it is only known that this one takes longer.
+    // If another peer was faster, the elapsed time is only a lower bound for this peer.
     if (found === null) pace.ms = Math.max(pace.ms, signal.aborted ? tookMs : failureMs);
     if (!found?.some((bytes) => bytes !== null)) return;
-    for (const [at, bytes] of found.entries()) pages[places[at]!] ??= bytes;
-    pace.ms += newest * (tookMs / wanted.length - pace.ms);
+    for (const [at, bytes] of found.entries()) pages[indexes[at]!] ??= bytes;
+    pace.ms += latestWeight * (tookMs / wanted.length - pace.ms);
     const size = Math.clz32(wanted.length);
-    usualMs[size] = (usualMs[size] ?? tookMs) * (1 - newest) + tookMs * newest;
+    averageMs[size] = (averageMs[size] ?? tookMs) * (1 - latestWeight) + tookMs * latestWeight;
   };
 
   const askAll = async (fetch: PageFetch, pages: (Uint8Array | null)[]): Promise<void> => {
@@ -98,9 +98,9 @@ export function pageFetcher(
     const peers = [...keys.keys()].sort(
       (a, b) => rank(a) - rank(b) || costs.get(a)! - costs.get(b)!,
     );
-    const usual = usualMs[Math.clz32(pages.length)];
+    const average = averageMs[Math.clz32(pages.length)];
     let patienceMs =
-      usual === undefined ? hedgeMs.first : Math.max(hedgeFactor * usual, hedgeMs.min);
+      average === undefined ? hedgeMs.first : Math.max(hedgeFactor * average, hedgeMs.min);
     const over = new AbortController();
     const signal = AbortSignal.any([fetch.signal, over.signal]);
     const running = new Set<Promise<void>>();
@@ -114,7 +114,7 @@ export function pageFetcher(
         const asked = ask(peer, fetch, pages, signal).finally(() => running.delete(asked));
         running.add(asked);
         await withTimeout(Promise.race(running), Math.min(patienceMs, hedgeMs.max), () => {
-          // If it is this node that is slow, it must not ask everybody.
+          // Back off, so that this node does not ask every peer when it is itself the slow one.
           mark('W75');
           patienceMs *= 2;
         });

@@ -7,9 +7,12 @@ import { blobBlockBytes, digestBytes } from '../../protocol/params.ts';
 import type { TableShelf } from '../storage/table-shelf.ts';
 import { encodeBatchAnswer, readBatchAnswer } from './blob-batch.ts';
 
-/** The first byte of each, in the `blob` protocol. Older nodes refuse them. */
+/** The first byte of each request in the `blob` protocol. Older nodes refuse these requests. */
 const marks = { pages: 3, presence: 4, seat: 5 } as const;
-/** Pages of one request for their bytes (6 MiB at most, with the blobs of a round), and of one for their presence. */
+/**
+ * Maximum pages per request: for their contents (at most 6 MiB, including the blobs of a round), and for
+ * their presence.
+ */
 export const askedPageCountMax = { pages: 24, presence: 1_024 } as const;
 
 export const seatRequest: Uint8Array = Uint8Array.of(marks.seat);
@@ -21,7 +24,7 @@ export const isPagesRequest = (body: Uint8Array): boolean => body[0] === marks.p
 
 const digestsOf = (cids: readonly Uint8Array[]) => cids.map((cid) => cidDigest(cid as Cid));
 
-/** The mark, the table, then the digests of pages. */
+/** Encodes the marker byte, the table, and then the page digests. */
 export function encodePageRequest(
   kind: 'pages' | 'presence',
   table: Uint8Array,
@@ -30,7 +33,7 @@ export function encodePageRequest(
   return concatBytes(Uint8Array.of(marks[kind]), table, ...digestsOf(cids));
 }
 
-/** Each page, checked, or null where the peer lacks it. Null for what is no answer to this request. */
+/** The verified pages, with null for each that the peer lacks. Returns null if the answer is invalid. */
 export function readPageAnswer(
   cids: readonly Uint8Array[],
   answer: Uint8Array,
@@ -40,7 +43,7 @@ export function readPageAnswer(
 }
 
 /**
- * Pages are sent like a batch of blobs; their presence as a byte for each, 1 or 0.
+ * Pages are sent like a batch of blobs. Presence is sent as one byte per page, 1 or 0.
  * @param seatProof - Empty for a node without keys.
  * @throws {@link CodecError}
  * @see spec/protocol/network.md W73
@@ -53,12 +56,12 @@ export async function answerTableRequest(
   if (sameBytes(body, seatRequest)) return seatProof();
   const kind = body[0] === marks.pages ? 'pages' : 'presence';
   const count = (body.length - 1) / digestBytes - 1;
-  const most = askedPageCountMax[kind];
-  if (body[0] === marks.seat || !Number.isInteger(count) || count < 1 || count > most)
+  const countMax = askedPageCountMax[kind];
+  if (body[0] === marks.seat || !Number.isInteger(count) || count < 1 || count > countMax)
     throw new CodecError({
       code: 'CODEC_SHAPE',
       at: '',
-      expected: `a table and 1 to ${most} digests`,
+      expected: `a table and 1 to ${countMax} digests`,
     });
   mark('W73');
   const field = (at: number) => body.subarray(1 + at * digestBytes, 1 + (at + 1) * digestBytes);

@@ -6,7 +6,7 @@ import { ProtocolError } from '../../protocol/errors.ts';
 import { recent } from '../../protocol/lru.ts';
 import { wait, withTimeout } from '../async.ts';
 
-/** The result of asking one peer: the data, that it does not have it, or invalid data. */
+/** The result of asking one peer: the data, `absent` if it has none, or `lie` for invalid data. */
 export type Attempt<T> = { readonly got: T } | 'absent' | 'lie';
 
 /** The context of a request to one peer. */
@@ -43,18 +43,18 @@ export type CrowdOptions = {
   /** Milliseconds without a response after which a second peer is asked; Infinity for never. */
   readonly hedgeMs: number;
   /**
-   * Called with the time for which all responding peers have not had the blob. Each wait counts at
-   * most its planned duration, so time in which this machine slept or was busy does not count.
+   * Called with how long no responding peer has had the blob. Each wait counts for at most its planned
+   * duration, so time in which this machine slept or was busy does not count.
    */
   readonly absent?: (ms: number) => void;
 };
 
 /** Default for the milliseconds after which a second peer is asked for the same block. */
 export const defaultHedgeMs = 400;
-/** A peer may take three times its usual latency, but at most so many milliseconds. */
+/** A peer may take three times its average latency, but at most `hedgeMsMax` milliseconds. */
 const hedgeFactor = 3;
 const hedgeMsMax = 2_000;
-/** Parallel retries for one blob at the same time: limits the extra traffic. */
+/** Maximum parallel retries for one blob, which limits the extra traffic. */
 const hedgeCountMax = 2;
 /** Milliseconds between two rounds in which no peer had it: first and maximum. */
 const roundMsMin = 100;
@@ -64,9 +64,9 @@ const reasonCountMax = 64;
 /** Penalties for a timeout or failure, and for invalid data. */
 const silenceWeight = 1;
 const lieWeight = 4;
-/** Penalty from which all other peers are asked first. */
+/** Penalty at which a peer is asked only after all others. */
 const faultAsked = 0.5;
-/** Places in the caller's order that make a difference, and the weight of each open request. */
+/** How many positions in the caller's order affect the choice, and the weight of each open request. */
 const placeCountMax = 4;
 const busyWeight = 2;
 
@@ -111,7 +111,7 @@ function choose(members: Members, tried: ReadonlySet<string>): string | null {
   const now = performance.now();
   let best: string | null = null;
   let bestWeight = Infinity;
-  for (const [place, peer] of peers().entries()) {
+  for (const [index, peer] of peers().entries()) {
     if (liars.has(peer) || tried.has(peer)) continue;
     const requests = busy.get(peer) ?? 0;
     const fault = options.standing.fault(peer, now);
@@ -122,7 +122,7 @@ function choose(members: Members, tried: ReadonlySet<string>): string | null {
       (fault >= faultAsked ? 500 * fault : 0) +
       (requests > 0 && !options.standing.isProven(peer) ? 100 : 0) +
       requests * busyWeight +
-      Math.min(place, placeCountMax);
+      Math.min(index, placeCountMax);
     if (weight < bestWeight) [best, bestWeight] = [peer, weight];
   }
   return best;
@@ -154,7 +154,7 @@ type Search = {
   readonly signal: AbortSignal;
   round: number;
   soughtMs: number;
-  /** When no responding peer was connected last, and when each peer failed last. */
+  /** The last time that no responding peer was connected, and when each peer last failed. */
   aloneMs: number;
   readonly failedMs: Map<string, number>;
 };
@@ -182,7 +182,7 @@ async function askAll<T>(
     for (;;) {
       signal.throwIfAborted();
       const waiting = new Set([...running].map(({ peer }) => peer));
-      tellAbsent(members, search, (peer) => tried.has(peer) && !waiting.has(peer));
+      reportAbsent(members, search, (peer) => tried.has(peer) && !waiting.has(peer));
       if (running.size === 0 && !askNext()) return null;
       const ms = silenceLeftMs(members, running);
       const sinceMs = performance.now();
@@ -212,7 +212,7 @@ async function askAll<T>(
  * round.
  * @see spec/protocol/network.md W46, W47
  */
-function tellAbsent(
+function reportAbsent(
   { peers, options, liars }: Members,
   search: Search,
   isHeard: (peer: string) => boolean,
@@ -231,10 +231,10 @@ function tellAbsent(
 function silenceLeftMs<T>({ options }: Members, running: ReadonlySet<Asked<T>>): number {
   const now = performance.now();
   const left = [...running].map(({ peer, aliveMs, silentMs }) => {
-    const usual = hedgeFactor * (options.standing.usualMs(peer) ?? 0);
-    const patience = Math.max(options.hedgeMs, Math.min(usual, hedgeMsMax));
+    const averageMs = hedgeFactor * (options.standing.usualMs(peer) ?? 0);
+    const timeoutMs = Math.max(options.hedgeMs, Math.min(averageMs, hedgeMsMax));
     // After a timeout was counted, the same time must pass before the next check.
-    return Math.max(aliveMs, silentMs) + patience - now;
+    return Math.max(aliveMs, silentMs) + timeoutMs - now;
   });
   return Math.max(...left);
 }
@@ -320,7 +320,7 @@ export type PeerStatistics = {
   readonly fault: (peer: string, nowMs: number) => number;
   /** Whether a peer has sent a valid block before, as far as that is remembered. */
   readonly isProven: (peer: string) => boolean;
-  /** Usual latency of a peer; null if unknown. */
+  /** Average latency of a peer; null if unknown. */
   readonly usualMs: (peer: string) => number | null;
   /** The peer sent what was requested. */
   readonly gave: (peer: string, tookMs: number, nowMs: number) => void;
@@ -344,11 +344,11 @@ const forgiveMs = 60_000;
 /** Factor for the penalty after a successful request. */
 const redeemed = 0.25;
 /** Weight of the last latency in the moving average. */
-const newest = 0.3;
+const latestWeight = 0.3;
 /**
- * Unanswered requests after which a peer is ignored for a blob, and the minimum time between two
- * that count: after a suspend, many time out at once. Then the pairs of peer and blob that are
- * remembered.
+ * Number of unanswered requests after which a peer is ignored for a blob; minimum time between two that
+ * count, because many time out at once after a suspend; and maximum number of remembered (peer, blob)
+ * pairs.
  */
 const missCountMax = 4;
 const missMs = 1_000;
@@ -383,8 +383,8 @@ export function standing(): PeerStatistics {
     usualMs: (peer) => known.get(peer)?.usualMs ?? null,
     gave: (peer, tookMs, nowMs) => {
       const { fault, usualMs } = at(peer, nowMs);
-      const usual = usualMs === null ? tookMs : usualMs + newest * (tookMs - usualMs);
-      put(peer, { fault: fault * redeemed, atMs: nowMs, usualMs: usual });
+      const averageMs = usualMs === null ? tookMs : usualMs + latestWeight * (tookMs - usualMs);
+      put(peer, { fault: fault * redeemed, atMs: nowMs, usualMs: averageMs });
     },
     failed: (peer, weight, nowMs) => {
       mark('W37');

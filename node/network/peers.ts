@@ -1,4 +1,4 @@
-/** Dials wanted peers with backoff, and keeps the reason why each missing one is missing. */
+/** Dials wanted peers with backoff, and records why each missing peer is not connected. */
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys';
 import type { Libp2p } from '@libp2p/interface';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
@@ -86,7 +86,7 @@ type Dialler = {
   /** The running host, or null while there is none. */
   readonly host: () => Libp2p | null;
   readonly self: string;
-  /** Whether a peer of our network is here. */
+  /** Whether a peer is connected and belongs to our network. */
   readonly isHere: (peer: string) => boolean;
   readonly log: NetworkLog;
   readonly known: Map<string, Known>;
@@ -109,7 +109,7 @@ export function readAddress(address: string): { target: Multiaddr; peer: string 
 
 /**
  * @param host - The running host, or null while there is none.
- * @param isHere - Whether a peer of our network is here.
+ * @param isHere - Whether a peer is connected and belongs to our network.
  */
 export function createRedial(
   host: () => Libp2p | null,
@@ -234,7 +234,7 @@ function isConnected({ host }: Dialler, peer: string | null): boolean {
   return peers.some((id) => id.toString() === peer);
 }
 
-/** Dials all at the start. */
+/** Makes or schedules the first dial to a peer. */
 function first(dialler: Dialler, entry: Known): void {
   // If both know each other, the one with the larger id dials, to avoid two connections. The other
   // one cannot know that, so it waits a little and then dials too.
@@ -282,7 +282,7 @@ function dialIn(dialler: Dialler, entry: Known, ms: number): void {
   }, ms);
 }
 
-/** Dials, unless it is being dialled. Never rejects. */
+/** Dials a peer, unless a dial is already in progress. Never rejects. */
 function dial(dialler: Dialler, entry: Known): Promise<void> {
   entry.dialling ??= dialOnce(dialler, entry).finally(() => {
     entry.dialling = null;
@@ -349,7 +349,7 @@ function reasonOf(error: unknown): string {
 /** Recently refused peers; the oldest are dropped first. */
 export type RefusedPeers = {
   readonly add: (peer: string, address: string, reason: string) => void;
-  /** It has connected as a peer of our network. */
+  /** Removes a peer that has since connected as a member of our network. */
   readonly remove: (peer: string) => void;
   readonly all: () => readonly Wanted[];
 };

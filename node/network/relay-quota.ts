@@ -26,10 +26,10 @@ const totalQuota: ForwardLimit = { count: answerCountMax / 2, bytes: 64 * mebiby
 
 /** Bytes of an answer in addition to its blocks. */
 const headerBytesMax = 1_024;
-/** Nodes end the answer to a request for many small blobs soon after the first MiB. */
+/** Nodes cut off a batch answer shortly after its first MiB. */
 const batchAnswerBytesMax = 2 * mebibyte;
 
-/** The size that the answer to a forwarded request may have. */
+/** The maximum size of the answer to a forwarded request. */
 export function answerBytesMax(protocol: StreamProtocol, request: Uint8Array): number {
   if (protocol === 'blob' && isBatchRequest(request)) return batchAnswerBytesMax;
   const isForPages = protocol === 'blob' && isPagesRequest(request);

@@ -1,12 +1,12 @@
 /**
- * Requests to nodes that are not connected, through a peer that both have.
+ * Sends requests to nodes that are not connected, through a common peer.
  *
- * Two nodes behind routers cannot dial each other. Gossip reaches them anyway, but blobs and places
- * are asked for. So peers tell each other whom they are connected to, and pass requests on.
+ * Two nodes behind routers cannot dial each other. Gossip still reaches them, but blobs and item
+ * locations must be requested. So peers exchange lists of their connections and forward requests.
  *
- * A *route* is named `PEER/TARGET`, and is listed and asked like a peer. What comes over it is
- * checked like any answer, and counts for the route, so a peer cannot spoil the target's name. The
- * target sees an ordinary request of that peer, and may be of any version.
+ * A *route* is named `PEER/TARGET`, and is listed and queried like a peer. Its answers are verified like
+ * any others and are attributed to the route, so a relay cannot damage the target's reputation. The
+ * target sees an ordinary request from the relay, so it can run any version.
  * @see spec/protocol/network.md W70 to W72
  */
 import { mark } from '../../protocol/assert.ts';
@@ -22,32 +22,32 @@ import { isRoute, relayOf, targetOf } from './route.ts';
 /** First bytes of requests of the `blob` protocol, which older nodes refuse. */
 const listMark = 1;
 const forwardMark = 2;
-/** What is passed on, by its number. Any peer has the blocks. */
+/** The forwarded protocols, by wire index. `sync` is not among them, since any peer has the blocks. */
 const forwarded: readonly StreamProtocol[] = ['blob', 'places'];
 
-/** Milliseconds between two looks at the connected peers, and looks until routes are drawn anew. */
+/** Milliseconds between checks of the connected peers, and number of checks until routes are redrawn. */
 const lookMs = 500;
 const redrawLookCount = 20;
-/** Milliseconds for the exchange of lists, and for the answer of a target. */
+/** Timeouts in milliseconds: for exchanging lists, and for a target's answer. */
 const listMsMax = 5_000;
 const forwardMsMax = 20_000;
-/** Routes in all, to one target, and through one peer, which may have made its list up. */
+/** Maximum routes in total, per target, and through one peer (which may have invented its list). */
 const routeCountMax = 64;
 const targetRouteCountMax = 2;
 const peerRouteCountMax = routeCountMax / 2;
-/** A node sends fewer requests than a relay allows: one that it has given up may still count there. */
+/** Stay below the relay's limit, because a request that we abandoned may still count there. */
 const sentCountMax = forwardCountPerPeerMax - 2;
 
-/** What is kept of a connected peer. */
+/** The state of a connected peer. */
 type RelayPeer = {
-  /** The peers that it has named. */
+  /** The peers that it reports being connected to. */
   list: readonly string[];
-  /** Our list as it was last sent there. */
+  /** The list that we last sent to it. */
   told: string | null;
   readonly sent: Semaphore;
 };
 
-/** The same network, whose `peers` end with the routes to other nodes. */
+/** Wraps a network so that `peers` also lists routes to other nodes, after the direct peers. */
 export function withRelays(inner: Network): Network {
   const neighbours = new Map<string, RelayPeer>();
   let routes: readonly string[] = [];
@@ -66,7 +66,7 @@ export function withRelays(inner: Network): Network {
     neighbourOf(peer).list = readList(bytes);
     isStale = true;
   };
-  const tell = async (peer: string, neighbour: RelayPeer, list: string): Promise<void> => {
+  const sendList = async (peer: string, neighbour: RelayPeer, list: string): Promise<void> => {
     neighbour.told = list;
     try {
       const body = concatBytes(Uint8Array.of(listMark), utf8(list));
@@ -81,7 +81,7 @@ export function withRelays(inner: Network): Network {
     for (const peer of neighbours.keys()) if (!here.has(peer)) isStale = neighbours.delete(peer);
     for (const peer of here) {
       const neighbour = neighbourOf(peer);
-      if (neighbour.told !== list) void tell(peer, neighbour, list);
+      if (neighbour.told !== list) void sendList(peer, neighbour, list);
     }
     if (isStale || ++looks % redrawLookCount === 0) routes = drawRoutes(inner.self, neighbours);
     isStale = false;
@@ -113,14 +113,14 @@ export function withRelays(inner: Network): Network {
       const peer = relayOf(name);
       const target = utf8(targetOf(name));
       const head = Uint8Array.of(forwardMark, forwarded.indexOf(protocol), target.length);
-      const leave = await neighbourOf(peer)
+      const release = await neighbourOf(peer)
         .sent.take(signal)
         .catch((cause: unknown) => {
           throw new NetworkError({ code: 'NETWORK_TIMEOUT', peer: name, doing: protocol }, cause);
         });
       return inner
         .request(peer, 'blob', concatBytes(head, target, body), signal, bytesMax)
-        .finally(leave);
+        .finally(release);
     },
   };
 }
@@ -143,7 +143,7 @@ function malformed(expected: string): CodecError {
   return new CodecError({ code: 'CODEC_SHAPE', at: '', expected });
 }
 
-/** Passes requests on to connected peers; it never dials. */
+/** Forwards requests to connected peers; never dials. */
 function forwarder(
   network: Network,
   seatOf: NetworkHandlers['seatOf'],
@@ -163,13 +163,13 @@ function forwarder(
       const signal = AbortSignal.timeout(forwardMsMax);
       return await network.request(target, protocol, request, signal, bytes);
     } finally {
-      // The answer stays in memory for as long as the asker takes to read it.
+      // The answer stays in memory until the requester has read it.
       void Promise.resolve(sent).then(free);
     }
   };
 }
 
-/** One route to each target, then a second one. Targets that more peers name come first. */
+/** Picks one route to each target, then a second. Targets listed by more peers come first. */
 function drawRoutes(self: string, neighbours: ReadonlyMap<string, RelayPeer>): readonly string[] {
   const named = new Map<string, string[]>();
   for (const [peer, { list }] of neighbours)

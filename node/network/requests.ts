@@ -15,7 +15,7 @@ import {
   waitingCountMax,
 } from './limits.ts';
 
-/** First byte of a response: whether an answer or the reason of a refusal follows. */
+/** First byte of a response: whether it contains an answer or the reason for a refusal. */
 export const answered = 0;
 export const refused = 1;
 
@@ -23,7 +23,7 @@ export const refused = 1;
 type Kept = {
   readonly stream: Stream;
   readonly frames: Frames;
-  /** The longest frame that the current request may be answered with; 0 between requests. */
+  /** The maximum frame size for the current response; 0 between requests. */
   readonly limit: { bytes: number };
   idleSinceMs: number;
   /** Whether it has delivered a response; only then can a failure be due to its age. */
@@ -107,7 +107,7 @@ export function createAsker(host: Libp2p, names: NetworkNames): Requester {
   return { ask, sweep, stop };
 }
 
-/** One request and its response, over a kept stream if there is one. */
+/** Sends one request and reads its response, reusing an open stream if there is one. */
 async function exchange(
   host: Libp2p,
   lanes: Lanes,
@@ -123,7 +123,7 @@ async function exchange(
   for (;;) {
     if (lane.places.count() >= outboundStreamCountMax + waitingCountMax)
       throw new NetworkError({ code: 'NETWORK_BUSY', peer, waitingMax: waitingCountMax });
-    const leave = await lane.places.take(signal);
+    const release = await lane.places.take(signal);
     let kept: Kept | null = takeIdle(lane);
     const isOld = kept?.used ?? false;
     try {
@@ -142,7 +142,7 @@ async function exchange(
       const again = isOld && !signal.aborted && !(cause instanceof NetworkError);
       if (!again) throw cause;
     } finally {
-      leave();
+      release();
       if (lane.places.count() + lane.idle.length === 0) lanes.delete(key);
     }
   }
@@ -220,7 +220,7 @@ function asNetworkError(peer: string, cause: unknown, bytesMax: number): Network
 
 export type Frames = LengthPrefixedStream<Stream>;
 
-/** Bytes of the longest prefix: seven bits in each, lowest first. */
+/** Maximum length of the prefix in bytes. Each byte holds seven bits, least significant first. */
 const prefixBytesMax = 4;
 
 /**
@@ -259,7 +259,10 @@ function decodeLength(prefix: { byteLength: number; get: (index: number) => numb
   throw new PrefixError('a length prefix has at most 4 bytes');
 }
 
-/** An endless prefix, or too great a length. The library continues after a RangeError, but not after this error. */
+/**
+ * An overlong prefix, or a length above the limit. The library keeps reading after a RangeError, but not
+ * after this error.
+ */
 export class PrefixError extends Error {
   override readonly name = 'PrefixError';
 }

@@ -23,16 +23,14 @@ import { answered, type Frames, framesOf, refused } from './requests.ts';
 
 type AnswerRequest = NetworkHandlers['answer'];
 
-/**
- * Registers the handlers of one network on a host that has not started. Returns how to stop them.
- */
+/** Registers a network's request handlers on a host before it starts. Returns a function to stop them. */
 export async function registerAnswers(
   host: Libp2p,
   names: NetworkNames,
   answer: AnswerRequest,
 ): Promise<() => void> {
   const served = new Set<Stream>();
-  const places = answerPlaces();
+  const slots = answerPlaces();
   const serveOne = async (
     protocol: StreamProtocol,
     stream: Stream,
@@ -40,7 +38,7 @@ export async function registerAnswers(
   ): Promise<void> => {
     served.add(stream);
     try {
-      await serve(stream, peer, places, (body, sent) => answer(protocol, body, peer, sent));
+      await serve(stream, peer, slots, (body, sent) => answer(protocol, body, peer, sent));
     } catch (cause) {
       stream.abort(cause as Error);
     } finally {
@@ -67,7 +65,7 @@ export async function registerAnswers(
 async function serve(
   stream: Stream,
   peer: string,
-  places: AnswerPlaces,
+  slots: AnswerPlaces,
   answer: (body: Uint8Array, sent: Promise<void>) => Promise<Uint8Array>,
 ): Promise<void> {
   const frames = framesOf(stream, requestBytesMax);
@@ -80,7 +78,7 @@ async function serve(
       const body = await readRequest(stream, frames, timer);
       if (body === null) break;
       timer.set(answerMsMax);
-      const leave = await places(peer, timer.signal);
+      const release = await slots(peer, timer.signal);
       const sent = Promise.withResolvers<void>();
       try {
         const frame = await answerFrame(() => answer(body, sent.promise), timer.signal);
@@ -90,7 +88,7 @@ async function serve(
         // The peer notices at the latest when it sends its next request.
         if (frame[0] === refused) break;
       } finally {
-        leave();
+        release();
         sent.resolve();
       }
     }
@@ -161,19 +159,19 @@ async function drained(stream: Stream, signal: AbortSignal): Promise<void> {
     if (stream.status !== 'open') throw new Error('the peer is gone');
     await new Promise<void>((resolve) => {
       const wake = (): void => {
-        for (const word of ['idle', 'close'] as const) stream.removeEventListener(word, wake);
+        for (const event of ['idle', 'close'] as const) stream.removeEventListener(event, wake);
         signal.removeEventListener('abort', wake);
         resolve();
       };
-      for (const word of ['idle', 'close'] as const) stream.addEventListener(word, wake);
+      for (const event of ['idle', 'close'] as const) stream.addEventListener(event, wake);
       signal.addEventListener('abort', wake);
     });
   }
 }
 
 /**
- * Limits the concurrent answers, per peer and in total. Resolves to a function that releases the
- * place. Waiting streams are not read, which slows the peer down.
+ * Limits concurrent answers, per peer and in total. Resolves to a function that releases the slot.
+ * Waiting streams are not read, which slows the peer down.
  */
 type AnswerPlaces = (peer: string, signal: AbortSignal) => Promise<() => void>;
 
@@ -184,16 +182,16 @@ function answerPlaces(): AnswerPlaces {
     const own = peers.get(peer) ?? semaphore(answerCountPerPeerMax);
     peers.set(peer, own);
     const held: (() => void)[] = [];
-    const leave = (): void => {
+    const release = (): void => {
       for (const give of held.splice(0)) give();
       if (own.count() === 0) peers.delete(peer);
     };
     try {
       held.push(await own.take(signal));
       held.push(await all.take(signal));
-      return leave;
+      return release;
     } catch (error) {
-      leave();
+      release();
       throw error;
     }
   };

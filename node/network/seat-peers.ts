@@ -1,4 +1,4 @@
-/** Learns which peer has which seat's key. The ledger knows seats by their keys, the network by peer ids. */
+/** Maps peers to seat keys, because the ledger identifies seats by key and the network by peer id. */
 import type { Seat } from '../../protocol/account/seat.ts';
 import { mark } from '../../protocol/assert.ts';
 import { concatBytes, type Hex, hex, utf8 } from '../../protocol/brand.ts';
@@ -12,7 +12,7 @@ import type { Network } from '../ports.ts';
 import { seatRequest } from './page-requests.ts';
 import { targetOf } from './route.ts';
 
-/** Milliseconds for an answer; after which a peer is asked again, with an answer and without. */
+/** Milliseconds: the answer timeout, and the delay before asking again after an answer or silence. */
 const answerMsMax = 5_000;
 const againMs = { answered: 60_000, silent: 2_000 };
 const peerCountMax = 1_024;
@@ -20,7 +20,10 @@ const peerCountMax = 1_024;
 const messageOf = (network: Digest, peer: string) =>
   signedMessage('seat-peer', network, utf8(peer));
 
-/** A seat's key, and its signature of the own peer id: another peer cannot pass it on as its own. @see spec/protocol/network.md W74 */
+/**
+ * A seat's public key and its signature of our peer id, so that no other peer can reuse the proof.
+ * @see spec/protocol/network.md W74
+ */
 export function seatProof(network: Digest, self: string, keys: SeatKeys | null): Uint8Array {
   if (keys === null) return new Uint8Array(0);
   mark('W74');
@@ -77,7 +80,7 @@ export function peerKeys(
   };
 }
 
-/** Like {@link PeerKeys}, but only with the peers whose key is that of one of the seats. */
+/** Like {@link PeerKeys}, but only includes peers whose key belongs to one of the seats. */
 export type PeerSeats = (
   seats: readonly Seat[],
   waitMs: number,

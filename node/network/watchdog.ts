@@ -8,7 +8,7 @@ import { type NetworkLog, watchGraceMs, watchMissCountMax, watchMs } from './lim
 export type WatchdogParts = {
   readonly host: Libp2p;
   readonly score: (peer: string) => number;
-  /** Whether the gossip library believes that it talks with a peer both ways. */
+  /** Whether the gossip library considers its streams with a peer open in both directions. */
   readonly gossips: (peer: string) => boolean;
   /** Whether a peer was identified as one of our network; only such peers get requests. */
   readonly isHere: (peer: string) => boolean;
@@ -40,8 +40,8 @@ export function startWatchdog(parts: WatchdogParts): Watchdog {
 
 export type Watchdog = {
   /**
-   * Bans an unknown peer at once. Configured peers stay connected, but are ignored until their
-   * score recovers.
+   * Bans a peer immediately, unless it is configured. Configured peers stay connected, but are ignored
+   * until their score recovers.
    */
   readonly ban: (peer: string) => void;
   readonly stop: () => void;
@@ -59,8 +59,8 @@ function ban({ host, knows, bans, score, log }: WatchdogParts, peer: string): vo
 }
 
 /**
- * @param isLate - Whether this process was too busy to check in time; then other peers only seem
- * silent.
+ * @param isLate - Whether this process was too busy to check on time, in which case peers may only
+ *   appear to be silent.
  */
 function look(parts: WatchdogParts, misses: Map<string, number>, isLate: boolean): void {
   const { host, bans, log } = parts;
