@@ -1,4 +1,4 @@
-/** Long values in a collection: trees of permanent entries, each under the hash of its bytes. */
+/** Large values in a collection, stored as trees of permanent entries keyed by the hash of their bytes. */
 import { mark } from '../../protocol/assert.ts';
 import { concatBytes, hex } from '../../protocol/brand.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
@@ -11,10 +11,10 @@ import { CollectionError } from '../../protocol/replication/error.ts';
 import { keepDraft } from '../../protocol/replication/verbs.ts';
 import type { Collection } from './collection.ts';
 
-/** Whole digests, after one byte for the level. */
+/** Payload bytes of a piece: a whole number of digests, leaving room for the level byte. */
 const pieceBytes = entryValueBytesMax - 32;
 export const collectionBlobBytesMax = 2 ** 32;
-/** Pieces of one transaction. */
+/** Maximum pieces per transaction. */
 const writtenCountMax = 32;
 
 /** Stores bytes and returns their id. Equal pieces are stored once. */
@@ -22,25 +22,25 @@ export async function putBlob(
   { replicator }: Collection,
   source: Uint8Array | AsyncIterable<Uint8Array>,
 ): Promise<string> {
-  return blobId(source, (wish) => replicator.write(wish));
+  return blobId(source, (draft) => replicator.write(draft));
 }
 
-/** The id that some bytes have as a blob. @param write - Gets the pieces. */
+/** Computes the blob id of some bytes. @param write - Receives the pieces. */
 export async function blobId(
   source: Uint8Array | AsyncIterable<Uint8Array>,
-  write: (wish: ReturnType<typeof keepDraft>) => unknown = () => {},
+  write: (draft: ReturnType<typeof keepDraft>) => unknown = () => {},
 ): Promise<string> {
   mark('P16');
   let chunks = source instanceof Uint8Array ? [source] : source;
   for (let level = 0; ; level++) {
     const digests: Uint8Array[] = [];
-    const wishes: ReturnType<typeof keepDraft>[] = [];
-    const flush = () => Promise.all(wishes.splice(0).map(write));
+    const drafts: ReturnType<typeof keepDraft>[] = [];
+    const flush = () => Promise.all(drafts.splice(0).map(write));
     for await (const piece of piecesOf(chunks, level)) {
       if (digests.length * pieceBytes >= collectionBlobBytesMax)
         throw tooLong(collectionBlobBytesMax);
       digests.push(hash('piece', piece));
-      if (wishes.push(keepDraft(`$blob/${hex(digests.at(-1)!)}`, piece)) === writtenCountMax)
+      if (drafts.push(keepDraft(`$blob/${hex(digests.at(-1)!)}`, piece)) === writtenCountMax)
         await flush();
     }
     await flush();
@@ -71,7 +71,7 @@ async function* piecesOf(
 
 type HeldPiece = Omit<NamedEntry, 'value'> & { readonly value: Uint8Array };
 
-/** Any writer can put anything under the key of a piece. */
+/** Checks the hashes, because a writer can put anything under the key of a piece. */
 function piecesAmong(held: readonly NamedEntry[], name: string): HeldPiece[] {
   return held.filter(
     (one): one is HeldPiece =>
@@ -80,8 +80,8 @@ function piecesAmong(held: readonly NamedEntry[], name: string): HeldPiece[] {
 }
 
 /**
- * The copies of each piece of the blobs whose ids occur in a value.
- * @param visited - Pieces to pass over; it gets the new ones.
+ * Yields the copies of each piece of the blobs whose ids occur in a value.
+ * @param visited - Pieces to skip. Newly visited pieces are added to it.
  */
 export async function* piecesNamed(
   read: (key: string) => Promise<readonly NamedEntry[]>,
@@ -107,7 +107,7 @@ export function streamBlob(
   id: string,
   bytesMax: number = collectionBlobBytesMax,
 ): AsyncGenerator<Uint8Array> {
-  // A tree that names one piece many times is small, and would take for ever to read.
+  // Limit the reads: a tree that references one piece many times is small, but takes forever to read.
   let readsLeft = Math.ceil((1.01 * bytesMax) / pieceBytes) + 4;
   async function* below(name: string, above: number): AsyncGenerator<Uint8Array> {
     if (readsLeft-- === 0) throw tooLong(bytesMax);
@@ -124,7 +124,9 @@ export function streamBlob(
   return below(id, 3);
 }
 
-/** Null while a part is missing. @throws CollectionError COLLECTION_ENTRY_INVALID if it is too long */
+/**
+ * Returns null while a piece is missing. @throws CollectionError COLLECTION_ENTRY_INVALID if too long
+ */
 export async function getBlob(
   collection: Collection,
   id: string,
@@ -140,7 +142,9 @@ export async function getBlob(
   return concatBytes(...pieces);
 }
 
-/** For an id that any writer may have made up: null also if it is none, or the blob is too long. */
+/**
+ * Like {@link getBlob} for an untrusted id: also returns null for an invalid id or an oversized blob.
+ */
 export async function claimedBlob(
   collection: Collection,
   id: unknown,

@@ -1,10 +1,10 @@
-/** A peer's store in IndexedDB. Tabs take turns by a Web Lock and hear of changes by a BroadcastChannel. */
+/** A peer's store in IndexedDB. Tabs share it through a Web Lock and announce changes on a BroadcastChannel. */
 import { type IDBPDatabase, openDB } from 'idb';
 import { CollectionError } from '../../protocol/replication/error.ts';
 import type { Store } from '../ports.ts';
 import { type PeerStore, randomBytes, recordsOn } from './store.ts';
 
-/** What Node's types lack. */
+/** Browser globals that Node's type definitions lack. */
 type PageGlobals = {
   readonly navigator?: {
     readonly locks?: { request<T>(name: string, work: () => Promise<T>): Promise<T> };
@@ -27,7 +27,9 @@ export function browserStore(name: string): PeerStore {
   let connection: IDBPDatabase | undefined;
   let seed: Uint8Array | undefined;
 
-  /** The user can clear the site's data, and another tab can delete the database, at any time. */
+  /**
+   * Reconnects if needed: the user can clear the site's data, or another tab can delete the database.
+   */
   const connect = async (): Promise<IDBPDatabase> => {
     if (connection !== undefined && isOpen(connection)) return connection;
     const database: IDBPDatabase = await openDB(full, 1, {
@@ -35,15 +37,17 @@ export function browserStore(name: string): PeerStore {
       blocking: () => database.close(),
     });
     connection = database;
-    // A store that was emptied keeps the key that this page writes with.
+    // If the store was cleared, keep the key that this page has been writing with.
     seed = (await database.get('records', 'seed')) ?? seed ?? randomBytes(32);
     if ((await database.count('records', 'seed')) === 0)
       await database.put('records', seed, 'seed');
-    // Otherwise the browser may evict what can be the only copy. It may ask the user, or say no.
+    // Otherwise the browser may evict what could be the only copy. It may prompt the user, or refuse.
     navigator?.storage?.persist?.().catch(() => {});
     return database;
   };
-  /** Work keeps one connection, so that it never writes to another database than it has read. */
+  /**
+   * Runs work on a single connection, so that it never reads from one database and writes to another.
+   */
   const locked = <T>(work: (database: IDBPDatabase) => Promise<T>): Promise<T> =>
     locks.request(full, () =>
       connect()
@@ -93,7 +97,7 @@ function storeOn(database: IDBPDatabase, ranges: KeyRanges): Omit<Store, 'close'
       const { store: records, done } = database.transaction('records', 'readwrite', {
         durability: 'strict',
       });
-      // A copy, because IndexedDB would keep the whole buffer behind a view.
+      // Copy the value, because IndexedDB would store the view's whole underlying buffer.
       await Promise.all([
         done,
         ...changes.map(({ key, value }) =>

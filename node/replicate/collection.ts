@@ -13,30 +13,33 @@ import { addDraft, keepDraft, putDraft } from '../../protocol/replication/verbs.
 import type { ChangeListener, CollectionStatus, Replicator } from './replicator.ts';
 import { refuseVersions } from './versions.ts';
 
-/** A write resolves when it is in this peer's store. Functions reject with {@link CollectionError}. */
+/** A write resolves once it is in this peer's store. Methods reject with {@link CollectionError}. */
 export type Collection<I = unknown, V = I> = {
   readonly id: string;
   readonly definition: Definition;
   readonly algebra: Algebra<I, V>;
-  /** In place of all that this peer has seen under the key. */
+  /** Replaces everything that this peer has seen under the key. */
   put(key: string, written: I): Promise<void>;
-  /** Merged into what this author said under the key, beside what others said. */
+  /** Merges into this author's value under the key, and leaves other authors' values alone. */
   add(key: string, written: I): Promise<void>;
   remove(key: string): Promise<void>;
   get(key: string): Promise<Guess<V> | undefined>;
   /** The keys with a prefix that have a value, in order. */
   entries(prefix?: string): AsyncGenerator<readonly [key: string, guess: Guess<V>]>;
-  /** Their values, merged. */
+  /** The merged values of the keys with a prefix. */
   fold(prefix?: string): Promise<V | undefined>;
-  /** Lets another key write, and grant, until the owner revokes it. */
+  /** Lets another key write and grant, until the owner revokes it. */
   grant(publicKey: string): Promise<void>;
-  /** Calls back after each change with its keys; null stands for any. Returns what stops it. */
+  /**
+   * Calls the listener with the changed keys, or null if any may have changed. Returns an unsubscribe
+   * function.
+   */
   watch(listener: (keys: readonly string[] | null) => unknown): () => void;
   status(): Promise<CollectionStatus>;
   watchStatus(listener: (status: CollectionStatus) => unknown): () => void;
-  /** Resolves when that many other peers say that they hold what this one does. */
+  /** Resolves when `count` other peers report that they hold the same entries as this one. */
   stored(count?: number, signal?: AbortSignal): Promise<void>;
-  /** For the other functions of this package; no stable interface. */
+  /** For internal use by this package. It is not a stable interface. */
   readonly replicator: Replicator;
 };
 
@@ -50,7 +53,10 @@ export function checkPublicKey(text: string): void {
     );
 }
 
-/** For a key that is to get a right. Most ids and addresses that look like a key are not valid keys. */
+/**
+ * Checks a key before it gets a permission. Most ids and addresses that look like a key are not valid
+ * keys.
+ */
 export function checkHeldKey(text: string, collectionIds: readonly string[]): void {
   checkPublicKey(text);
   const isId = collectionIds.includes(text);

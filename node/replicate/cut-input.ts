@@ -1,4 +1,4 @@
-/** A cut as the input of a job that a machine starts: a list of items that every peer computes alike. */
+/** A cut as the input of a job that a machine starts: a list of items that every peer computes identically. */
 import { mark } from '../../protocol/assert.ts';
 import { joinBytes, utf8 } from '../../protocol/brand.ts';
 import { blobCid, formatCid, listBlob } from '../../protocol/merkle/blob.ts';
@@ -9,10 +9,12 @@ import type { Client } from '../client/http.ts';
 import type { Collection } from './collection.ts';
 import { readBase, readCuts, type Sequencer } from './cuts.ts';
 
-/** An item ends with the line that reaches this: a program in JavaScript then needs less than 2^26 units of fuel. */
+/**
+ * An item ends with the line that reaches this size, so a JavaScript program needs less than 2^26 fuel.
+ */
 const itemBytes = 16_384;
 
-/** `input` and `items` are as the built-in machine `compute` takes them. */
+/** `input` and `items` are in the format that the built-in `compute` machine expects. */
 export type NamedCut = {
   readonly collection: string;
   readonly cut: number;
@@ -23,13 +25,19 @@ export type NamedCut = {
 export type CutInputOptions = {
   /** Default: the latest. */
   readonly cut?: number | undefined;
-  /** Gets the items and their list, so that validators find them. Without it nothing is sent. */
+  /**
+   * The node to upload the items and their list to, so validators can find them. If omitted, nothing is
+   * sent.
+   */
   readonly node?: Pick<Client, 'putBlob' | 'putList'> | undefined;
   readonly sequencer?: Sequencer | undefined;
   readonly signal?: AbortSignal;
 };
 
-/** Lines of JSON. Each item begins with one that names its cut, so no list can pass for another cut's. */
+/**
+ * Items of JSON lines. Each item starts with a line that identifies its cut, so that one cut's list
+ * cannot pass for another's.
+ */
 export function cutItems(collection: string, { number, id, entries }: CollectionCut): Uint8Array[] {
   mark('P20');
   const line = (fields: object): Uint8Array => utf8(`${JSON.stringify(fields)}\n`);
@@ -50,21 +58,21 @@ export function cutItems(collection: string, { number, id, entries }: Collection
 }
 
 /**
- * Names the entries that one cut has added, after their signatures were checked here.
- * @throws CollectionError COLLECTION_CUT_MISSING, COLLECTION_CUT_INVALID; as the node's client does
+ * Builds the job input for the entries that one cut added, after verifying their signatures locally.
+ * @throws CollectionError COLLECTION_CUT_MISSING, COLLECTION_CUT_INVALID; any error of the node's client
  */
 export async function cutInput(
   collection: Collection,
-  { cut: wished, node, sequencer, signal = new AbortController().signal }: CutInputOptions = {},
+  { cut: requested, node, sequencer, signal = new AbortController().signal }: CutInputOptions = {},
 ): Promise<NamedCut> {
   const cuts = await readCuts(collection, sequencer);
-  const cut = wished === undefined ? cuts.at(-1) : cuts.find(({ number }) => number === wished);
+  const cut = requested === undefined ? cuts.at(-1) : cuts.find(({ number }) => number === requested);
   if (cut === undefined)
     throw new CollectionError(
       'COLLECTION_CUT_MISSING',
-      `this peer has no cut ${wished ?? 1} of ${collection.definition.name}`,
+      `this peer has no cut ${requested ?? 1} of ${collection.definition.name}`,
     );
-  // What stays of it is only a part.
+  // Only part of a forgotten cut remains.
   if (cut.number <= (await readBase(collection)).batches.length)
     throw new CollectionError('COLLECTION_CUT_MISSING', `cut ${cut.number} was forgotten`);
   const items = cutItems(collection.id, cut);

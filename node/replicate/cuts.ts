@@ -1,4 +1,4 @@
-/** Makes and reads the cuts of a collection. They replicate as its permanent entries. */
+/** Creates and reads the cuts of a collection, which replicate as permanent entries. */
 import { mark } from '../../protocol/assert.ts';
 import { hex } from '../../protocol/brand.ts';
 import { type CodecOf, tryDecode } from '../../protocol/codec/codec.ts';
@@ -19,11 +19,14 @@ import { tooMuchToRead } from './memory.ts';
 import { type Replicator, scanPlaces } from './replicator.ts';
 import { perform } from './store.ts';
 
-/** Orders cuts in place of a key: see `machineOrder`. */
+/** Orders the cuts of a collection that has no ordering key. See `machineOrder`. */
 export type Sequencer = {
-  /** Proposes a cut. Returns the value of an entry that proves which cut has the number. */
+  /** Proposes a cut. Returns an entry value that proves which cut got the number. */
   readonly decide: (collection: Collection, number: number, id: string) => Promise<unknown>;
-  /** The id of the cut that such a value proves; null if it proves none, an error if this reader cannot tell. */
+  /**
+   * The id of the cut that such a value proves, null if it proves none, or an error if this reader
+   * cannot decide.
+   */
   readonly decided: (
     collection: Collection,
     number: number,
@@ -31,7 +34,7 @@ export type Sequencer = {
   ) => Promise<string | CollectionError | null>;
 };
 
-/** Others can get their cut in first. */
+/** Several attempts are needed, because another peer's cut can take the number first. */
 const attemptCountMax = 8;
 export const cutKey = (number: number): string => `$cut/${number}`;
 const checked = new WeakMap<Replicator, { base: string; cuts: CollectionCut[] }>();
@@ -62,13 +65,13 @@ async function idOfCut(
     if (typeof id === 'string') ids.add(id);
     else if (id instanceof CollectionError) doubt = id;
   }
-  // Passing over it would take back what was settled under an earlier trust file.
+  // Ignoring an undecidable proof would retract what was settled under an earlier trust file.
   if (ids.size === 0 && doubt !== undefined) throw doubt;
   if (ids.size > 1) throw invalid(number, 'was made twice, with different entries');
   return [...ids][0];
 }
 
-/** The cuts that have wholly arrived. @throws CollectionError COLLECTION_CUT_INVALID */
+/** The cuts that have arrived completely. @throws CollectionError COLLECTION_CUT_INVALID */
 export async function readCuts(
   collection: Collection,
   sequencer?: Sequencer,
@@ -100,13 +103,13 @@ export async function readCuts(
     note(cut.entries);
     cuts.push(cut);
   }
-  // The blobs of some cuts may have gone meanwhile.
+  // If the base has changed, the blobs of some cuts may have been deleted while they were being read.
   if ((await baseNow()) !== base) return readCuts(collection, sequencer);
   checked.set(replicator, { base, cuts });
   return cuts;
 }
 
-/** What stays of the cuts whose history is forgotten, and the id of the charter that has it. */
+/** What remains of the cuts whose history is forgotten, and the id of the charter that stores it. */
 export function readBase({
   replicator,
 }: Collection): Promise<{ id: string; batches: (readonly SealedEntries[])[] }> {
@@ -123,7 +126,7 @@ export function readBase({
   });
 }
 
-/** Undefined while its blob has not arrived, null if that is no cut. */
+/** Returns undefined if the cut's blob has not arrived yet, and null if the blob is not a cut. */
 export async function sealsOfCut(
   collection: Collection,
   id: string,
@@ -149,7 +152,7 @@ async function openCut(
   const opened = sealed.map(openSeal);
   const entries = opened.flatMap((seal) => seal.entries);
   return collection.replicator.transact(function* (scope) {
-    // A grant may still be on its way.
+    // The author's grant may not have arrived yet.
     for (const author of new Set(entries.map((entry) => entry.author)))
       if ((yield* writerRefusal(scope, author)) !== null) return null;
     if (!opened.every((seal) => seal.isSigned(scope.id, scope.verify)))
@@ -158,7 +161,7 @@ async function openCut(
   });
 }
 
-/** What is here now, and in none of some cuts. */
+/** The entries that this peer holds now and that are in none of the given cuts. */
 export async function entriesSince(
   { replicator }: Collection,
   cuts: readonly CollectionCut[],
@@ -180,7 +183,7 @@ async function gather(
 }
 
 /**
- * Puts all that is here into a cut, unless it is in one. Returns all cuts.
+ * Creates a cut of all local entries that are not in a cut yet. Returns all cuts.
  * @throws CollectionError COLLECTION_NOT_ORDERER, COLLECTION_BLOB_MISSING, COLLECTION_CUT_INVALID
  */
 export async function makeCut(

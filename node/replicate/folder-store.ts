@@ -1,4 +1,4 @@
-/** A peer's store in a folder. Processes that share it hand its database to one another. */
+/** A peer's store in a folder. Processes that share it take turns holding its database open. */
 import { existsSync, unwatchFile, watchFile } from 'node:fs';
 import { readdir, realpath, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -12,11 +12,11 @@ import { StorageError } from '../storage/error.ts';
 import { openLevelStore } from '../storage/level.ts';
 import { type PeerStore, type RecordsById, randomBytes, recordsOn } from './store.ts';
 
-/** How often the files `wanted` and `changed` are looked at, and the database is tried. */
+/** The interval for polling the `wanted` and `changed` files, and for retrying the database lock. */
 const pollMs = 40;
-/** A process keeps the database that long, so that two busy ones both get work done. */
+/** A process holds the database at least this long, so that two busy processes both make progress. */
 const tenureMs = 200;
-const patienceMs = 30_000;
+const lockTimeoutMs = 30_000;
 
 /** LevelDB loses its lock if its own process tries to open it again. */
 const openHere = new Set<string>();
@@ -38,7 +38,9 @@ export function folderStore(
   const stops: (() => void)[] = [];
   let held: { store: Store; records: RecordsById; path: string; sinceMs: number } | null = null;
   let announcing: Promise<void> | null = null;
-  /** Calls that have waited behind one that gave up try only once, so that `close` comes to its turn. */
+  /**
+   * After one call times out, the calls queued after it try only once, so that `close` gets its turn.
+   */
   let hasGivenUp = false;
 
   const touch = (name: string): Promise<void> => writeFile(join(folder, name), '.').catch(() => {});
@@ -51,10 +53,10 @@ export function folderStore(
     return work().finally(give);
   };
   const acquire = async (): Promise<RecordsById> => {
-    const untilMs = hasGivenUp ? 0 : performance.now() + patienceMs;
+    const untilMs = hasGivenUp ? 0 : performance.now() + lockTimeoutMs;
     await makeFolder(directory);
     const path = await realpath(directory);
-    // Without this file LevelDB would begin a new database, and delete the tables of the old one.
+    // Without this file, LevelDB would create a new database and delete the tables of the old one.
     const hasTables = (await readdir(directory)).some((name) => /^\d+\.(ldb|sst|log)$/.test(name));
     if (hasTables && !existsSync(join(directory, 'CURRENT'))) throw damagedStore(folder);
     for (; ; await wait(pollMs)) {
@@ -94,7 +96,7 @@ export function folderStore(
     if (asked === null || performance.now() - asked.sinceMs < tenureMs) return;
     void inTurn(async () => {
       if (held !== asked) return;
-      // What is wrong with the database is reported when it is opened again.
+      // Any problem with the database is reported when it is reopened.
       await release().catch(() => {});
       await wait(2 * pollMs);
     });
@@ -106,7 +108,7 @@ export function folderStore(
       for (const path of [directory, keys]) await makeFolder(path);
       await writeSecretOnce(keyFile, `${hex(randomBytes(32))}\n`);
       const { ino } = await stat(directory, { bigint: true });
-      // No copy and no restored backup can keep the time at which a file's status last changed.
+      // A file's ctime identifies the store, because no copy or restored backup can preserve it.
       const mark = join(folder, 'created');
       await writeFile(mark, '', { flag: 'a' });
       const { ctimeNs } = await stat(mark, { bigint: true });

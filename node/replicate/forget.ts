@@ -1,4 +1,4 @@
-/** Chooses what the owner forgets: removals, replaced entries of cuts, and blobs that nothing names. */
+/** Chooses what the owner forgets: removals, replaced entries in cuts, and unreferenced blobs. */
 import { mark } from '../../protocol/assert.ts';
 import { latest, unpackValue } from '../../protocol/replication/algebras.ts';
 import { type CharterTerms, keyPrint } from '../../protocol/replication/charter.ts';
@@ -25,9 +25,9 @@ export type ListedEntry = HeldEntry & { readonly weight: number };
 /** How the next charter differs from the last. */
 export type Amendment = {
   readonly terms: Partial<CharterTerms>;
-  /** Names of held entries that are to go. */
+  /** Names of the held entries to delete. */
   readonly dropped?: ReadonlySet<string>;
-  /** All from now on, with their stamps. */
+  /** The complete new set of prints, with their stamps. */
   readonly prints?: ReadonlyMap<string, number>;
   readonly base?: Uint8Array;
   /** Permanent entries that are written with the charter. */
@@ -43,25 +43,28 @@ export type AmendmentContext = {
 };
 
 export type ForgetOptions = {
-  /** Default: a new cut of all that is here. */
+  /** The cut up to which history is forgotten. Default: a new cut of all local entries. */
   readonly cut?: number | undefined;
-  /** Also the blobs whose id is in no JSON value. */
+  /** Also forget blobs whose id does not occur in any JSON value. */
   readonly blobs?: boolean | undefined;
-  /** Also replaced and removed facts, although that can change what rules have settled. */
+  /** Also forget replaced and removed facts. This can change what rules have settled. */
   readonly facts?: boolean | undefined;
-  /** Also the list of the keys that were forgotten before, although that can lose writes that are not here yet. */
+  /** Also drop the list of previously forgotten keys. This can lose writes that have not arrived yet. */
   readonly keys?: boolean | undefined;
-  /** Forget in this store although another one did before. Synchronize first, and retire the other store. */
+  /**
+   * Forget in this store even if another store did so before. Synchronize first, and retire the other
+   * store.
+   */
   readonly takeOver?: boolean | undefined;
 };
 
-/** A removal that claims a later time would cover what its author has yet to write. */
+/** A removal with a stamp further ahead than this would cover its author's future writes. */
 const aheadMsMax = 60_000;
 
 const refused = (reason: string): CollectionError =>
   new CollectionError('COLLECTION_NOT_FORGOTTEN', reason);
 
-/** Raises the stamp of each author, or print, to those of some entries, and to what they have seen. */
+/** Raises the stamp of each author or print to the stamps of the entries and of their `seen` lists. */
 function raise(
   stamps: Map<string, number>,
   entries: readonly NamedEntry[],
@@ -75,7 +78,9 @@ function raise(
   return stamps;
 }
 
-/** Seals with a digest in place of each entry but some, which are taken out of `names`. */
+/**
+ * Replaces each entry in the seals with its digest, unless it is in `names`. Found names are removed.
+ */
 function thinned(sealed: readonly SealedEntries[], names: Set<string>): SealedEntries[] {
   return sealed.flatMap((seal) => {
     const { digests, entries } = openSeal(seal);
@@ -86,7 +91,7 @@ function thinned(sealed: readonly SealedEntries[], names: Set<string>): SealedEn
   });
 }
 
-/** Reads the cuts, and returns what finishes the choice inside the transaction of the charter. */
+/** Reads the cuts, and returns a function that completes the plan inside the charter's transaction. */
 export async function planForgetting(
   collection: Collection,
   options: ForgetOptions,
@@ -123,7 +128,7 @@ export async function planForgetting(
     const history = cuts.slice(0, wanted).flatMap(({ entries }) => entries);
     const later = cuts.slice(wanted).flatMap(({ entries }) => entries);
     const written: [string, string][] = [];
-    // The whole cut is never stored, so that a full collection can forget.
+    // The new cut is never stored in full, so that a full collection can still forget.
     const fresh = options.cut === undefined ? uncut(cuts, held) : [];
     if (fresh.length > 0 || batches.length === 0) {
       const entries = await perform(records, entriesOf(scope.draft, fresh));
@@ -147,7 +152,7 @@ export async function planForgetting(
       .flat()
       .filter(({ key }) => !laterKeys.has(key));
     const places = placesAfter(history);
-    // The values at the cut stay what they were, whatever a liar has claimed to replace.
+    // Preserve the values at the cut, whatever a dishonest writer has claimed to replace.
     for (const { key } of removals)
       if (places.get(key)?.every(({ value }) => value === null)) places.delete(key);
     const kept = [...places.values()].flat();
@@ -168,7 +173,8 @@ export async function planForgetting(
     const needed = new Set<string>();
     for (const { value } of [...held.filter((one) => !isSpent(one)), ...kept, ...later])
       for await (const _ of piecesNamed(read, value, needed));
-    // Any writer can name any blob as a cut or a receipt, so only its own pieces go with these.
+    // A writer can claim any blob as a cut or a receipt, so delete only that writer's own pieces with
+    // it.
     const unneeded = new Set<string>();
     for (const [writer, entries] of Map.groupBy(spent, ({ author }) => keyOfAuthor(author))) {
       const readOwn = async (key: string): Promise<NamedEntry[]> =>
@@ -196,7 +202,7 @@ export async function planForgetting(
       terms.horizons.map((one) => [one.author, one[options.keys ? 'recent' : 'all']]),
     );
     const recent = new Map(terms.horizons.map((one) => [one.author, one.recent]));
-    // Nothing under a permanent key is replaced, whatever its `seen` says.
+    // An entry under a permanent key replaces nothing, so ignore its `seen`.
     const gone = dropped
       .filter(isPast)
       .map((one) => (isPermanent(one.key) ? { ...one, seen: [] } : one));

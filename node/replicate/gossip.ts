@@ -1,14 +1,16 @@
-/** Entry of the package `anwansi/replicate/gossip`: each round, an exchange with one random server. */
+/** Entry point of `anwansi/replicate/gossip`, which exchanges entries with one random server per round. */
 import { CollectionError } from '../../protocol/replication/error.ts';
 import { wait } from '../async.ts';
 import type { LocalPeer, PeerConnection } from './peer.ts';
 import type { Dialer } from './transports.ts';
 
-/** Exchanges at a time, so that a few servers that hang or have much to send hold up no round. */
+/** Maximum concurrent exchanges, so that a few stalled or busy servers do not hold up a round. */
 const exchangeCountMax = 4;
-/** Under constant writes an exchange is never quiet. The next one goes on from what has arrived. */
+/**
+ * Limits an exchange, which never goes idle under constant writes. The next one continues from there.
+ */
 const exchangeRoundsMax = 60;
-/** An exchange is over after a round without a byte; on a slow line, after this many times its dialling. */
+/** An exchange ends after an idle round or, on a slow link, after this many times its dial time. */
 const quietDialsMin = 4;
 
 export type GossipOptions = {
@@ -19,8 +21,8 @@ export type GossipOptions = {
 };
 
 /**
- * Goes on until it is closed, also if the peer is. A server that cannot be reached costs one round.
- * @throws CollectionError COLLECTION_DEFINITION for a round that is no time
+ * Runs until it is closed, even if the peer is closed first. An unreachable server costs one round.
+ * @throws CollectionError COLLECTION_DEFINITION if `roundMs` is out of range
  */
 export function gossip(
   peer: Pick<LocalPeer, 'connect'>,

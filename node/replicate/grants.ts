@@ -17,14 +17,15 @@ export type GrantTerms = {
   /** The writers in the collection's definition. */
   readonly writers: readonly string[];
   readonly revoked: readonly string[];
-  /** The most keys that a charter can list. */
+  /** The maximum number of keys that a charter can list. */
   readonly countMax: number;
 };
 
 /**
- * Lists all granted keys if they fit. Otherwise a writer has made up keys, and each grant costs the
- * logarithm of the number of grants by its author. The keys with the cheapest chains of grants stay,
- * so neither a flood nor a long chain displaces the keys that other writers granted.
+ * Lists all granted keys if they fit in a charter. If they do not, a writer has fabricated keys. Each
+ * grant is then assigned a cost, the logarithm of the number of grants by its author, and the keys with
+ * the cheapest chains of grants are kept. So neither a flood of grants nor a long chain displaces the
+ * keys that other writers granted.
  * @returns `listed` for the charter, and the keys that may no longer write.
  */
 export function chooseGrants(

@@ -1,4 +1,4 @@
-/** Entry of the package `anwansi/replicate/history`: the log of a key, and differences of values. */
+/** Entry point of `anwansi/replicate/history`: the log of a key, and diffs and patches of values. */
 import { guessOf, packValue, unpackValue } from '../../protocol/replication/algebras.ts';
 import { byName, type NamedEntry } from '../../protocol/replication/entry.ts';
 import { applyPatch } from '../../protocol/replication/patch.ts';
@@ -18,15 +18,15 @@ import { refuseVersions } from './versions.ts';
 export { applyPatch, diffValues, type PatchStep } from '../../protocol/replication/patch.ts';
 
 export type LoggedEntry<V = unknown> = NamedEntry & {
-  /** Undefined for a removal, and for what is no value of the algebra. */
+  /** Undefined for a removal, and for anything that is not a valid value of the algebra. */
   readonly written: V | undefined;
-  /** The cut that has it, if any. */
+  /** The number of the cut that contains the entry, if any. */
   readonly cut: number | null;
-  /** Whether it is among the siblings that make the key's value now. */
+  /** Whether the entry is one of the siblings that make up the key's current value. */
   readonly counts: boolean;
 };
 
-/** The entries of a key that count now or are in a cut, oldest first. Others have been deleted. */
+/** A key's entries that are live or in a cut, oldest first. All others have been deleted. */
 export async function keyLog<I, V>(
   collection: Collection<I, V>,
   key: string,
@@ -47,8 +47,9 @@ export async function keyLog<I, V>(
 }
 
 /**
- * Puts the patched value of a key, in one transaction. No value counts as null, and null removes.
- * @throws CollectionError COLLECTION_PATCH, COLLECTION_OTHER_KIND; as `put` does
+ * Patches the value of a key in one transaction. A missing value is treated as null, and a null result
+ * removes the key.
+ * @throws CollectionError COLLECTION_PATCH, COLLECTION_OTHER_KIND; any error of `put`
  */
 export async function patchValue(
   { algebra, replicator }: Collection,

@@ -1,4 +1,4 @@
-/** A peer on this machine: its collections by name, one exchange with another peer, and serving them all. */
+/** Helpers for a local peer: opening collections by definition, syncing with one peer, and serving a store. */
 import { join } from 'node:path';
 import { latest, suppliedAlgebras } from '../../protocol/replication/algebras.ts';
 import type { Definition } from '../../protocol/replication/entry.ts';
@@ -18,7 +18,7 @@ import type { PeerStore } from './store.ts';
 import { swept } from './sweep.ts';
 import { type Dialer, webSocket } from './transports.ts';
 
-/** The collections of a data directory. Its author's key lies with the other keys. */
+/** The store for a data directory's collections. The author key is kept with the other keys. */
 export function storeOfDataDirectory({
   data,
   keys,
@@ -28,7 +28,7 @@ export function storeOfDataDirectory({
 
 export const namedAlgebras = [...suppliedAlgebras, files];
 
-/** A collection whose algebra is an application's own can be replicated, but neither read nor written. */
+/** A collection with an application-defined algebra can be replicated here, but not read or written. */
 export function openDefined(peer: LocalPeer, definition: Definition): Collection {
   const refuse = (): never => {
     throw new CollectionError(
@@ -45,10 +45,15 @@ export function openDefined(peer: LocalPeer, definition: Definition): Collection
   return peer.collection(definition.name, algebra, definition);
 }
 
-/** A refusal can pass, for example when a grant arrives; silence can be a large collection on a slow line. */
-const patienceMs = { refused: 2_000, silent: 45_000 };
+/**
+ * A refusal can be temporary, such as while a grant is in transit. Silence can mean a large collection
+ * on a slow link.
+ */
+const timeoutMs = { refused: 2_000, silent: 45_000 };
 
-/** Waits until the one connected peer holds the same. @throws CollectionError with its refusal */
+/**
+ * Waits until the single connected peer has the same entries. @throws CollectionError with its refusal
+ */
 export async function caughtUp(collection: Collection, signal: AbortSignal): Promise<void> {
   const done = new AbortController();
   const either = AbortSignal.any([signal, done.signal]);
@@ -57,14 +62,14 @@ export async function caughtUp(collection: Collection, signal: AbortSignal): Pro
       await swept(collection.replicator);
       const { root, peers } = await collection.status();
       const [{ root: other = null, refusal = null } = {}] = peers;
-      // A server of this very store is no copy, so `stored` would wait for ever.
+      // A server that shares this store does not count as a copy, so `stored` would wait forever.
       if (other === root) return;
       if (roots !== `${root} ${other}`) [roots, sinceMs] = [`${root} ${other}`, performance.now()];
       const ms = performance.now() - sinceMs;
       const { name } = collection.definition;
-      if (refusal !== null && ms > patienceMs.refused)
+      if (refusal !== null && ms > timeoutMs.refused)
         throw new CollectionError(refusal.code, `${name}: ${refusal.reason}`);
-      if (ms > patienceMs.silent)
+      if (ms > timeoutMs.silent)
         throw new CollectionError('COLLECTION_UNREACHABLE', `${name}: the peer does not answer`);
     }
   };
@@ -72,25 +77,27 @@ export async function caughtUp(collection: Collection, signal: AbortSignal): Pro
   await swept(collection.replicator);
 }
 
-/** Warns once for each time without a connection. A WebSocket does not tell why it was refused. */
+/** A dialer that warns once per outage. A WebSocket does not report why a connection was refused. */
 export function lastingDialer(url: string, warn: (problem: string) => void): Dialer {
   const dial = webSocket(url);
-  let isTold = false;
+  let hasWarned = false;
   return async (signal) => {
     try {
       const duplex = await dial(signal);
-      isTold = false;
+      hasWarned = false;
       return duplex;
     } catch (error) {
-      if (!isTold && !signal.aborted)
+      if (!hasWarned && !signal.aborted)
         warn(`${(error as Error).message}: it is down, or refuses the token; trying again`);
-      isTold = true;
+      hasWarned = true;
       throw error;
     }
   };
 }
 
-/** Serves all collections of a store, also those that other processes add. Stays connected to `peers`. */
+/**
+ * Serves all collections in a store, including any that other processes add. Stays connected to `peers`.
+ */
 export async function serveStore(
   store: PeerStore,
   options: PeerServerOptions &
@@ -123,7 +130,7 @@ export async function serveStore(
   }
 }
 
-/** Serves the collections of a node's data directory, beside its API. */
+/** Serves the collections in a node's data directory, alongside its API. */
 export const collectionsServer: ServerStart = async ({ config: { collections }, paths, log }) => {
   const { token_file: file } = collections;
   const { url, close } = await serveStore(storeOfDataDirectory(paths), {

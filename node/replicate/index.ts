@@ -1,4 +1,4 @@
-/** Entry of the package `anwansi/replicate`: collections, for web pages and Node. */
+/** Entry point of `anwansi/replicate`: collections, for web pages and Node. */
 export {
   type Algebra,
   checkAlgebra,

@@ -1,4 +1,4 @@
-/** A connection to another peer: messages, each after its length, over any pair of byte streams. */
+/** A connection to another peer: length-prefixed messages over any pair of byte streams. */
 import { concatBytes } from '../../protocol/brand.ts';
 import { CodecError } from '../../protocol/codec/error.ts';
 import { writeUint32, zeroDigest } from '../../protocol/crypto/hash.ts';
@@ -13,7 +13,9 @@ export type ByteDuplex = {
   readonly writable: WritableStream<Uint8Array>;
 };
 
-/** Unsent bytes beyond which news, and then all messages, are dropped. Reconciliation makes up for them. */
+/**
+ * Send queue sizes above which news, and then all messages, are dropped. Reconciliation recovers them.
+ */
 const newsBytesMax = 4 * 1024 * 1024;
 const queuedBytesMax = 32 * 1024 * 1024;
 
@@ -27,7 +29,7 @@ export function frameOf(collection: Uint8Array, message: PeerMessage): Uint8Arra
 }
 
 export class PeerLink {
-  /** Ticks of the peer since bytes last came. */
+  /** Timer ticks since bytes were last received. */
   silentTicks = 0;
   /** Whether the peer has sent `compareOffer`. */
   canCompare = false;
@@ -36,7 +38,7 @@ export class PeerLink {
   readonly #share: () => number;
   #queuedBytes = 0;
 
-  /** @param share - The unsent bytes that the peer's cap on memory allows. */
+  /** @param share - Returns this link's share of the peer's memory cap, in unsent bytes. */
   constructor({ readable, writable }: ByteDuplex, share: () => number = () => Infinity) {
     this.#share = share;
     this.#reader = readable.getReader();
@@ -44,13 +46,13 @@ export class PeerLink {
     this.send(zeroDigest, { kind: 'find', name: compareOffer });
   }
 
-  /** Never waits: two peers that both wait to write would never read. */
+  /** Never blocks, because two peers that both wait to write would never read. */
   send(collection: Uint8Array, message: PeerMessage, encoded?: Uint8Array): void {
     const isNews = message.kind === 'news';
     if (this.#queuedBytes > (isNews ? newsBytesMax : queuedBytesMax)) return;
     if (this.#queuedBytes > this.#share() / (isNews ? 2 : 1)) return;
     const frame = encoded ?? frameOf(collection, message);
-    // A short frame takes more memory in the queue than its bytes.
+    // Add the queue's memory overhead per frame, which matters for short frames.
     const bytes = frame.length + 512;
     this.#queuedBytes += bytes;
     this.#writer.write(frame).then(
@@ -59,7 +61,7 @@ export class PeerLink {
     );
   }
 
-  /** @throws CodecError; what the stream does */
+  /** @throws CodecError; any error of the stream */
   async *frames(): AsyncGenerator<ReturnType<typeof peerFrameCodec.decode>> {
     const { bytesMax } = peerFrameCodec;
     const head = new Uint8Array(4);

@@ -1,4 +1,4 @@
-/** Cuts in the order of a machine: consensus decides, and a state proof tells every peer. */
+/** Cuts that are ordered by a machine: consensus decides, and every peer checks a state proof. */
 import { hex, sameBytes, unhex } from '../../protocol/brand.ts';
 import { tryDecode } from '../../protocol/codec/codec.ts';
 import { machineKeys } from '../../protocol/ledger/machines/store.ts';
@@ -20,12 +20,15 @@ export type CutProposer = {
   readonly name: string;
 };
 
-/** For the order `machine:NETWORK:ADDRESS` of a machine that runs programs/sequencer. Reading needs no network. */
+/**
+ * A sequencer for the order `machine:NETWORK:ADDRESS`, where the machine runs programs/sequencer.
+ * Reading cuts needs no network.
+ */
 export function machineOrder(trust: Trust, proposer?: CutProposer): Sequencer {
   const known = new Map<string, string>();
   const decided: Sequencer['decided'] = async (collection, number, value) => {
-    const question = JSON.stringify([collection.id, number, value]);
-    if (known.has(question)) return known.get(question)!;
+    const cacheKey = JSON.stringify([collection.id, number, value]);
+    if (known.has(cacheKey)) return known.get(cacheKey)!;
     const proof = await claimedBlob(collection, value, stateProofBytesMax);
     if (proof === null) return null;
     const { proved, verdict, code } = auditStateProof(proof, trust, { nowMs: Date.now() });
@@ -36,7 +39,7 @@ export function machineOrder(trust: Trust, proposer?: CutProposer): Sequencer {
       return null;
     const text = tryDecode(ownedEntryCodec, proved.value)?.value.text ?? '';
     const [, id = null] = /^"([0-9a-f]{64})"$/.exec(text) ?? [];
-    if (id !== null) known.set(question, id);
+    if (id !== null) known.set(cacheKey, id);
     return id;
   };
   return {

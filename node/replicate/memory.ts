@@ -1,10 +1,10 @@
-/** A peer's cap on memory, divided among all that grows with its load. */
+/** A peer's memory cap, divided among everything that grows with load. */
 import type { CollectionScope, EntryDraft } from '../../protocol/replication/collection.ts';
 import { type EntryBody, heapBytesOf, weightOf } from '../../protocol/replication/entry.ts';
 import { CollectionError } from '../../protocol/replication/error.ts';
 import type { PeerStore } from './store.ts';
 
-/** The pieces of a blob that are written together must fit into the share of waiting writes. */
+/** The pieces of a blob that are written together must fit in the share for pending writes. */
 const memoryBytesMin = 2 ** 25;
 
 const heapBytesOfWrite = ({ key, bytes = 0 }: EntryDraft): number =>
@@ -19,7 +19,7 @@ export const tooMuchToRead = (): CollectionError =>
 export class MemoryCap {
   /** For all connections together. */
   readonly unsentBytesMax: number;
-  /** Of a cut, which takes many times as much once it is decoded. */
+  /** Maximum encoded size of a cut, which takes many times more memory once it is decoded. */
   readonly encodedBytesMax: number;
   readonly #bytesMax: number;
   #waitingBytes = 0;
@@ -32,27 +32,30 @@ export class MemoryCap {
     this.encodedBytesMax = bytesMax / 32;
   }
 
-  /** A quarter is for a store in memory; removals may take as much again. */
+  /** An in-memory store gets a quarter of the cap. Removals may use another quarter. */
   heapOf({ heapBytes }: PeerStore): CollectionScope['heap'] {
     if (heapBytes === undefined || this.#bytesMax === Infinity) return undefined;
     return { bytes: heapBytes(), bytesMax: this.#bytesMax / 4 };
   }
 
   /** @throws CollectionError COLLECTION_BUSY */
-  beginWrite(wish: EntryDraft): void {
+  beginWrite(draft: EntryDraft): void {
     if (this.#waitingBytes > this.#bytesMax / 8)
       throw new CollectionError(
         'COLLECTION_BUSY',
         "more writes wait than the peer's cap on memory allows",
       );
-    this.#waitingBytes += heapBytesOfWrite(wish);
+    this.#waitingBytes += heapBytesOfWrite(draft);
   }
 
-  endWrite(wish: EntryDraft): void {
-    this.#waitingBytes -= heapBytesOfWrite(wish);
+  endWrite(draft: EntryDraft): void {
+    this.#waitingBytes -= heapBytesOfWrite(draft);
   }
 
-  /** Returns what counts the entries that one call keeps in memory, and throws COLLECTION_FULL. */
+  /**
+   * Returns a function that counts the entries one call keeps in memory, and throws COLLECTION_FULL if
+   * there are too many.
+   */
   reading(): (entries: readonly EntryBody[]) => void {
     let bytes = 0;
     return (entries) => {

@@ -3,12 +3,14 @@ import { diff3Merge, diffIndices } from 'node-diff3';
 
 type Lines = readonly string[];
 
-/** Pairs of equal lines, in which a comparison takes linear time: this many take some seconds. */
+/** A diff takes time linear in the number of pairs of equal lines. This many take a few seconds. */
 const pairCountMax = 100_000_000;
-/** With more pairs, a text is merged piece by piece. */
+/** Above this many pairs, the lines are merged piece by piece. */
 const wholePairCountMax = 1_000_000;
 
-/** The base and two changes, merged; undefined if they conflict, or would take too long. */
+/**
+ * Merges two changed versions against their base; undefined if they conflict or it would take too long.
+ */
 export function mergeLines(sides: readonly Lines[]): Lines | undefined {
   const pairsOf = ([was, a, b]: readonly Lines[]): number =>
     pairCount(was!, a!) + pairCount(was!, b!);
@@ -33,7 +35,7 @@ export function mergeLines(sides: readonly Lines[]): Lines | undefined {
   return merged.flat();
 }
 
-/** Cuts all sides before each line that each has once, and in the same order as the others. */
+/** Splits all sides before each line that occurs exactly once, and in the same order, in every side. */
 function* piecesOf(sides: readonly Lines[]): Generator<Lines[]> {
   const places = sides.map(onlyPlaces);
   const [was, ...changed] = sides.map((lines) =>
@@ -62,7 +64,10 @@ function onlyPlaces(lines: Lines): Map<string, number> {
 /** The old lines `from` to `to` have become the new lines `start` to `end`; ends are exclusive. */
 export type Difference = Readonly<Record<'from' | 'to' | 'start' | 'end', number>>;
 
-/** In order. Where comparing would take too long, all between the common ends is one difference. */
+/**
+ * The differences, in order. If a diff would take too long, everything between the common prefix and
+ * suffix is one difference.
+ */
 export function differences(was: Lines, now: Lines): Difference[] {
   const [head, tail] = commonEnds([was, now]);
   const old = was.slice(head, was.length - tail);

@@ -1,8 +1,10 @@
-/** The three-way merge of JSON values: objects by field, lists by element, texts by line. */
+/** Three-way merge of JSON values: objects by field, lists by element, strings by line. */
 import { exactJson } from '../../protocol/replication/json.ts';
 import { differences, mergeLines } from './merge-lines.ts';
 
-/** A place that two sides changed differently. An index in its path is that of the merged list. */
+/**
+ * A location that the two sides changed differently. List indexes in its path refer to the merged list.
+ */
 export type MergeConflict = {
   readonly path: readonly string[];
   readonly kept: unknown;
@@ -11,12 +13,12 @@ export type MergeConflict = {
 export type Merged<T> = { readonly value: T; readonly conflicts: readonly MergeConflict[] };
 
 type Elements = readonly unknown[];
-/** Merges the base and two changes of what lies at a path; undefined stands for nothing. */
+/** Merges the base and two changed versions of the value at a path. Undefined means absent. */
 type PartMerge = (sides: Elements, path: readonly string[]) => unknown;
 
-/** A merge takes stack for each level. */
+/** Limited because a merge recurses for each level. */
 export const documentDepthMax = 512;
-/** Fields that say which element of a list an object is. */
+/** Fields that identify an object within a list. */
 const idFields = ['id', '_id', 'uuid'];
 
 const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
@@ -25,9 +27,9 @@ const textOf = (value: unknown): string =>
   value === undefined ? '' : exactJson(value, documentDepthMax, true);
 
 /**
- * Merges two changes of a JSON value. Where they conflict, that of `b` is kept; but an element of a
- * list that one side changed and the other removed stays.
- * @throws CollectionError COLLECTION_ENTRY_INVALID for what is no JSON
+ * Merges two changed versions of a JSON value. In a conflict, `b` wins, except that a list element that
+ * one side changed and the other removed is kept.
+ * @throws CollectionError COLLECTION_ENTRY_INVALID if a value is not JSON
  */
 export function mergeThreeWay<T>(base: T | undefined, a: T, b: T): Merged<T> {
   const conflicts: MergeConflict[] = [];
@@ -58,13 +60,13 @@ export function mergeThreeWay<T>(base: T | undefined, a: T, b: T): Merged<T> {
   return { value: merge([base, a, b], []) as T, conflicts };
 }
 
-/** What one side has made of a list. */
+/** One side's changes to a list. */
 type ListChange = {
-  /** By index in the base: what the element is now. A removed one is missing. */
+  /** By index in the base: the element's current value. Removed elements are absent. */
   readonly now: Map<number, unknown>;
-  /** Indexes in the base. */
+  /** The base indexes of the elements that moved. */
   readonly moved: Set<number>;
-  /** By index in the base: the new and the moved elements that now stand before it. */
+  /** By index in the base: the new and moved elements that now precede that element. */
   readonly placed: Map<number, PlacedElement[]>;
 };
 type PlacedElement = { readonly value: unknown; readonly origin: number | undefined };
@@ -75,14 +77,14 @@ function mergeLists(
   merge: PartMerge,
 ): unknown[] {
   const [base, other, kept] = sides;
-  const byPlace = mergedByPlace(sides);
-  if (byPlace !== undefined) return byPlace;
+  const byIndex = mergedByIndex(sides);
+  if (byIndex !== undefined) return byIndex;
   const a = changeOf(base, other);
   const b = changeOf(base, kept);
   const merged: unknown[] = [];
   const add = (origin: number): void => {
     const changed = [a.now.get(origin), b.now.get(origin)];
-    // The side that has removed it goes first, so that a change wins.
+    // Put the side that removed the element first, so that an edit wins over the removal.
     if (changed[1] === undefined) changed.reverse();
     const value = merge([base[origin], ...changed], [...path, String(merged.length)]);
     if (value !== undefined) merged.push(value);
@@ -108,8 +110,8 @@ function mergeLists(
   return merged;
 }
 
-/** For lists of one length in which the sides have changed different places. */
-function mergedByPlace(sides: readonly [Elements, Elements, Elements]): unknown[] | undefined {
+/** Merges by index, if the lists have the same length and the sides changed different indexes. */
+function mergedByIndex(sides: readonly [Elements, Elements, Elements]): unknown[] | undefined {
   const [base, a, b] = sides;
   if (a.length !== base.length || b.length !== base.length) return undefined;
   const [was, other, kept] = sides.map((side) => side.map(textOf));
@@ -117,7 +119,7 @@ function mergedByPlace(sides: readonly [Elements, Elements, Elements]): unknown[
   return was!.map((text, at) => (text === kept![at] ? a[at] : b[at]));
 }
 
-/** What two sides have put at one place: that of both once, and otherwise `a` before `b`. */
+/** Merges what both sides inserted at one position: shared elements once, otherwise `a` before `b`. */
 function interleaved(a: PlacedElement[], b: PlacedElement[]): PlacedElement[] {
   if (a.length === 0 || b.length === 0) return [...a, ...b];
   const [first, second] = [a, b].map((side) =>
@@ -139,7 +141,7 @@ function changeOf(base: Elements, side: Elements): ListChange {
   const was = base.map((one, at) => (known.has(at) ? `@${at}` : textOf(one)));
   const is = side.map((one, at) => (origins.has(at) ? `@${origins.get(at)}` : textOf(one)));
   let found = differences(was, is);
-  // Among equal elements, such as flags, an edit looks like an insertion and a removal.
+  // Among equal elements, such as flags, a diff reports an edit as an insertion and a removal.
   const edits = is.flatMap((text, at) =>
     text === was[at] ? [] : [{ from: at, to: at + 1, start: at, end: at + 1 }],
   );
@@ -181,7 +183,9 @@ function changeOf(base: Elements, side: Elements): ListChange {
 const range = (from: number, to: number): number[] =>
   Array.from({ length: to - from }, (_, at) => from + at);
 
-/** A wrong guess would merge the fields of two objects, so these need a place of their own. */
+/**
+ * A wrong guess would merge the fields of unrelated objects, so objects must be replaced one for one.
+ */
 function isEditOf(was: unknown, now: unknown, isOneForOne: boolean): boolean {
   return idOf(was) === idOf(now) && (isOneForOne || typeof was !== 'object' || was === null);
 }
@@ -193,8 +197,9 @@ function idOf(element: unknown): string | undefined {
 }
 
 /**
- * For elements of a side, their indexes in the base. An element is known by its id, or else by the
- * most traits (its whole value, or that of a field) that no other element of either list has.
+ * Maps the indexes of a side's elements to their indexes in the base. An element is matched by its id
+ * or, failing that, by the largest number of unique traits. A trait is the element's whole value or the
+ * value of a field, and is unique if no other element of either list has it.
  */
 function recognized(base: Elements, side: Elements): Map<number, number> {
   const was = ownTraits(base);
@@ -219,15 +224,15 @@ function recognized(base: Elements, side: Elements): Map<number, number> {
   return origins;
 }
 
-/** Each trait with the index of its element, or null if several have it. */
+/** Maps each trait to the index of its element, or to null if several elements have it. */
 function ownTraits(elements: Elements): Map<string, number | null> {
   const owners = new Map<string, number | null>();
-  const isTelling = (value: unknown): boolean => value !== null && typeof value !== 'boolean';
+  const isDistinctive = (value: unknown): boolean => value !== null && typeof value !== 'boolean';
   for (const [at, element] of elements.entries()) {
-    if (!isTelling(element)) continue;
+    if (!isDistinctive(element)) continue;
     const id = idOf(element);
     const fields = id === undefined && typeof element === 'object' ? Object.entries(element!) : [];
-    const traits = fields.filter(([, value]) => isTelling(value));
+    const traits = fields.filter(([, value]) => isDistinctive(value));
     for (const trait of [id ?? `=${textOf(element)}`, ...traits.map(textOf)])
       owners.set(trait, owners.has(trait) ? null : at);
   }

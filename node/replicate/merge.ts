@@ -1,4 +1,4 @@
-/** Entry of the package `anwansi/replicate/merge`: three-way merges, and documents that use them. */
+/** Entry point of `anwansi/replicate/merge`: three-way merges, and documents that use them. */
 
 import { utf8 } from '../../protocol/brand.ts';
 import { parseJson } from '../../protocol/json.ts';
@@ -29,7 +29,7 @@ export { mergeThreeWay };
 const documentBytesMax = 64 * 1024 * 1024;
 const attemptCountMax = 16;
 
-/** Null for bytes, and for anything else that JSON does not keep. */
+/** Returns null for bytes, and for anything else that JSON cannot represent. */
 function jsonBytes(value: unknown): Uint8Array | null {
   try {
     return utf8(exactJson(value, documentDepthMax));
@@ -67,7 +67,7 @@ async function readVersions<T>(collection: Collection, key: string) {
       throw new CollectionError('COLLECTION_BLOB_MISSING', `a version of ${key} has not arrived`);
     try {
       const value = parseJson(new TextDecoder().decode(bytes)) as never;
-      // What is merged must be exact: no 1e999, and not too deep.
+      // Values to be merged must be exact JSON: no 1e999, and no excessive nesting.
       if (versions.length > 1) exactJson(value, documentDepthMax);
       return value;
     } catch {
@@ -80,7 +80,7 @@ async function readVersions<T>(collection: Collection, key: string) {
   for (const [at, version] of versions.entries()) {
     const next = await read(version.blob);
     const { blob: _, ancestors, ...others } = version.fields;
-    // A document that a writer has filled with other bytes may be replaced; a stored file may not.
+    // A document that a writer filled with invalid bytes may be replaced, but a stored file may not.
     if (Object.keys(others).length > 0 || (next === undefined && ancestors === undefined))
       isComplete = false;
     if (value === undefined) value = next;
@@ -104,8 +104,9 @@ export async function readDocument<T>(
 }
 
 /**
- * Replaces the merged versions, or the JSON that `put` wrote. `change` is called again if another version arrives meanwhile.
- * @throws CollectionError COLLECTION_ENTRY_INVALID if it returns what JSON does not keep;
+ * Replaces the merged versions, or the JSON that `put` wrote. `change` is called again if another
+ * version arrives in the meantime.
+ * @throws CollectionError COLLECTION_ENTRY_INVALID if `change` returns a value that is not JSON;
  * COLLECTION_OTHER_KIND if the key holds bytes or a file
  */
 export async function editDocument<T>(
@@ -129,7 +130,7 @@ export async function editDocument<T>(
         'COLLECTION_ENTRY_INVALID',
         `a document has at most ${documentBytesMax} bytes`,
       );
-    // It is the common ancestor if another peer edits the same value.
+    // Store the plain value too, because it is the common ancestor if another peer also edits it.
     if (plainBytes !== null) await putBlob(collection, plainBytes);
     const blob = await putBlob(collection, bytes);
     if (await replaceVersions(collection, key, held, { blob, ancestors: lineageOf(versions) }))

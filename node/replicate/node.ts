@@ -1,4 +1,4 @@
-/** Entry of the package `anwansi/replicate/node`: what a peer can do in Node, beyond what it can in a page. */
+/** Entry point of `anwansi/replicate/node`: the peer features that are available in Node but not in a page. */
 export { type FolderEvent, type FolderOptions, files, syncFolder } from './folder/folder.ts';
 export {
   type FileHistory,

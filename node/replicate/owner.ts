@@ -1,4 +1,4 @@
-/** Entry of the package `anwansi/replicate/owner`: forgetting history, revoking a key, and quotas. */
+/** Entry point of `anwansi/replicate/owner`: forgetting history, revoking keys, and setting quotas. */
 import { mark } from '../../protocol/assert.ts';
 import { hex, unhex } from '../../protocol/brand.ts';
 import { uint64 } from '../../protocol/crypto/hash.ts';
@@ -50,14 +50,14 @@ import { swept } from './sweep.ts';
 
 export type { ForgetOptions };
 
-/** What the owner has said, and what each key uses, as far as this peer knows. */
+/** The owner's settings and each key's usage, as far as this peer knows. */
 export type CharterSummary = {
   readonly owner: string | null;
   /** History is forgotten up to this cut; 0 if none is. */
   readonly forgotten: number;
   readonly quota: number | null;
   readonly revoked: readonly string[];
-  /** Bytes by key, also of those that only have a grant. */
+  /** Bytes used by each key, including keys that only have a grant. */
   readonly writers: Readonly<Record<string, number>>;
 };
 
@@ -73,7 +73,7 @@ const noTerms: CharterTerms = {
   keyPages: 0,
 };
 const pageNameCount = Math.floor(entryValueBytesMax / 40);
-/** Room for some small values. */
+/** Enough for a few small values. */
 const quotaBytesMin = 1_024;
 
 const notOwner = (reason: string): CollectionError =>
@@ -133,9 +133,10 @@ function printPages(prints: ReadonlyMap<string, number>): string[][] {
 }
 
 /**
- * Each half is a count and random bytes; the first changes only with the base. So of two charters that
- * were written apart, one that forgets wins, since that cannot be undone. And the base of the winner
- * is that of the other or has a greater id, so no peer refuses its pages.
+ * The id of the next charter. Each half is a counter plus random bytes, and the first half changes only
+ * when the base does. So if two charters were written concurrently, one that forgets wins, because
+ * forgetting cannot be undone. Also, the winner's base is either the same as the loser's or has a
+ * greater id, so no peer refuses its pages.
  */
 function idAfter(last: string, hasBase: boolean): string {
   const next = (half: string): string =>
@@ -153,7 +154,7 @@ function checkOwner({ definition, signer }: CollectionScope): string {
   );
 }
 
-/** The keys that have entries in cuts, if the next charter may have to void grants; else none. */
+/** The keys that have entries in cuts, if the next charter may have to void grants; otherwise empty. */
 async function writersInCuts(collection: Collection): Promise<ReadonlySet<string>> {
   const { definition, replicator, status } = collection;
   const charter = await replicator.transact(({ draft }) => draft.get('charter', ''));
@@ -168,8 +169,8 @@ async function writersInCuts(collection: Collection): Promise<ReadonlySet<string
 }
 
 /**
- * Two stores that both forget break the cuts permanently, so one store keeps that right: the one that
- * wrote the charter, and that last forgot or, before that, wrote the owner's oldest entry.
+ * If two stores both forget, the cuts break permanently, so only one store may. It must have written the
+ * charter and, if nothing has been forgotten yet, the owner's oldest entry.
  */
 function* checkForgettingStore({ scope, terms, held }: AmendmentContext): RecordWork<void> {
   mark('P47');
@@ -185,8 +186,8 @@ function* checkForgettingStore({ scope, terms, held }: AmendmentContext): Record
 }
 
 /**
- * Writes the next charter in one transaction, from what is held in it, and then obeys it.
- * @param inCuts - The keys whose grants must stay valid, or the cuts could not be read.
+ * Writes the next charter in one transaction, based on the entries held then, and applies it.
+ * @param inCuts - The keys whose grants must stay valid, or the cuts would become unreadable.
  */
 async function amend(
   { replicator }: Collection,
@@ -203,8 +204,8 @@ async function amend(
     if (view.charter !== null && (view.charter.id !== last || view.charter.swept !== pastNames))
       throw new CollectionError('COLLECTION_BUSY', 'another charter has just been written');
     const write = async (all: readonly (readonly [string, string | Uint8Array])[]) => {
-      const wishes = all.map(([key, value]) => keepDraft(key, value));
-      const { added, refusals } = await perform(records, writeEntries(scope, wishes));
+      const drafts = all.map(([key, value]) => keepDraft(key, value));
+      const { added, refusals } = await perform(records, writeEntries(scope, drafts));
       const refusal = refusals.find((one) => one !== null);
       if (refusal) throw new CollectionError(refusal.code, refusal.reason);
       return added;
@@ -222,7 +223,7 @@ async function amend(
     const base = amendment.base && pagesOf(id, 'b', amendment.base);
     const terms = { ...before, ...amendment.terms, keyPages: keyPages.length };
     if (base !== undefined) Object.assign(terms, { base: id, basePages: base.length });
-    // Otherwise a writer would grant itself new keys, each with a quota.
+    // Restrict granting to the owner, or a writer could grant itself new keys, each with its own quota.
     const dropped = new Set(amendment.dropped);
     if (terms.granted === null && (terms.quota !== null || terms.revoked.length > 0)) {
       const { listed, voided } = chooseGrants(held, {
@@ -265,14 +266,15 @@ async function amend(
       ...pagesOf(id, 't', charterCodec.encode(terms)),
       [charterHeadKey, JSON.stringify(id)],
     ]);
-    // At once, or the next message of a revoked key could replace what the charter lists.
+    // Adopt it immediately, or a revoked key's next message could replace entries that the charter
+    // lists.
     await perform(records, view.adopt());
   });
   await swept(replicator);
 }
 
 /**
- * Has all peers delete the removals up to a cut, and what those cuts keep of replaced entries.
+ * Makes all peers delete the removals up to a cut, and the replaced entries that those cuts retain.
  * @returns The number of that cut.
  * @throws CollectionError COLLECTION_NOT_OWNER, COLLECTION_OTHER_STORE, COLLECTION_CUT_INVALID,
  * COLLECTION_BUSY
@@ -292,7 +294,7 @@ export async function forget(collection: Collection, options: ForgetOptions = {}
 }
 
 /**
- * From now on and for good, only those entries of a key count that this peer holds.
+ * Revokes a key permanently. Of its entries, only the ones that this peer holds now stay valid.
  * @throws CollectionError COLLECTION_NOT_OWNER, COLLECTION_ENTRY_INVALID
  */
 export async function revoke(collection: Collection, publicKey: string): Promise<void> {
@@ -306,7 +308,7 @@ export async function revoke(collection: Collection, publicKey: string): Promise
 }
 
 /**
- * Sets the bytes that each key but the owner's may use.
+ * Sets the number of bytes that each key except the owner's may use.
  * @throws CollectionError COLLECTION_NOT_OWNER, COLLECTION_ENTRY_INVALID, COLLECTION_FULL
  */
 export async function setQuota(collection: Collection, bytes: number): Promise<void> {

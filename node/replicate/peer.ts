@@ -1,19 +1,22 @@
 /**
  * A peer: one store, the collections in it, and connections to other peers. It needs no validator.
  *
- * The rules are pure functions in protocol/replication/. Here they get a store, a clock and streams:
+ * The logic is in protocol/replication/, as pure functions. This folder adds a store, a clock and
+ * streams:
  *
- * - `collection.ts` is what applications call. Below it, `replicator.ts` runs one transaction at a
- *   time, and sends entries on only after they are stored.
- * - `store.ts` has the interface of stores and the one in memory; `browser-store.ts` and
- *   `folder-store.ts` are the others. `link.ts` puts messages on the streams of `transports.ts` and
+ * - `collection.ts` is the API for applications. Below it, `replicator.ts` runs one transaction at a
+ *   time, and forwards entries only after they are stored.
+ * - `store.ts` has the store interface and the in-memory store; `browser-store.ts` and `folder-store.ts`
+ *   are the other stores. `link.ts` sends messages over the streams from `transports.ts` and
  *   `server.ts`; `gossip.ts` connects to random servers.
- * - On top of collections: `blobs.ts` (long values), `cuts.ts` (one agreed order), `react.ts`
- *   (rules), `prove.ts` (jobs over cuts), `merge.ts` (documents), `folder/folder.ts` (files), `replicated-reduce.ts`.
- * - `owner.ts` and `forget.ts` write the owner's charter, which `sweep.ts` makes each store obey.
- *   `memory.ts` divides a cap on memory.
+ * - Built on collections: `blobs.ts` (large values), `cuts.ts` (an agreed order), `react.ts` (rules),
+ *   `prove.ts` (jobs over cuts), `merge.ts` (documents), `folder/folder.ts` (files), and
+ *   `replicated-reduce.ts`.
+ * - `owner.ts` and `forget.ts` write the owner's charter, and `sweep.ts` applies it to each store.
+ *   `memory.ts` divides up the memory cap.
  *
- * `index.ts` is the entry for web pages and imports nothing of Node; `node.ts` adds what Node has.
+ * `index.ts` is the entry point for web pages and imports nothing from Node. `node.ts` adds the features
+ * that need Node.
  */
 
 import { hex } from '../../protocol/brand.ts';
@@ -41,18 +44,18 @@ import { memoryStore, type PeerStore, randomBytes } from './store.ts';
 import { followCharter } from './sweep.ts';
 import type { Dialer } from './transports.ts';
 
-/** Seconds without a byte after which a connection is dead: four hellos. */
+/** Seconds without received bytes after which a connection is considered dead: four hello intervals. */
 const silentTicksMax = 120;
 const redialMs = { min: 250, max: 5_000 };
 
 export type PeerOptions = {
-  /** Default: memory. The peer closes it. */
+  /** Default: an in-memory store. Closing the peer closes the store. */
   readonly store?: PeerStore;
   /** Quota of each collection. Default: 256 MiB in memory, 1 GiB in a browser, 16 GiB in a folder. */
   readonly bytesMax?: number | undefined;
-  /** Bytes of memory, at least 32 MiB, within which the peer stays by refusing work. Default: no cap. */
+  /** Memory cap in bytes, at least 32 MiB. The peer refuses work to stay below it. Default: no cap. */
   readonly memoryMax?: number | undefined;
-  /** Gets what goes wrong where no caller waits. Default: `console.warn`. */
+  /** Receives background errors, which have no caller to report to. Default: `console.warn`. */
   readonly warn?: (problem: unknown) => void;
   readonly crypto?: {
     readonly signer: (seed: Uint8Array) => Signer;
@@ -60,40 +63,45 @@ export type PeerOptions = {
   };
 };
 
-/** With name and algebra, these make the id of a collection. */
+/** Together with the name and the algebra, these terms determine the collection's id. */
 export type CollectionTerms = Partial<Pick<Definition, 'writers' | 'order' | 'salt'>>;
 
 export type PeerConnection = {
   readonly close: () => void;
-  /** Resolves when it has ended for good. */
+  /** Resolves when the connection has ended permanently. */
   readonly closed: Promise<void>;
 };
 
 export type LocalPeer = {
   readonly publicKey: () => Promise<string>;
-  /** Opens or creates a collection. It replicates with each peer that has opened the same. */
+  /** Opens or creates a collection. It replicates with every peer that has the same collection open. */
   readonly collection: <I = unknown, V = I>(
     name: string,
     algebra: Algebra<I, V>,
     terms?: CollectionTerms,
   ) => Collection<I, V>;
-  /** Opens the collection that `find` gives. */
+  /** Opens the collection that `find` returns. */
   readonly join: <I = unknown, V = I>(
     name: string,
     algebra: Algebra<I, V>,
     signal?: AbortSignal,
   ) => Promise<Collection<I, V>>;
-  /** The definition with a name in this store, or else the first that a peer tells. Waits for a connection. */
+  /**
+   * Finds a definition by name in this store, or else asks the peers. Waits for a connection if needed.
+   */
   readonly find: (name: string, signal?: AbortSignal) => Promise<Definition>;
-  /** The first definition with a name that a peer tells, whatever this store has. */
+  /** Asks the peers for a definition by name, ignoring this store. Returns the first one received. */
   readonly ask: (name: string, signal?: AbortSignal) => Promise<Definition>;
-  /** Lets a name stand for this definition in the store. A collection that had it stays, unlisted. */
+  /**
+   * Binds the name to this definition in the store. A collection that had the name remains, but
+   * unlisted.
+   */
   readonly adopt: (definition: Definition) => Promise<void>;
-  /** Those in the store. */
+  /** The definitions in the store. */
   readonly definitions: () => Promise<Definition[]>;
-  /** Whoever is connected can read all open collections. */
+  /** Connects to a peer. Any connected peer can read all open collections. */
   readonly connect: (to: ByteDuplex | Dialer) => PeerConnection;
-  /** Waits for the writes that were begun. */
+  /** Closes the peer after the writes in progress have finished. */
   readonly close: () => Promise<void>;
 };
 
@@ -144,7 +152,7 @@ export function openPeer(options: PeerOptions = {}): LocalPeer {
     for (const replicator of replicators.values()) replicator.status().catch(host.warn);
   });
 
-  /** A name keeps its first definition. */
+  /** Looks up a name, and stores `unlessKnown` if the name is new. A name keeps its first definition. */
   const named = (name: string, unlessKnown: Definition | null = null): Promise<Definition | null> =>
     host.exclusive(zeroDigest, async (records) => {
       const key = recordKey('definition', name);
@@ -159,15 +167,15 @@ export function openPeer(options: PeerOptions = {}): LocalPeer {
     if (!replicators.has(id)) {
       const replicator = new Replicator(
         definition,
-        canTravel(definition) ? host : storedOnly(host),
+        canReplicate(definition) ? host : storedOnly(host),
       );
       replicators.set(id, replicator);
-      if (canTravel(definition))
+      if (canReplicate(definition))
         Promise.all([named(name, definition), replicator.status()]).then(([first]) => {
           if (hex(collectionId(first!)) !== id)
             host.warn(`${name}: this store has another collection of that name, with other terms`);
         }, host.warn);
-      if (canTravel(definition)) followCharter(replicator, host.warn);
+      if (canReplicate(definition)) followCharter(replicator, host.warn);
       for (const link of links) replicator.attach(link);
     }
     return collectionOn(replicators.get(id)!, algebra);
@@ -198,11 +206,11 @@ export function openPeer(options: PeerOptions = {}): LocalPeer {
     );
   };
 
-  const hear = async (link: PeerLink, id: Uint8Array, message: PeerMessage): Promise<void> => {
+  const handleMessage = async (link: PeerLink, id: Uint8Array, message: PeerMessage): Promise<void> => {
     const replicator = replicators.get(hex(id));
     if (message.kind === 'find') {
       const open = [...replicators.values()].find(
-        ({ definition }) => definition.name === message.name && canTravel(definition),
+        ({ definition }) => definition.name === message.name && canReplicate(definition),
       );
       link.send(id, { kind: 'found', name: message.name, definition: open?.definition ?? null });
     } else if (message.kind === 'found') {
@@ -223,7 +231,7 @@ export function openPeer(options: PeerOptions = {}): LocalPeer {
     for (const replicator of replicators.values()) replicator.tick();
   };
 
-  const converse = async (duplex: ByteDuplex, signal: AbortSignal): Promise<void> => {
+  const runConnection = async (duplex: ByteDuplex, signal: AbortSignal): Promise<void> => {
     const link = new PeerLink(duplex, () => memory.unsentBytesMax / Math.max(1, links.size));
     const close = (): void => link.close();
     if (signal.aborted) return close();
@@ -235,11 +243,11 @@ export function openPeer(options: PeerOptions = {}): LocalPeer {
     try {
       for await (const frame of link.frames()) {
         isReading = false;
-        await hear(link, frame.collection, frame.message);
+        await handleMessage(link, frame.collection, frame.message);
         isReading = true;
       }
     } catch (error) {
-      // Connections break all the time; invalid bytes and failures of the store are worth a word.
+      // Broken connections are routine, so warn only about invalid bytes and store failures.
       if (!isReading || error instanceof CodecError) host.warn(error);
     }
     signal.removeEventListener('abort', close);
@@ -253,7 +261,7 @@ export function openPeer(options: PeerOptions = {}): LocalPeer {
     for (let ms = redialMs.min; !signal.aborted; ms = Math.min(2 * ms, redialMs.max)) {
       const start = performance.now();
       const duplex = await dial(signal).catch(() => null);
-      if (duplex !== null) await converse(duplex, signal);
+      if (duplex !== null) await runConnection(duplex, signal);
       if (performance.now() - start > redialMs.max) ms = redialMs.min;
       await wait(ms * (0.5 + Math.random() / 2), signal).catch(() => {});
     }
@@ -292,7 +300,7 @@ export function openPeer(options: PeerOptions = {}): LocalPeer {
       const signal = AbortSignal.any([closing.signal, own.signal]);
       return {
         close: () => own.abort(),
-        closed: typeof to === 'function' ? redial(to, signal) : converse(to, signal),
+        closed: typeof to === 'function' ? redial(to, signal) : runConnection(to, signal),
       };
     },
     close: () => {
@@ -302,10 +310,10 @@ export function openPeer(options: PeerOptions = {}): LocalPeer {
   };
 }
 
-/** No peer accepts a text that begins with U+FEFF. */
-const canTravel = ({ salt }: Definition): boolean => !salt.startsWith('\ufeff');
+/** No peer accepts a string that begins with U+FEFF. */
+const canReplicate = ({ salt }: Definition): boolean => !salt.startsWith('\ufeff');
 
-/** For a definition that cannot travel: its collection is opened if the store has it, and never created. */
+/** For a definition that cannot be sent to peers: opens a stored collection, but never creates one. */
 function storedOnly(host: ReplicatorHost): ReplicatorHost {
   return {
     ...host,

@@ -1,4 +1,4 @@
-/** Entry of the package `anwansi/replicate/prove`: jobs over the cuts of a collection, and their results. */
+/** Entry point of `anwansi/replicate/prove`: jobs over the cuts of a collection, and their results. */
 
 import { mark } from '../../protocol/assert.ts';
 import { hex, sameBytes, utf8 } from '../../protocol/brand.ts';
@@ -41,14 +41,16 @@ import { entriesSince, makeCut, readCuts, type Sequencer } from './cuts.ts';
 export { type CutInputOptions, cutInput, type NamedCut } from './cut-input.ts';
 export { machineOrder } from './machine-order.ts';
 
-/** What is computed over a collection. Without `params`, a program that takes a column gets the first. */
+/**
+ * A computation over a collection. Without `params`, a program that takes a column gets the first one.
+ */
 export type Computation = Pick<JobRequest, 'program' | 'params'>;
 
-/** What validators computed over all cuts up to one, audited here. */
+/** A result that validators computed over all cuts up to `cut`, and that was audited locally. */
 export type Proved = {
   readonly program: Uint8Array;
   readonly params: string;
-  /** As the program renders it. */
+  /** The result as the program renders it. */
   readonly result: Uint8Array;
   /** The values of the job's lanes. The algebra {@link program} merges them with later ones. */
   readonly values: readonly Uint8Array[];
@@ -64,7 +66,10 @@ export type Proved = {
 
 export type ProvedOptions = Pick<RunOptions, 'executor' | 'signal'> & {
   readonly trust: Trust;
-  /** Any writer can have any program run over a cut: only results of these count, and of other releases of an example. */
+  /**
+   * The programs whose results are accepted, including other releases of an example program. This is
+   * needed because a writer can run any program over a cut.
+   */
   readonly programs: readonly Uint8Array[];
   readonly sequencer?: Sequencer | undefined;
 };
@@ -79,7 +84,7 @@ function paramsOf({ program, params }: Computation): string {
   return isColumnForm(form) ? JSON.stringify({ [form.column]: 1 }) : '';
 }
 
-/** No value is a title or a total, whatever it looks like. */
+/** Parameters that make every value count as data, even if it looks like a header row or a total. */
 function jobParams(program: Uint8Array, params: string, values: readonly unknown[]): string {
   return everyRowParameters(programForm(program), params, values.some(hasParts));
 }
@@ -88,7 +93,7 @@ function linesFor(program: Uint8Array, values: readonly unknown[]): Generator<Ui
   return inputLines(values, isTableForm(programForm(program)));
 }
 
-/** The items and parameters that a job over some values has. @throws InputError */
+/** The items and parameters of a job over the given values. @throws InputError */
 function itemsOf(program: Uint8Array, params: string, values: readonly unknown[]) {
   const reader = new InputReader(program, checkParameters(jobParams(program, params, values)));
   const items: Uint8Array[] = [];
@@ -99,7 +104,7 @@ function itemsOf(program: Uint8Array, params: string, values: readonly unknown[]
 
 /**
  * Makes a cut, runs a job over all cuts, and adds the receipt to the collection.
- * @throws CollectionError; as `runJob` does
+ * @throws CollectionError; any error of `runJob`
  */
 export async function prove(
   collection: Collection,
@@ -138,7 +143,7 @@ export async function prove(
 const notProved = (reason: string): CollectionError =>
   new CollectionError('COLLECTION_NOT_PROVED', reason);
 
-/** For each of some programs and each of its parameters, the latest result that verifies. Needs no network. */
+/** The latest verified result for each of the programs and each set of parameters. Needs no network. */
 export async function provedResults(
   collection: Collection,
   options: ProvedOptions,
@@ -161,7 +166,7 @@ export async function provedResults(
   return found;
 }
 
-/** Null unless the receipt verifies, and its input is what the cuts up to a number give. */
+/** Returns null unless the receipt verifies and its input matches the cuts up to `cut`. */
 async function audited(
   collection: Collection,
   cuts: readonly CollectionCut[],
@@ -171,7 +176,7 @@ async function audited(
 ): Promise<Proved | null> {
   mark('P21');
   const { trust, executor = threadExecutor(), signal = new AbortController().signal } = options;
-  // Before the signatures, which take longer.
+  // Check the program before the signatures, which are more expensive.
   const read = auditReceipt(receipt, null).receipt;
   if (read === null) return null;
   const carried = programAmong(read.job.job, options.programs) ?? read.program;
@@ -193,7 +198,7 @@ async function audited(
     const isSame = job.input.items === items.length && sameBytes(job.input.root, root);
     if (!isSame || !sameBytes(job.parameters, parameters)) return null;
   } catch (error) {
-    // Its writer has made up the parameters, or no job can have this input.
+    // The writer fabricated the parameters, or no job can have this input.
     if (error instanceof ProtocolError) return null;
     throw error;
   }
@@ -244,7 +249,7 @@ export function program(wasm: Uint8Array, params: string | object = ''): Program
   };
 }
 
-/** What a job would give over all that is here now, computed in this thread. @throws InputError */
+/** Computes in this thread what a job over all local entries would return. @throws InputError */
 export async function guessResult(
   collection: Collection,
   computation: Computation,

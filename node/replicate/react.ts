@@ -1,4 +1,4 @@
-/** Entry of the package `anwansi/react`: rules over the entries of a collection. */
+/** Entry point of `anwansi/react`: rules over the entries of a collection. */
 import { hex } from '../../protocol/brand.ts';
 import { CollectionError } from '../../protocol/replication/error.ts';
 import {
@@ -33,20 +33,22 @@ export {
 export { makeCut, readCuts, type Sequencer } from './cuts.ts';
 
 export type Reactor = {
-  /** Writes a fact as an entry, for all peers. What rules give never leaves this process. */
+  /** Writes a fact as an entry, for all peers. Facts that rules produce never leave this process. */
   readonly emit: (kind: string, body: unknown) => Promise<void>;
-  /** Over the cuts and all that came since. A late entry can change it. */
+  /** Runs the rules over the cuts and all later entries. A late entry can change the outcome. */
   readonly guess: () => Promise<Reaction & { readonly final: false }>;
-  /** Over the cuts alone. Nothing in `given` is ever taken back: act on the outside by this. */
+  /**
+   * Runs the rules over the cuts only. Nothing in `given` is ever retracted, so use it for side effects.
+   */
   readonly settled: () => Promise<Reaction & { readonly final: true; readonly cut: number }>;
   /**
-   * What `settled` gives, and what monotone rules give for the entries that are in no cut yet.
-   * Only the removal of such an entry takes any of it back.
+   * The facts that `settled` produces, plus the facts that monotone rules derive from entries that are
+   * not in a cut yet. A fact is retracted only if such an entry is removed.
    */
   readonly certain: () => Promise<readonly Fact[]>;
 };
 
-/** @param collection - With the algebra `latest`. Its values `[kind, body]` are the facts. */
+/** @param collection - Must use the `latest` algebra. Its `[kind, body]` values are the facts. */
 export function reactor(
   collection: Collection,
   all: readonly NamedRule[],

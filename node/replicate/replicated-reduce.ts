@@ -1,4 +1,4 @@
-/** A replicated reduce: every update of every peer is merged once into a state in memory. */
+/** A replicated reduce: every update from every peer is merged exactly once into an in-memory state. */
 import { hex } from '../../protocol/brand.ts';
 import { latest, unpackValue } from '../../protocol/replication/algebras.ts';
 import { isPermanent, type NamedEntry } from '../../protocol/replication/entry.ts';
@@ -17,7 +17,9 @@ export type Repred<I, S, C> = {
   readonly updates: Collection;
 };
 
-/** @param merge - Changes the state and returns the change. Peers call it in different orders. */
+/**
+ * @param merge - Mutates the state and returns the change. Each peer may call it in a different order.
+ */
 export function repred<I, U, S, C>(
   map: (value: I) => U,
   merge: (state: S, update: U) => C | undefined,
@@ -39,7 +41,7 @@ export function repred<I, U, S, C>(
         const change = merge(state, update);
         if (change !== undefined) for (const listener of listeners) listener(change);
       } catch (error) {
-        // One bad update must not hide those that came with it.
+        // One bad update must not block the other updates in its batch.
         console.warn(error);
       }
     }

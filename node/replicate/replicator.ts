@@ -18,9 +18,9 @@ import { frameOf, type PeerLink } from './link.ts';
 import type { MemoryCap } from './memory.ts';
 import { perform, type Records } from './store.ts';
 
-/** Writes of one transaction: some tens of milliseconds. */
+/** Maximum writes per transaction, which take some tens of milliseconds. */
 const writtenCountMax = 1_024;
-/** A hello follows a change after this time, so that a burst causes only one. */
+/** The delay between a change and the next hello, so that a burst of changes causes only one. */
 const helloDelayMs = 250;
 /** Seconds between hellos while nothing changes, and until a request counts as lost. */
 const idleTicks = 30;
@@ -33,14 +33,17 @@ export type ReplicatorHost = {
     work: (records: Records, scope: HostScope) => Promise<T>,
   ) => Promise<T>;
   readonly announce: () => void;
-  /** For what goes wrong where no caller waits. */
+  /** Reports background errors, which have no caller to report to. */
   readonly warn: (problem: unknown) => void;
   readonly closed: AbortSignal;
   readonly memory: MemoryCap;
 };
 
 export type NeighbourStatus = {
-  /** On its own word, as its root is. Null until it has said hello. */
+  /**
+   * The author and the root are as the peer reports them, unverified. Both are null until its first
+   * hello.
+   */
   readonly author: string | null;
   readonly root: string | null;
   readonly lastExchangeMs: number | null;
@@ -50,15 +53,15 @@ export type NeighbourStatus = {
 
 export type CollectionStatus = {
   readonly root: string;
-  /** With removals and the pieces of blobs. */
+  /** Includes removals and the pieces of blobs. */
   readonly entries: number;
   readonly bytes: number;
-  /** Other stores that have shown this root. With 0, this may be the only copy. */
+  /** The number of other stores that have reported this root. If 0, this may be the only copy. */
   readonly copies: number;
   readonly peers: readonly NeighbourStatus[];
 };
 
-/** Null where another tab or process has written: then any key may have changed. */
+/** `added` is null if another tab or process has written, in which case any key may have changed. */
 export type ChangeListener = (added: readonly HeldEntry[] | null) => void;
 
 type Neighbour = { status: NeighbourStatus; readonly pull: PullQueue; hasReplied: boolean };
@@ -77,10 +80,13 @@ export class Replicator {
   readonly warn: ReplicatorHost['warn'];
   readonly #host: ReplicatorHost;
   readonly #neighbours = new Map<PeerLink, Neighbour>();
-  /** The writes whose transaction is the last in line, and has not begun. */
+  /** The writes of the last queued transaction, until that transaction starts. */
   #batch: QueuedWrite[] | null = null;
   #held = { root: '', entries: 0, bytes: 0 };
-  /** As of the last hello. A peer with the same author shares the store, and is no copy. */
+  /**
+   * This peer's author at the last hello. A peer with the same author shares the store, so it is not a
+   * copy.
+   */
   #author = '';
   #helloTimer: ReturnType<typeof setTimeout> | undefined;
   #ticks = 0;
@@ -93,7 +99,7 @@ export class Replicator {
     this.memory = host.memory;
   }
 
-  /** Runs work after all that was begun before, and stores its changes. */
+  /** Runs work after all earlier transactions, and commits its changes. */
   transact<T>(
     work: (scope: CollectionScope, records: Records) => RecordWork<T> | Promise<T>,
   ): Promise<T> {
@@ -155,7 +161,7 @@ export class Replicator {
     return (await this.transact(({ draft }) => draft.get('place', key))) ?? [];
   }
 
-  /** The entries of each key with a prefix, but for permanent ones. Writes can come in between. */
+  /** The entries of each non-permanent key with a prefix. Writes can occur during the iteration. */
   places(prefix = ''): AsyncGenerator<readonly HeldEntry[]> {
     return scanPlaces(
       (...range) => this.transact(async (_scope, records) => records.scan(...range)),
@@ -163,13 +169,13 @@ export class Replicator {
     );
   }
 
-  /** Also notices what other users of the store have written. */
+  /** Also detects writes by other users of the store. */
   async status(): Promise<CollectionStatus> {
     await this.transact(headOf);
     return this.#status();
   }
 
-  /** Resolves when that many peers have shown a root that this one has had since the call. */
+  /** Resolves when `count` peers have reported a root that this peer has had since the call. */
   async stored(count: number, signal?: AbortSignal): Promise<void> {
     const roots = new Set<string | null>();
     const holders = new Set<string | null>();
@@ -226,12 +232,12 @@ export class Replicator {
     this.#tell(this.statusListeners, this.#status());
   }
 
-  /** Tells the listeners that any key may have changed. */
+  /** Notifies the listeners that any key may have changed. */
   tellChange(): void {
     this.#tell(this.changeListeners, null);
   }
 
-  /** Once a second. */
+  /** Called once per second. */
   tick(): void {
     if (++this.#ticks % idleTicks !== 0) return;
     for (const [link, neighbour] of this.#neighbours) {
@@ -250,7 +256,7 @@ export class Replicator {
     return { ...this.#held, copies: new Set(holders).size, peers };
   }
 
-  /** Returns whether the root is another than before. */
+  /** Records the head, and returns whether the root has changed. */
   #note({ root, bytes }: CollectionHead): boolean {
     const before = this.#held.root;
     this.#held = { root: hex(root.digest), entries: root.count, bytes };
@@ -289,7 +295,7 @@ export class Replicator {
   }
 }
 
-/** A wish that throws fails alone. */
+/** Wraps a draft so that an exception fails only that write, not the whole batch. */
 function guarded({ wish: { key, verb, value }, reject }: QueuedWrite): EntryDraft {
   return {
     key,

@@ -1,4 +1,4 @@
-/** A WebSocket server for a peer, and Node's streams as connections. */
+/** A WebSocket server for a peer, and an adapter that turns Node streams into connections. */
 import { hash, timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage } from 'node:http';
@@ -15,16 +15,16 @@ import type { ByteDuplex } from './link.ts';
 import type { LocalPeer } from './peer.ts';
 import { readableOf } from './transports.ts';
 
-/** Each can make the server buffer 36 MiB. */
+/** Each connection can make the server buffer 36 MiB. */
 const connectionCountMax = 256;
 const handshakeMs = 10_000;
 
-/** A socket, or two streams such as standard input and output. */
+/** Wraps a socket, or two streams such as standard input and output. */
 export function nodeStreams(
   from: Readable,
   to: Writable = from as Readable & Writable,
 ): ByteDuplex {
-  // Reads and writes report them.
+  // Ignore error events, because reads and writes report the errors.
   for (const stream of [from, to]) stream.on('error', () => {});
   return {
     readable: readableOf(from, () => from.destroy()),
@@ -39,19 +39,24 @@ export function nodeStreams(
 }
 
 export type PeerServerOptions = {
-  /** Default: 127.0.0.1. Any but a loopback address needs a token, and so does a proxy in front. */
+  /** Default: 127.0.0.1. A token is required for any non-loopback address, and when using a proxy. */
   readonly host?: string | undefined;
-  /** Default: 26924; 0 selects a free one. */
+  /** Default: 26924. Use 0 to pick a free port. */
   readonly port?: number | undefined;
   /** Clients add `?token=…` to the URL. */
   readonly token?: string | undefined;
-  /** Sites, such as `https://example.org`, whose pages may connect without a token from a browser on this machine. */
+  /**
+   * Sites, such as `https://example.org`, whose pages may connect without a token from a local browser.
+   */
   readonly origins?: readonly string[] | undefined;
 };
 
 export type PeerServer = { readonly url: string; readonly close: () => Promise<void> };
 
-/** Whoever is let in can read all open collections. @throws CollectionError COLLECTION_LISTEN */
+/**
+ * Serves a peer. Any admitted client can read all open collections.
+ * @throws CollectionError COLLECTION_LISTEN
+ */
 export async function servePeer(
   peer: LocalPeer,
   options: PeerServerOptions = {},
@@ -82,7 +87,7 @@ export async function servePeer(
       socket.end(`HTTP/1.1 403 Forbidden\r\n\r\n${refusal}\n`, () => socket.destroy());
     else
       sockets.handleUpgrade(request, socket, head, (opened) => {
-        // One pong at a time: those for a client that does not read would pile up without limit.
+        // Send one pong at a time, or pongs would pile up without limit for a client that does not read.
         const answer = (bytes: Buffer): void =>
           opened.pong(bytes, false, () => opened.once('ping', answer));
         opened.once('ping', answer);
@@ -105,7 +110,7 @@ export async function servePeer(
   };
 }
 
-/** An origin as browsers send it. Without a scheme it is one of https. */
+/** Normalizes an origin to the form that browsers send. The scheme defaults to https. */
 function siteOf(origin: string): string {
   const url = URL.parse(origin.includes('://') ? origin : `https://${origin}`);
   // Any site can make a frame whose origin is "null".
@@ -117,7 +122,9 @@ function siteOf(origin: string): string {
   return `${url.protocol}//${url.host}`;
 }
 
-/** People add a token to a URL as it is, and programs encode it. */
+/**
+ * Accepts the token raw or encoded, because users paste it into a URL as is, while programs encode it.
+ */
 function hasToken(url: string, token: string): boolean {
   const rest = /[?&]token=(.*)/.exec(url)?.[1] ?? '';
   const given = [rest, rest.split('&')[0]!].map((text) => percentDecoded(text));
@@ -135,7 +142,7 @@ function isOwnHost(url: string): boolean {
 
 const proxyHeader = /^(forwarded|via|x-forwarded-.*|x-real-ip|(cf-connecting|true-client)-ip)$/;
 
-/** Why a request is not let in, or null. */
+/** Why a request is rejected, or null. */
 function refusalOf(
   { url = '', headers }: IncomingMessage,
   token: string | undefined,
@@ -147,7 +154,7 @@ function refusalOf(
     Object.keys(headers).some((name) => proxyHeader.test(name))
   )
     return 'behind a proxy or under another host name, this server needs a token';
-  // Browsers let any page open a WebSocket to loopback, and name its site.
+  // Browsers let any page open a WebSocket to loopback, but they send the page's origin.
   const { origin } = headers;
   if (origin === undefined || sites.includes(origin)) return null;
   return /^https?:/.test(origin) && isOwnHost(origin) ? null : 'pages of this site need a token';

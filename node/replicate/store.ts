@@ -1,4 +1,4 @@
-/** Where a peer keeps its records: the interface, records on an ordered store, and in memory. */
+/** A peer's record storage: the interface, an adapter for ordered key-value stores, and an in-memory store. */
 import { concatBytes, hex, utf8 } from '../../protocol/brand.ts';
 import { recent } from '../../protocol/lru.ts';
 import { heapBytesOf } from '../../protocol/replication/entry.ts';
@@ -13,26 +13,28 @@ import type { Store } from '../ports.ts';
 /** The records of one collection. */
 export type Records = {
   readonly get: (keys: readonly string[]) => Promise<unknown[]> | unknown[];
-  /** All or none, and durable when it resolves. */
+  /** Atomic, and durable once it resolves. */
   readonly commit: (changes: ReadonlyMap<string, unknown>) => Promise<void> | void;
-  /** Some of the next records whose keys have a prefix, in order; none at the end. */
+  /** The next batch of records whose keys have a prefix, in order. Empty at the end. */
   readonly scan: (prefix: string, after: string | null) => Promise<unknown[]> | unknown[];
-  /** Frees the space of deleted records, where the store does not by itself. */
+  /** Frees the space of deleted records, for stores that do not do so automatically. */
   readonly compact?: () => Promise<void> | undefined;
 };
 export type RecordsById = (collection: Uint8Array) => Records;
 
-/** Several tabs or processes can share one store; they are one author then. */
+/** Several tabs or processes can share one store, and then act as one author. */
 export type PeerStore = {
-  /** The secret of its key, and a text that differs between the store and its copies. */
+  /** The seed of the store's key, and a string that differs between the store and its copies. */
   readonly identity: () => Promise<{ readonly seed: Uint8Array; readonly location: string }>;
-  /** Runs work while nobody else uses the store. */
+  /** Runs work with exclusive access to the store. */
   readonly exclusive: <T>(work: (records: RecordsById) => Promise<T>) => Promise<T>;
-  /** Tells its other users of a change, and hears of theirs. */
+  /**
+   * `announce` notifies the store's other users of a change, and `listen` receives their notifications.
+   */
   readonly announce?: () => void;
   readonly listen?: (changed: () => void) => void;
   readonly close?: () => Promise<void>;
-  /** What it takes, if it is in memory. */
+  /** The memory that it uses, for an in-memory store. */
   readonly heapBytes?: () => number;
   /** The default quota of a collection. */
   readonly bytesMax: number;
@@ -50,10 +52,10 @@ export async function perform<T>(records: Records, work: RecordWork<T>): Promise
 }
 
 const scannedCountMax = 512;
-/** Regions, of at most 10 kB each, and each collection's head and charter. */
+/** The cache holds regions, of at most 10 kB each, and each collection's head and charter. */
 const cachedCountMax = 2_048;
 
-/** Has a cache, so it is valid only while nobody else writes to the store. */
+/** The result caches records, so it is valid only while nobody else writes to the store. */
 export function recordsOn(store: Omit<Store, 'close'>): RecordsById {
   const bucket = 'collection';
   const cache = recent<unknown>(cachedCountMax);
@@ -97,7 +99,7 @@ export function recordsOn(store: Omit<Store, 'close'>): RecordsById {
   };
 }
 
-/** A store for one peer at a time, which ends with the program. */
+/** An in-memory store for one peer at a time. Its data is lost when the program ends. */
 export function memoryStore(seed: Uint8Array = randomBytes(32)): PeerStore {
   const all = new Map<string, Map<string, unknown>>();
   const records: RecordsById = (id) => {
@@ -129,7 +131,7 @@ export function memoryStore(seed: Uint8Array = randomBytes(32)): PeerStore {
   };
 }
 
-/** The order of the other stores. */
+/** Sorts in UTF-8 byte order, like the other stores. */
 function byUtf8(a: string, b: string): number {
   let at = 0;
   while (at < a.length && a[at] === b[at]) at++;

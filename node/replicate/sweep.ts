@@ -1,4 +1,4 @@
-/** Makes a store obey the owner's charter, in short transactions that go on after a crash. */
+/** Applies the owner's charter to a store, in short transactions that resume after a crash. */
 import { hex } from '../../protocol/brand.ts';
 import {
   type CharterTerms,
@@ -16,7 +16,7 @@ import { perform } from './store.ts';
 
 const sweeps = new WeakMap<Replicator, Promise<void>>();
 
-/** Sweeps now, and whenever a part of a charter may have come. */
+/** Sweeps now, and whenever part of a charter may have arrived. */
 export function followCharter(replicator: Replicator, warn: (problem: unknown) => void): void {
   if (ownerOf(replicator.definition) === null) return;
   let isDue = false;
@@ -31,7 +31,7 @@ export function followCharter(replicator: Replicator, warn: (problem: unknown) =
   follow();
 }
 
-/** Resolves when the store obeys the newest charter that has wholly arrived. */
+/** Resolves when the newest complete charter has been applied to the store. */
 export async function swept(replicator: Replicator): Promise<void> {
   if (ownerOf(replicator.definition) !== null) await sweepAfterOthers(replicator);
 }
@@ -62,7 +62,7 @@ async function sweep(replicator: Replicator): Promise<void> {
   for (let isDone = false; !isDone; )
     isDone = await replicator.transact(async (scope, records) => {
       const now = await perform(records, scope.draft.get('charter', ''));
-      // Another process has finished, or goes on with a newer charter.
+      // Another process has finished the sweep, or is continuing with a newer charter.
       if (now?.id !== charter.id || now.swept === pastNames) return true;
       if (!(await perform(records, sweepEntries(scope)))) return false;
       await records.compact?.();
@@ -78,7 +78,10 @@ function undoes(next: CharterTerms, last: CharterTerms): boolean {
   );
 }
 
-/** A value that the owner has not seen can name pieces that are about to go: its writer writes them again. */
+/**
+ * A value that the owner has not seen can reference pieces that are about to be deleted, so its writer
+ * writes those pieces again.
+ */
 async function keepNamedBlobs(replicator: Replicator): Promise<void> {
   const staying = (entries: readonly NamedEntry[]): Promise<NamedEntry[]> =>
     replicator.transact(function* (scope) {

@@ -3,21 +3,21 @@ import { CollectionError } from '../../protocol/replication/error.ts';
 import { wait } from '../async.ts';
 import type { ByteDuplex } from './link.ts';
 
-/** Opens a connection. A peer calls it again whenever that has ended. */
+/** Opens a connection. A peer calls it again whenever the connection ends. */
 export type Dialer = (signal: AbortSignal) => Promise<ByteDuplex>;
 
 const connectMsMax = 10_000;
-/** A WebSocket cannot be paused: one that is further ahead of its reader is closed. */
+/** A WebSocket cannot be paused, so it is closed if more than this many bytes are unread. */
 const unreadBytesMax = 64 * 1024 * 1024;
 const unsentBytesMax = 1024 * 1024;
 
-/** @throws CollectionError COLLECTION_UNREACHABLE for what is no URL of a WebSocket */
+/** @throws CollectionError COLLECTION_UNREACHABLE if `url` is not a WebSocket URL */
 export function webSocket(url: string | URL): Dialer {
   // The query may hold a token.
   const shown = String(url).split('?')[0];
   if (!/^(ws|http)s?:\/\//i.test(String(url)) || !URL.canParse(String(url)))
     throw new CollectionError('COLLECTION_UNREACHABLE', `${shown} is no URL like ws://HOST:PORT`);
-  // A WebSocket takes no fragment, so this character belongs to a token.
+  // A WebSocket URL cannot have a fragment, so a `#` must be part of a token.
   const address = String(url).replaceAll('#', '%23');
   return (signal) =>
     new Promise((resolve, reject) => {
@@ -58,7 +58,7 @@ export function webSocket(url: string | URL): Dialer {
     });
 }
 
-/** What is used of a stream of libp2p 3. */
+/** The part of a libp2p 3 stream that is used here. */
 export type Libp2pByteStream = AsyncIterable<{ subarray(): Uint8Array }> & {
   send(bytes: Uint8Array): boolean;
   onDrain(): Promise<void>;

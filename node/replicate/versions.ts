@@ -1,21 +1,21 @@
-/** Versions: values that name a blob and its ancestors, so that siblings find what both replaced. */
+/** Versions: values that reference a blob and its ancestors, so that siblings can find a common ancestor. */
 import { latest, unpackValue } from '../../protocol/replication/algebras.ts';
 import type { NamedEntry } from '../../protocol/replication/entry.ts';
 import { CollectionError } from '../../protocol/replication/error.ts';
 import type { Replicator } from './replicator.ts';
 
-/** The front of an entry's name, which sorts by time, and its blob. */
+/** A prefix of an entry's name, which sorts by time, and the entry's blob. */
 export type Ancestor = readonly [name: string, blob: string];
 
 export type Version = {
   readonly blob: string;
-  /** Itself and its ancestors. */
+  /** This version, followed by its ancestors. */
   readonly lineage: readonly Ancestor[];
-  /** All that its writer stored, unchecked. */
+  /** All fields that its writer stored, not validated. */
   readonly fields: Readonly<Record<string, unknown>>;
 };
 
-/** After more edits apart, the common ancestor is forgotten, and the versions conflict. */
+/** If versions diverge by more edits than this, their common ancestor is forgotten and they conflict. */
 const ancestorCountMax = 64;
 
 const isBlobId = (id: unknown): id is string => typeof id === 'string' && /^[0-9a-f]{64}$/.test(id);
@@ -27,7 +27,7 @@ export const isAncestor = (one: unknown): one is Ancestor =>
 
 export const versionName = ({ name }: NamedEntry): string => name.slice(0, 24);
 
-/** Those among the entries under a key, oldest first. */
+/** The versions among the entries under a key, oldest first. */
 export function versionsOf(held: readonly NamedEntry[]): Version[] {
   return held.flatMap((entry) => {
     const fields = Object(unpackValue<unknown>(latest, entry.value));
@@ -39,7 +39,10 @@ export function versionsOf(held: readonly NamedEntry[]): Version[] {
   });
 }
 
-/** The value of a document or of a folder's file only names its content, so changing it would lose that. */
+/**
+ * Throws for a document or a file. Its value only references the content, so changing it would lose the
+ * content.
+ */
 export function refuseVersions(key: string, held: readonly NamedEntry[]): void {
   // Most values are not versions, and need not be parsed.
   const naming = held.filter(
@@ -52,14 +55,14 @@ export function refuseVersions(key: string, held: readonly NamedEntry[]): void {
     );
 }
 
-/** The ancestors of what replaces some versions, newest first. */
+/** The ancestors of a version that replaces the given versions, newest first. */
 export function lineageOf(versions: readonly Pick<Version, 'lineage'>[]): Ancestor[] {
   return [...new Map(versions.flatMap(({ lineage }) => lineage))]
     .sort(([a], [b]) => (a < b ? 1 : -1))
     .slice(0, ancestorCountMax);
 }
 
-/** The newest version in both. */
+/** The newest version that is in both lineages. */
 export function commonAncestor(
   a: readonly Ancestor[],
   b: readonly Ancestor[],
@@ -71,7 +74,10 @@ export function commonBlob(a: readonly Ancestor[], b: readonly Ancestor[]): stri
   return commonAncestor(a, b)?.[1];
 }
 
-/** Writes a version, or null for a removal, unless the key has other entries by now. Returns whether it did. */
+/**
+ * Writes a version, or a removal for null, unless the key's entries have changed. Returns whether it
+ * wrote.
+ */
 export async function replaceVersions(
   { replicator }: { readonly replicator: Replicator },
   key: string,

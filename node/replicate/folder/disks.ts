@@ -1,4 +1,4 @@
-/** Other file systems inside a synchronized folder. Files that are away with their disk were not removed. */
+/** Tracks file systems mounted in a synchronized folder, so files on an unmounted disk do not count as removed. */
 import { randomUUID } from 'node:crypto';
 import { lstat, readdir, readFile, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -6,38 +6,40 @@ import { makeFolder } from '../../folders.ts';
 import { writeWhole } from '../../operator/files.ts';
 import { type FolderListing, ownFolder, removeOldDrafts } from './files.ts';
 
-/** Paths are those on the disk; that of a folder ends with a slash. */
+/** Paths are spelled as on disk. A folder's path ends with a slash. */
 export type FolderDisks = {
-  /** By mount point: why all below it is left alone. */
+  /** By mount point: the reason why everything below it is skipped. */
   readonly blocked: ReadonlyMap<string, string>;
-  /** Where another disk counts from now on. What was noted of the files there does not hold for it. */
+  /**
+   * Mount points that have a different disk from now on. The recorded state of their files is invalid.
+   */
   readonly replaced: readonly string[];
-  /** Notes the disks for the next run. */
+  /** Records the disks for the next run. */
   readonly save: () => Promise<void>;
 };
 
 export type DiskQuestion = {
   readonly root: string;
-  /** The file with the notes of the last run. Those of the disks lie beside it. */
+  /** The state file of the last run. The list of disks is stored next to it. */
   readonly stateFile: string;
-  /** When that was last written. */
+  /** When the state file was last written. */
   readonly lastRunMs: number;
   readonly listing: FolderListing;
-  /** The files that were there at the last run. */
+  /** The files that existed at the last run. */
   readonly synced: readonly string[];
-  /** Whether the user says that the disks are to stay as they are now. */
+  /** Whether the user has accepted the disks as they are now. */
   readonly accept: boolean;
 };
 
-/** A disk that was away when the disks were first noted. */
+/** The id of a disk that was not mounted when the disks were first recorded. */
 const unknownDisk = '';
 
-export async function compareDisks(question: DiskQuestion): Promise<FolderDisks> {
-  const { root, stateFile, listing, synced, accept } = question;
+export async function compareDisks(options: DiskQuestion): Promise<FolderDisks> {
+  const { root, stateFile, listing, synced, accept } = options;
   const file = stateFile.replace(/json$/, 'disks');
   const before = await readFile(file, 'utf8').catch(() => '');
   const known = parseDisks(before);
-  const noted = known ?? (await uncovered(question));
+  const noted = known ?? (await uncovered(options));
   const present = new Map<string, string>();
   for (const mount of listing.mounts) present.set(mount, await diskId(join(root, mount)));
   const blocked = new Map<string, string>();
@@ -49,7 +51,7 @@ export async function compareDisks(question: DiskQuestion): Promise<FolderDisks>
     const below = synced.filter((path) => path.startsWith(mount));
     const count = below.filter((path) => listing.files.has(path)).length;
     const isFirstSeen = (known === null || was === unknownDisk) && now !== undefined && count > 0;
-    // All its files are there, as after they were copied to a new disk.
+    // All of its files are present, for example because they were copied to a new disk.
     const isWhole = count === below.length && (count > 0 || now !== undefined);
     if (isFirstSeen || isWhole || accept) {
       if (!isFirstSeen) replaced.push(mount);
@@ -71,7 +73,9 @@ export async function compareDisks(question: DiskQuestion): Promise<FolderDisks>
   };
 }
 
-/** The mount point that keeps a path from being synchronized; a file cannot take its place either. */
+/**
+ * The mount point that keeps a path from being synchronized. A file cannot replace a mount point either.
+ */
 export function blockingMount({ blocked }: FolderDisks, path: string): string | undefined {
   return [...blocked.keys()].find(
     (mount) => path.startsWith(mount) || mount.startsWith(`${path}/`),
@@ -86,7 +90,10 @@ function parseDisks(text: string): Map<string, string> | null {
   }
 }
 
-/** Numbers of devices change from one mount to the next, so a disk gets a mark, unless it is read-only. */
+/**
+ * Device numbers change between mounts, so a disk is identified by a marker file, unless it is
+ * read-only.
+ */
 async function diskId(mount: string): Promise<string> {
   const mark = join(mount, ownFolder, 'disk');
   await makeFolder(join(mount, ownFolder), 0o700)
@@ -102,8 +109,8 @@ async function diskId(mount: string): Promise<string> {
 }
 
 /**
- * Without notes of disks: the mount points of those that are away. Such a folder is empty, and has
- * not changed since a run at which it had files; removing them would have changed it.
+ * Infers the mount points of unmounted disks when no disks have been recorded. Such a folder is empty,
+ * and has not changed since a run at which it had files. Deleting the files would have changed it.
  */
 async function uncovered({
   root,

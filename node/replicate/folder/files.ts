@@ -1,4 +1,4 @@
-/** The files of a synchronized folder. Nothing outside of it is written, and no link is followed. */
+/** File operations in a synchronized folder. They never write outside it and never follow links. */
 import { randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
 import {
@@ -19,12 +19,15 @@ import { CollectionError } from '../../../protocol/replication/error.ts';
 import { flushFolder, makeFolder } from '../../folders.ts';
 import { isMissing, systemCode, systemReason } from '../../system-error.ts';
 
-/** In the folder: what was last synchronized, and drafts of files. */
+/** The subfolder that holds the sync state and temporary files (drafts). */
 export const ownFolder = '.anwansi';
 /** Far longer than a run waits for its store or its disk. */
 const draftIdleMsMax = 10 * 60_000;
 
-/** A file of git can make it run a program. Some systems ignore case, marks, and dots at the end. */
+/**
+ * Reserved names. Files in .git can make git run a program, and some systems ignore case, invisible
+ * characters and trailing dots in a name.
+ */
 const isReserved = (name: string): boolean =>
   /^(\.anwansi|\.git|git~1)?[. ]*$/i.test(name.replace(/\p{Cf}/gu, ''));
 
@@ -40,7 +43,9 @@ export const skipped = (reason: string): CollectionError =>
 export const stateFileOf = (root: string, id: string): string =>
   join(root, ownFolder, `${id}.json`);
 
-/** Also makes the folder. Other users cannot read the names and the drafts in its own one. */
+/**
+ * Also creates the root. The subfolder is private, so other users cannot read its file names or drafts.
+ */
 export async function makeOwnFolder(root: string): Promise<void> {
   try {
     await makeFolder(root);
@@ -50,18 +55,18 @@ export async function makeOwnFolder(root: string): Promise<void> {
   }
 }
 
-/** Files that have gone with their folder or its disk were not removed. */
+/** Throws if the folder or its disk has disappeared, so that its files do not count as removed. */
 export function checkPresent(root: string): Promise<void> {
   return access(join(root, ownFolder)).catch(() => {
     throw skipped(`${root} was moved or removed while it was being synchronized`);
   });
 }
 
-/** Paths have slashes; that of a folder ends with one. */
+/** Paths use forward slashes. A folder's path ends with one. */
 export type FolderListing = {
-  /** All but folders. */
+  /** Everything except folders. */
   readonly files: ReadonlySet<string>;
-  /** The folders that are other file systems, outer ones first. */
+  /** The mount points of other file systems, outermost first. */
   readonly mounts: readonly string[];
 };
 
@@ -94,7 +99,7 @@ export async function listFiles(
   return { files, mounts: [...mounts] };
 }
 
-/** As Linux lists them. A bind mount can have the device of the folder above it. */
+/** The mount points that Linux lists. A bind mount can have the same device number as its parent. */
 async function mountsBelow(root: string): Promise<Set<string>> {
   const [table, top] = await Promise.all([
     readFile('/proc/self/mountinfo', 'utf8'),
@@ -115,17 +120,17 @@ async function mountsBelow(root: string): Promise<Set<string>> {
 }
 
 export type FileLook = {
-  /** Changes when the file does, unless that happens within a tick of the clock. */
+  /** Changes whenever the file does, unless the change happens within the same clock tick. */
   readonly stamp: string;
   readonly changedMs: number;
   readonly modifiedMs: number;
   readonly executable: boolean;
-  /** Permission bits, and those of the folders in its path. */
+  /** The permission bits of the file, and of the folders in its path. */
   readonly mode: number;
   readonly folderModes: readonly number[];
 };
 
-/** Null where there is no file. @throws if a link is at the path or above it */
+/** Returns null if there is no file. @throws if the path or one of its parents is a link */
 export async function lookAt(root: string, path: string): Promise<FileLook | null> {
   const names = path.split('/');
   const modes: number[] = [];
@@ -158,7 +163,7 @@ export async function* readFileAt(root: string, path: string): AsyncGenerator<Ui
   yield* file.createReadStream({ highWaterMark: 1024 * 1024 });
 }
 
-/** @throws if the file is no longer as it was seen */
+/** @throws if the file has changed since `seen` */
 export async function checkUnchanged(
   root: string,
   path: string,
@@ -168,15 +173,15 @@ export async function checkUnchanged(
 }
 
 export type FileMetadata = {
-  /** Without it, a file gets the mode of new files. */
+  /** If omitted, the file gets the default mode for new files. */
   readonly mode?: number | undefined;
   readonly executable: boolean;
   readonly modifiedMs?: number | undefined;
-  /** For the folders that have to be made. */
+  /** The modes for any folders that have to be created. */
   readonly folderModes?: readonly number[] | undefined;
 };
 
-/** Replaces a file wholly or not at all, and durably. Returns the mode that it has got. */
+/** Replaces a file atomically and durably. Returns its resulting mode. */
 export async function replaceFile(
   { root, mounts }: { readonly root: string; readonly mounts: readonly string[] },
   path: string,
@@ -184,7 +189,7 @@ export async function replaceFile(
   content: AsyncIterable<Uint8Array>,
   { mode, executable, modifiedMs, folderModes }: FileMetadata,
 ): Promise<number> {
-  // A rename does not lead from one file system to another.
+  // A rename cannot cross file systems, so write the draft on the target's disk.
   const disk = mounts.findLast((mount) => path.startsWith(mount)) ?? '';
   const draft = join(root, disk, ownFolder, `${randomUUID()}.draft`);
   const target = join(root, path);
@@ -192,7 +197,7 @@ export async function replaceFile(
   const file = await open(draft, 'wx', mode ?? (executable ? 0o777 : 0o666));
   try {
     await writeFile(file, content);
-    // Some disks have no modes, or take no times.
+    // Some file systems do not support setting modes or times.
     if (mode !== undefined) await file.chmod(mode).catch(() => {});
     if (modifiedMs !== undefined)
       await file.utimes(new Date(), new Date(modifiedMs)).catch(() => {});
@@ -213,7 +218,9 @@ export async function replaceFile(
   }
 }
 
-/** Inner ones first; none if there is no folder. @throws if it has anything but folders */
+/**
+ * The folder tree at a path, innermost first; empty if it is not a folder. @throws if it contains a file
+ */
 async function emptyFoldersAt(path: string): Promise<string[]> {
   const folders = (await lstat(path).catch(() => null))?.isDirectory() ? [path] : [];
   for (const folder of folders)
@@ -228,7 +235,7 @@ async function emptyFoldersAt(path: string): Promise<string[]> {
   return folders.reverse();
 }
 
-/** Returns the mode that the file has got. */
+/** Returns the file's resulting mode. */
 export async function changeMode(
   root: string,
   path: string,
@@ -245,7 +252,9 @@ export async function changeMode(
   }
 }
 
-/** Those that killed runs have left. Another run may be writing the others, or removing these. */
+/**
+ * Removes drafts left by killed runs. A concurrent run may be writing newer drafts or removing old ones.
+ */
 export async function removeOldDrafts(root: string): Promise<void> {
   for (const name of await readdir(join(root, ownFolder))) {
     const path = join(root, ownFolder, name);
@@ -259,7 +268,7 @@ export async function removeOldDrafts(root: string): Promise<void> {
 export async function removeFile(root: string, path: string, seen: FileLook): Promise<void> {
   await checkUnchanged(root, path, seen);
   await rm(join(root, path));
-  // Another removal may have taken the folder along.
+  // A concurrent removal may already have deleted the folder.
   await flushFolder(dirname(join(root, path))).catch((error: unknown) => {
     if (!isMissing(error)) throw error;
   });

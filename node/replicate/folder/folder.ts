@@ -1,14 +1,14 @@
 /**
- * Synchronizes a folder with a collection: a key for each file, its contents as blobs.
+ * Synchronizes a folder with a collection, using one key per file and blobs for the contents.
  *
- * A run compares three things for each file: the disk (`files.ts`), the collection (`versions.ts`),
- * and the state in which both last agreed. Before that it leaves out what is ignored (`ignore.ts`)
- * or on a disk that is away (`disks.ts`), and pairs names that are spelled differently (`names.ts`).
+ * For each file, a run compares the disk (`files.ts`), the collection (`versions.ts`), and the state in
+ * which the two last agreed. Before that, it excludes files that are ignored (`ignore.ts`) or on an
+ * unmounted disk (`disks.ts`), and pairs up names that are spelled differently (`names.ts`).
  *
- * - A file's *path* is its name in the collection, its *place* that on the disk.
- * - `identity.ts` says which collection a folder belongs to.
+ * - A file's *path* is its name in the collection, and its *place* is its name on the disk.
+ * - `identity.ts` determines which collection a folder belongs to.
  * - `history.ts` lists the earlier versions of a file, and restores one.
- * - Edits of both sides are merged by `../merge-values.ts`.
+ * - `../merge-values.ts` merges edits that were made on both sides.
  */
 import { appendFile, lstat, readFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
@@ -60,7 +60,7 @@ import {
 export const files = { ...latest, name: 'files' };
 
 export type FolderEvent = {
-  /** A removal is `removed`, whether it was made in this folder or has arrived. */
+  /** A removal is reported as `removed`, whether it was made locally or received from a peer. */
   readonly kind: 'stored' | 'written' | 'removed' | 'merged' | 'conflict' | 'skipped';
   readonly path: string;
   /** Why it was skipped, or the path of the conflicting copy. */
@@ -68,21 +68,26 @@ export type FolderEvent = {
 };
 
 export type FolderOptions = {
-  /** In the names of conflicting copies. Default: the name of this machine. */
+  /** Used in the names of conflicting copies. Default: the host name. */
   readonly device?: string;
-  /** Patterns as in .gitignore, after those of the folder's `.anwansiignore`. */
+  /** Patterns in .gitignore syntax, applied after the patterns in the folder's `.anwansiignore`. */
   readonly ignore?: readonly string[];
-  /** The disks inside the folder are to stay as they are: the files of one that has gone are written again. */
+  /** Accepts the current mounts inside the folder. The files of a missing disk are written again. */
   readonly acceptDisks?: boolean;
   readonly signal?: AbortSignal;
 };
 
-/** A file as it was when folder and collection last agreed on it. */
+/** The state of a file when the folder and the collection last agreed on it. */
 type SyncedFile = FileVersion & {
   readonly stamp: string;
-  /** It differs from that of the version by a umask, or on a disk without modes. */
+  /**
+   * The mode on disk. It can differ from the version's mode because of a umask or a disk without modes.
+   */
   readonly diskMode?: number;
-  /** If it is missing now, it may have been deleted while it was ignored: that is no removal. */
+  /**
+   * If the file is missing now, it may have been deleted while ignored, which is not treated as a
+   * removal.
+   */
   readonly wasIgnored?: true;
 };
 
@@ -92,23 +97,24 @@ type FolderRun = FolderListing & {
   readonly stateFile: string;
   readonly device: string;
   readonly synced: Map<string, SyncedFile>;
-  /** The files that were listed, by their paths in lower case and composed form. */
+  /** The listed files, keyed by their lowercased, NFC-normalized paths. */
   readonly listed: ReadonlyMap<string, readonly string[]>;
   readonly events: FolderEvent[];
   readonly signal: AbortSignal | undefined;
 };
 
 const mergedBytesMax = 8 * 1024 * 1024;
-/** Files that are handled at once, so that their writes share transactions. */
-const atOnce = 32;
-/** The coarsest clock of a file system: a file that changed more recently is read again. */
+/** Number of files that are processed concurrently, so that their writes share transactions. */
+const concurrency = 32;
+/** The coarsest file system timestamp resolution. A file that changed more recently is read again. */
 const tickMs = 2_000;
 
 const folded = (path: string): string => path.normalize().toLowerCase();
 
 /**
- * Stores what has changed in a folder, and writes what has changed in the collection. Texts that
- * changed on both sides are merged; where that fails, both files stay. A change wins over a removal.
+ * Stores the folder's changes in the collection, and writes the collection's changes to the folder. Text
+ * files that changed on both sides are merged; if that fails, both versions are kept. An edit wins over
+ * a removal.
  * @throws CollectionError FOLDER_UNUSABLE; errors of the store
  */
 export async function syncFolder(
@@ -120,7 +126,7 @@ export async function syncFolder(
   const stateFile = stateFileOf(root, collection.id);
   await makeOwnFolder(root);
   await removeOldDrafts(root);
-  // Without it, files that differ become conflicts, and none is lost.
+  // Without a state file, files that differ become conflicts, so none is lost.
   let saved = await readFile(stateFile, 'utf8').catch(() => '[]');
   const synced = parseState(saved);
   const save = async (): Promise<void> => {
@@ -160,7 +166,7 @@ async function syncWhole(
   const stored = new Set<string>();
   for await (const [path] of storedFiles(collection)) stored.add(path);
   let rules = await readIgnoreRules(root, ignore);
-  // Patterns that arrive hold from this run on.
+  // Sync the ignore file first, so that newly received patterns already apply to this run.
   const hasPatterns = stored.has(ignoreFile) && !rules.isIgnored(ignoreFile);
   if (hasPatterns) {
     await syncAll(start, [[ignoreFile, ignoreFile]]);
@@ -209,7 +215,7 @@ async function syncWhole(
 
   const run = { ...start, ...listing, listed: Map.groupBy(listing.files, folded) };
   const reachable = byMount.get(undefined) ?? [];
-  // Removals come first: a file may take the place of a folder.
+  // Removals come first, because a file may replace a folder.
   await syncAll(
     run,
     reachable.filter(([path]) => !stored.has(path)),
@@ -225,7 +231,7 @@ async function syncWhole(
   );
 }
 
-/** @throws what is not the trouble of one file */
+/** Records a failure as a skipped file. @throws the error if it is not specific to one file */
 function noteFailure({ events }: FolderRun, path: string, error: unknown): void {
   const isOfFile =
     error instanceof ProtocolError
@@ -250,16 +256,16 @@ async function syncAll(
         await checkPresent(root);
         noteFailure(run, place, error);
       });
-      // After a killed run, a file that is put back as it was must count as edited.
+      // Log the change now, so that after a killed run a file that the user reverts counts as edited.
       const now = synced.get(path);
       if (!isSame(last, now)) await appendFile(stateFile, `\n${JSON.stringify([[path, now]])}`);
     }
   };
-  const ends = await Promise.allSettled(Array.from({ length: atOnce }, work));
+  const ends = await Promise.allSettled(Array.from({ length: concurrency }, work));
   for (const end of ends) if (end.status === 'rejected') throw end.reason;
 }
 
-/** Each line lists paths with their files, or with null where they were removed. */
+/** Each line lists paths with their file state, or with null if the file was removed. */
 function parseState(text: string): Map<string, SyncedFile> {
   const synced = new Map<string, SyncedFile>();
   for (const line of text.split('\n'))
@@ -268,7 +274,7 @@ function parseState(text: string): Map<string, SyncedFile> {
         if (file === null) synced.delete(path);
         else synced.set(path, file);
     } catch {
-      // A killed run can leave a part of a line.
+      // A killed run can leave a partial line.
     }
   return synced;
 }
@@ -278,7 +284,7 @@ async function syncFile(run: FolderRun, path: string, place: string): Promise<vo
   const look = await lookAt(root, place);
   const held = await collection.replicator.read(keyOf(path));
   const theirs = fileVersions(held);
-  // A disk that ignores case finds one file under two paths: removing one would remove both.
+  // On a case-insensitive disk, two paths can name one file, and removing one would remove both.
   const spellings = run.listed.get(folded(place)) ?? [place];
   if (look !== null && !spellings.includes(place)) {
     if (theirs.length > 0) throw skipped(`on this disk it is the same file as ${spellings[0]}`);
@@ -288,16 +294,16 @@ async function syncFile(run: FolderRun, path: string, place: string): Promise<vo
   const last = synced.get(path);
   if (look === null && last !== undefined) {
     await checkPresent(root);
-    // It may have gone with its disk, after the disks were compared.
+    // Its disk may have been unmounted after the disks were compared.
     if (run.files.has(place)) throw skipped('it is being changed');
   }
-  // A store that was restored or lost knows less than the folder did.
+  // A store that was restored or lost may not have the version that the folder last synchronized.
   const lastName = last?.lineage[0]?.[0] ?? '';
   const isKnown =
     held.some((one) => versionName(one) >= lastName) && !(look === null && last?.wasIgnored);
   const known = isKnown ? last : undefined;
   const mine = look === null ? undefined : await versionOnDisk(run, place, look, known);
-  // A later version than the known one is here if the last run ended before it noted that.
+  // The disk has a later version than the known one if the last run ended before recording it.
   const isReceived = lineageOf(theirs).some(
     ([name, blob]) => blob === mine?.blob && known !== undefined && name > lastName,
   );
@@ -310,7 +316,7 @@ async function syncFile(run: FolderRun, path: string, place: string): Promise<vo
     path,
     sides.filter((one) => one !== undefined),
   );
-  // A private file stays so after an edit by a peer that stores no modes.
+  // Keep a private file private after an edit by a peer that does not store modes.
   if (result !== undefined && result.mode === undefined && mine?.mode !== undefined)
     result = {
       ...result,
@@ -318,7 +324,7 @@ async function syncFile(run: FolderRun, path: string, place: string): Promise<vo
       folderModes: mine.folderModes,
     };
   let lineage: readonly Ancestor[] = lineageOf(theirs);
-  // The peer that has replaced it may have kept no list of versions.
+  // The peer that replaced the known version may not have recorded it in the history.
   if (known !== undefined && known.blob !== result?.blob)
     await keepVersions(collection, path, [known]);
   const isStored = theirs.length > 0 ? theirs.every((one) => isSame(one, result)) : !result;
@@ -361,14 +367,14 @@ async function versionOnDisk(
     look.stamp === known?.stamp
       ? known.blob
       : await putBlob(collection, content()).catch((error: unknown) =>
-          // A peer that only reads must still tell whether the file has changed.
+          // A read-only peer still needs the blob id to detect whether the file has changed.
           isForbidden(error) ? blobId(content()) : Promise.reject(error),
         );
   await checkUnchanged(root, place, look);
   const version = { blob, device, lineage: known?.lineage ?? [], modifiedMs: look.modifiedMs };
   if (process.platform === 'win32')
     return { ...version, executable: known?.executable === true, mode: known?.mode };
-  // Where no mode was noted, that of a file from another device is only this one's umask.
+  // If no disk mode was recorded, the mode of a file from another device only reflects the local umask.
   const isModeKept =
     known?.diskMode === undefined
       ? known?.executable === look.executable && known.device !== device
@@ -378,7 +384,7 @@ async function versionOnDisk(
   return { ...version, executable, mode: mode ?? edited, folderModes: look.folderModes };
 }
 
-/** Returns the mode that the file has got. */
+/** Returns the file's resulting mode. */
 async function writeVersion(
   run: FolderRun,
   place: string,
@@ -386,7 +392,7 @@ async function writeVersion(
   mine: FileVersion | undefined,
   version: FileVersion,
 ): Promise<number> {
-  // No peer can let all users of this machine write a file, or keep its owner from reading it.
+  // A peer must not be able to make a file world-writable, or unreadable for its owner.
   const given = version.mode === undefined ? undefined : (version.mode & 0o775) | 0o400;
   const present = look === null ? undefined : withExecutable(look.mode, version.executable);
   const mode = isSameMode(mine, version) ? present : (given ?? present);
@@ -409,7 +415,10 @@ async function* until<T>(
   }
 }
 
-/** One version for several. Those that cannot be merged into a later one are stored as copies. */
+/**
+ * Merges several versions into one. A version that cannot be merged into a later one is stored as a
+ * copy.
+ */
 async function combined(
   { collection, events }: FolderRun,
   path: string,
@@ -448,7 +457,9 @@ async function combined(
   return kept;
 }
 
-/** The mode of the side that has changed it. If both have, only those may read or write whom both allow to. */
+/**
+ * Uses the mode of the side that changed it. If both did, keeps the read and write bits that both allow.
+ */
 function combinedModes(
   base: FileVersion | undefined,
   a: FileVersion,
@@ -463,7 +474,7 @@ function combinedModes(
   return { executable, mode: withExecutable(modes[0]! & modes.at(-1)!, executable) };
 }
 
-/** The blob of two texts, merged over their base; null if they are none, or conflict. */
+/** Merges two text blobs against their base. Returns null if they are not text, or if they conflict. */
 async function mergedText(
   collection: Collection,
   blobs: readonly (string | undefined)[],
@@ -476,14 +487,14 @@ async function mergedText(
     );
     if (bytes === null) throw skipped('its content has not arrived');
     if (bytes === undefined || bytes.includes(0)) return null;
-    // Byte for byte, so that each encoding with ASCII's line ends stays as it is.
+    // Latin-1 maps byte for byte, which preserves any encoding that uses ASCII line endings.
     texts.push(Buffer.from(bytes).toString('latin1'));
   }
   const { value, conflicts } = mergeThreeWay(texts[0], texts[1]!, texts[2]!);
   return conflicts.length > 0 ? null : putBlob(collection, Buffer.from(value, 'latin1'));
 }
 
-/** The same on each peer that meets the conflict. */
+/** The path of a conflicting copy. Every peer that sees the conflict computes the same path. */
 function conflictPath(path: string, { blob, device, lineage }: FileVersion): string {
   const { dir, name, ext } = posix.parse(path);
   const day = new Date(storedMsOf(lineage[0]?.[0] ?? '0')).toISOString().slice(0, 10);

@@ -1,4 +1,4 @@
-/** Lists the earlier versions of the files in a folder, and puts one back. */
+/** Lists and restores earlier versions of the files in a folder. */
 import { hostname } from 'node:os';
 import { stampsPerMs } from '../../../protocol/replication/entry.ts';
 import { CollectionError } from '../../../protocol/replication/error.ts';
@@ -27,13 +27,15 @@ import {
 
 export type StoredVersion = Omit<FileVersion, 'lineage'> & {
   readonly storedMs: number;
-  /** Whether the collection has it as the file now. A removed file has no such version. */
+  /**
+   * Whether this is the file's current version in the collection. A removed file has no current version.
+   */
   readonly isCurrent: boolean;
 };
-/** Its versions are in order of time, the newest first. */
+/** The versions are sorted newest first. */
 export type FileHistory = { readonly path: string; readonly versions: readonly StoredVersion[] };
 
-/** All files that the collection has or had, in order of their paths, which are in composed form. */
+/** All current and former files of the collection, sorted by their NFC-normalized paths. */
 export async function folderHistory(collection: Collection): Promise<FileHistory[]> {
   const files = new Map<string, Map<string, StoredVersion>>();
   const note = (path: string, { lineage, ...version }: FileVersion, isCurrent: boolean): void => {
@@ -51,16 +53,16 @@ export async function folderHistory(collection: Collection): Promise<FileHistory
   return [...files.keys()].sort().map((path) => {
     const byName = files.get(path)!;
     const all = [...byName.keys()].sort().map((name) => byName.get(name)!);
-    // A change of the mode is no version to choose from.
+    // Omit versions that differ only in their mode.
     const versions = all.filter((one, at) => one.isCurrent || one.blob !== all[at + 1]?.blob);
     return { path, versions: versions.reverse() };
   });
 }
 
 /**
- * Writes into a folder, for each file, the first of its versions that the file is not already.
- * Content that was never stored becomes a version first. The next run stores the change.
- * @param isMissingOnly - Whether to leave the files that exist.
+ * Restores each file to the first of its listed versions that differs from the content on disk. Content
+ * that was never stored is first saved as a version. The next sync stores the change.
+ * @param isMissingOnly - Whether to skip files that exist.
  * @throws CollectionError FOLDER_UNUSABLE, COLLECTION_BLOB_MISSING
  */
 export async function* restoreFiles(
@@ -103,7 +105,7 @@ export async function* restoreFiles(
           { ...look, blob, device: hostname(), lineage: [[name, blob]] },
         ]);
       }
-      // What was private then, or is now, stays so.
+      // If the file was private in that version, or is private now, it stays private.
       const mode =
         look === null
           ? version.mode

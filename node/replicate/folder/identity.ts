@@ -1,4 +1,4 @@
-/** Which collection a folder belongs to. Its base name only suggests one. */
+/** Determines which collection a folder belongs to. The folder's name is only a hint. */
 import { readdir, readFile, realpath, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { hex } from '../../../protocol/brand.ts';
@@ -15,7 +15,9 @@ import { files } from './folder.ts';
 import { readIgnoreRules } from './ignore.ts';
 import { fileVersions, storedFiles } from './versions.ts';
 
-/** In a folder, for each of its collections: that, and where the folder was at the last run. */
+/**
+ * Stored in a folder for each of its collections: the definition, and the folder's path at the last run.
+ */
 type FolderNote = { readonly definition: Definition; readonly path: string };
 
 /** A peer, and its data directory. */
@@ -23,15 +25,15 @@ export type FolderPeer = { readonly peer: LocalPeer; readonly data: string };
 
 export type FolderChoice = {
   readonly name: string;
-  /** What the folder was synchronized with, if it says so. */
+  /** The collection that the folder was synchronized with, if the folder has a note for it. */
   readonly noted: Definition | undefined;
-  /** What to create if neither it nor a peer has a collection of this name. */
+  /** The collection to create if neither the folder nor a peer has one with this name. */
   readonly fresh: Definition;
 };
 
 const idOf = (definition: Definition): string => hex(collectionId(definition));
 const noteFile = (root: string, id: string): string => join(root, ownFolder, `${id}.folder`);
-/** Has the path of the last folder of this peer that was synchronized with the collection. */
+/** The file with the path of the folder that this peer last synchronized with the collection. */
 const claimFile = (data: string, id: string): string => join(data, 'collections', 'folders', id);
 const textOf = (file: string): Promise<string | null> => readFile(file, 'utf8').catch(() => null);
 const plainDefinition = (name: string): Definition => ({
@@ -43,9 +45,10 @@ const plainDefinition = (name: string): Definition => ({
 });
 
 /**
- * Without a name, a folder stays with its collection, also after it was moved. No other folder gets
- * that collection, not even a copy, and a new one differs from those of other peers by its salt.
- * That of another peer is joined by a folder that is empty, or has one of its files.
+ * Chooses the collection for a folder. If no name is given, a folder keeps its collection, even after it
+ * is moved. No other folder gets that collection, not even a copy. A new collection has a random salt,
+ * which distinguishes it from other peers' collections. A folder joins another peer's collection if the
+ * folder is empty or has one of the collection's files.
  * @throws CollectionError FOLDER_NAME_TAKEN
  */
 export async function chooseCollection(
@@ -66,7 +69,7 @@ export async function chooseCollection(
   }
   const own: Definition[] = [];
   for (const note of notes) if (!(await isCopy(root, note))) own.push(note.definition);
-  // A folder without a note is known by the file with its state.
+  // A folder without a note is recognized by its state file.
   const unnoted = storedAs(base) ?? plainDefinition(base);
   const hasNote = notes.some(({ definition }) => definition.name === base);
   if (!hasNote && (await textOf(stateFileOf(root, idOf(unnoted)))) !== null)
@@ -86,7 +89,9 @@ export async function chooseCollection(
 
 const taken = (reason: string): CollectionError => new CollectionError('FOLDER_NAME_TAKEN', reason);
 
-/** The folder that a collection belongs to, in words; null if this one may have it. */
+/**
+ * Describes the other folder that a collection belongs to; null if this folder may use the collection.
+ */
 async function otherFolder(
   { peer, data }: FolderPeer,
   root: string,
@@ -99,7 +104,7 @@ async function otherFolder(
   if (claim !== null) {
     const isSamePlace = [root, await realpath(root).catch(() => root)].includes(claim);
     if (!isSamePlace) return claim;
-    // A folder that was deleted gets its files again.
+    // A folder that was deleted and is now empty gets its files back.
     return found.size === 0 ? null : 'a folder that was there earlier';
   }
   if (hasNamesake) return 'another folder';
@@ -123,7 +128,7 @@ async function otherFolder(
   return 'a folder that has none of these files';
 }
 
-/** Whether the folder that a note was made in is another one, and still there. */
+/** Whether this folder is a copy: the note was written in a different folder, which still exists. */
 async function isCopy(root: string, { definition, path }: FolderNote): Promise<boolean> {
   const [own, first] = await Promise.all(
     [root, path].map((folder) => stat(noteFile(folder, idOf(definition)), { bigint: true })),
@@ -140,7 +145,7 @@ async function readNotes(root: string): Promise<FolderNote[]> {
       if (name === `${idOf(definition)}.folder` && typeof path === 'string')
         notes.push({ definition, path });
     } catch {
-      // A damaged note is as none, and is written again.
+      // A damaged note is treated as missing, and is written again.
     }
   return notes;
 }
@@ -151,7 +156,7 @@ export async function isBound(root: string, definition: Definition): Promise<boo
   return ((await textOf(noteFile(root, id))) ?? (await textOf(stateFileOf(root, id)))) !== null;
 }
 
-/** The other collections of one name that a folder was synchronized with before. */
+/** Other collections with the same name that the folder was previously synchronized with. */
 export async function earlierCollections(
   root: string,
   { id, definition }: Collection,
@@ -160,7 +165,7 @@ export async function earlierCollections(
   return all.filter((one) => one.name === definition.name && idOf(one) !== id);
 }
 
-/** Notes that a folder and a collection belong together. */
+/** Records that a folder and a collection belong together. */
 export async function bindFolder(
   data: string,
   root: string,

@@ -1,28 +1,28 @@
-/** Which files of a folder are left out: patterns as in .gitignore. */
+/** Ignore rules for a synchronized folder, with patterns in .gitignore syntax. */
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import ignore from 'ignore';
 import { isMissing, systemReason } from '../../system-error.ts';
 import { skipped } from './files.ts';
 
-/** At the top of the folder. It is synchronized as other files are. */
+/** This file is in the root of the folder, and is synchronized like any other file. */
 export const ignoreFile = '.anwansiignore';
 
-/** What editors and desktops keep beside the files of their users. */
+/** Temporary and metadata files that editors and desktop environments create. */
 const defaultPatterns = [
   ...['.*.sw[a-px]', '*~', '.#*', '\\#*#', '.~lock.*#', '~$*', '*.kate-swp', '*___jb_*___'],
   ...['.goutputstream-*', '.DS_Store', 'Thumbs.db', 'desktop.ini', 'lost+found/', '.Trash-*/'],
 ];
 
-/** The path of a folder ends with a slash. */
+/** A folder's path ends with a slash. */
 export type IgnoreRules = {
-  /** By the user's patterns: it is neither stored, nor written, nor removed. */
+  /** Whether the user's patterns match. Such a file is never stored, written or removed. */
   readonly isIgnored: (path: string) => boolean;
-  /** By those or the default ones: it does not begin to be synchronized. */
+  /** Whether the user's patterns or the defaults match. Such a file is not added to the collection. */
   readonly isUnwanted: (path: string) => boolean;
 };
 
-/** @throws CollectionError FOLDER_UNUSABLE, since going on would store for ever what is to stay out */
+/** @throws CollectionError FOLDER_UNUSABLE, because continuing would permanently store excluded files */
 export async function readIgnoreRules(root: string, more: readonly string[]): Promise<IgnoreRules> {
   const patterns = [...(await patternsIn(join(root, ignoreFile))), ...more];
   return { isIgnored: matcher(patterns), isUnwanted: matcher([...defaultPatterns, ...patterns]) };
@@ -30,7 +30,7 @@ export async function readIgnoreRules(root: string, more: readonly string[]): Pr
 
 function matcher(patterns: readonly string[]): (path: string) => boolean {
   const rules = ignore({ ignorecase: false, allowRelativePaths: true });
-  // People write ./build for what git calls /build.
+  // Accept ./build as a common way to write git's /build.
   rules.add(patterns.map((pattern) => pattern.normalize().replace(/^(!?)\.\//, '$1/')));
   return (path) => rules.ignores(path.normalize());
 }

@@ -1,6 +1,9 @@
-/** Pairs the paths of a collection with those on the disk, where Unicode has several spellings of a name. */
+/** Matches collection paths to disk paths when a name has several Unicode spellings. */
 
-/** Returns what spells the folders of a path as some files do, or as an earlier call did. */
+/**
+ * Returns a function that spells the folders in a path as they are spelled in `files` or an earlier
+ * call.
+ */
 export function folderSpelling(files: Iterable<string>): (path: string) => string {
   const exact = new Set<string>();
   const composed = new Map<string, string>();
@@ -19,15 +22,15 @@ export function folderSpelling(files: Iterable<string>): (path: string) => strin
 }
 
 export type PathPairs = {
-  /** By path in the collection: the path on the disk, where a file need not be. */
+  /** Maps each collection path to its path on disk. The file need not exist. */
   readonly places: Map<string, string>;
-  /** Paths that look like that of another file, and are left alone. */
+  /** Paths that look the same as another file's path. They are skipped. */
   readonly clashes: string[];
-  /** For a path that is new in the collection. */
+  /** The disk path for a path that is new in the collection. */
   readonly placeOf: (path: string) => string;
 };
 
-/** Each name keeps its spelling on the disk, and in the collection. */
+/** Pairs the paths. Each name keeps its existing spelling, both on disk and in the collection. */
 export function pairPaths(
   synced: ReadonlySet<string>,
   stored: ReadonlySet<string>,
@@ -46,7 +49,7 @@ export function pairPaths(
       return place;
     };
     let isTaken = false;
-    // Files that were synchronized side by side go on so.
+    // Files that were already synchronized under different spellings stay separate.
     for (const path of spellings.filter((one) => synced.has(one))) {
       const place = found.has(path) ? path : take(path);
       places.set(path, place ?? placeOf(path));

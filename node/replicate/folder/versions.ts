@@ -1,4 +1,4 @@
-/** The versions of files in a collection: the current ones under their paths, and all that were replaced. */
+/** File versions in a collection: the current ones, keyed by path, and the history of replaced ones. */
 import { hex, utf8 } from '../../../protocol/brand.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { latest, unpackValue } from '../../../protocol/replication/algebras.ts';
@@ -24,7 +24,7 @@ export type FileVersion = {
   readonly executable: boolean;
   readonly device: string;
   readonly lineage: readonly Ancestor[];
-  /** Permission bits. Not every peer stores them, or the next two. */
+  /** Permission bits. Not every peer stores this field or the next two. */
   readonly mode?: number | undefined;
   readonly modifiedMs?: number | undefined;
   /** The modes of the folders in its path. */
@@ -34,8 +34,10 @@ export type FileVersion = {
 export const keyOf = (path: string): string =>
   utf8(path).length < entryKeyBytesMax ? `/${path}` : hex(sha256(utf8(path)));
 
-/** What a version without a mode can stand for: its owner may write, and all may read. */
-const isUsual = (mode: number | undefined): boolean => ((mode ?? 0o644) & 0o644) === 0o644;
+/**
+ * The modes that a version without a mode is compatible with: writable by the owner, readable by all.
+ */
+const isDefaultMode = (mode: number | undefined): boolean => ((mode ?? 0o644) & 0o644) === 0o644;
 
 export const isSameContent = (a: FileVersion | undefined, b: FileVersion | undefined): boolean =>
   a?.blob === b?.blob && a?.executable === b?.executable;
@@ -43,13 +45,15 @@ export const isSameContent = (a: FileVersion | undefined, b: FileVersion | undef
 export function isSameMode(a: FileVersion | undefined, b: FileVersion | undefined): boolean {
   if (a?.executable !== b?.executable) return false;
   if (a?.mode !== undefined && b?.mode !== undefined) return a.mode === b.mode;
-  return isUsual(a?.mode) && isUsual(b?.mode);
+  return isDefaultMode(a?.mode) && isDefaultMode(b?.mode);
 }
 
 export const isSame = (a: FileVersion | undefined, b: FileVersion | undefined): boolean =>
   a?.blob === b?.blob && isSameMode(a, b);
 
-/** Those who may read a file may run it, if it becomes executable. */
+/**
+ * Sets or clears the execute bits. When a file becomes executable, everyone who can read it can run it.
+ */
 export function withExecutable(mode: number, executable: boolean): number {
   if (((mode & 0o100) !== 0) === executable) return mode;
   return executable ? mode | 0o100 | ((mode & 0o044) >> 2) : mode & 0o666;
@@ -62,7 +66,7 @@ export const storedMsOf = (name: string): number =>
 const isMode = (mode: unknown): mode is number =>
   typeof mode === 'number' && mode === (mode & 0o777);
 
-/** Any writer can store any fields. */
+/** Validates the fields, because a writer can store anything. */
 function parseVersion(
   lineage: readonly Ancestor[],
   fields: Readonly<Record<string, unknown>>,
@@ -85,7 +89,7 @@ export function fileVersions(held: readonly NamedEntry[]): FileVersion[] {
   return versionsOf(held).map(({ lineage, fields }) => parseVersion(lineage, fields));
 }
 
-/** The paths that have a version now, with their entries. */
+/** The paths that have a current version, with their entries. */
 export async function* storedFiles({
   replicator,
 }: Collection): AsyncGenerator<readonly [path: string, held: readonly NamedEntry[]]> {
@@ -96,7 +100,7 @@ export async function* storedFiles({
   }
 }
 
-/** Stores a version, or a removal, in place of some entries. */
+/** Stores a version or a removal that replaces the entries in `held`. */
 export async function storeVersion(
   collection: Collection,
   path: string,
@@ -116,8 +120,8 @@ const keptKey = (path: string, name: string): string =>
   `${keptPrefix}${hex(sha256(utf8(path))).slice(0, 32)}/${name}`;
 
 /**
- * Lists versions and their ancestors under permanent keys, since a replaced entry is deleted. A
- * peer that may not write, or has no room, goes on without that.
+ * Records versions and their ancestors under permanent keys, because replaced entries are deleted. A
+ * peer that has no write permission or no space continues without recording them.
  */
 export async function keepVersions(
   { replicator }: Collection,
@@ -137,7 +141,7 @@ export async function keepVersions(
   });
 }
 
-/** The newest version that two others come from, if it is listed. */
+/** The newest common ancestor of two versions, if it was recorded. */
 export async function commonVersion(
   { replicator }: Collection,
   path: string,
@@ -149,7 +153,7 @@ export async function commonVersion(
   return entry && parseVersion([common!], Object(unpackValue<unknown>(latest, entry.value)));
 }
 
-/** What {@link keepVersions} has listed. */
+/** The versions that {@link keepVersions} has recorded. */
 export async function* keptVersions({
   replicator,
 }: Collection): AsyncGenerator<readonly [path: string, version: FileVersion]> {
