@@ -5,13 +5,13 @@ import { linkEngine } from './link-engine.ts';
 
 let made: Promise<Uint8Array> | undefined;
 
-/** The same bytes on every machine; they are made once in a process. It needs Node. */
+/** Builds the engine, once per process. The bytes are the same on every machine. Requires Node. */
 export function sqlEngine(): Promise<Uint8Array> {
   return (made ??= makeEngine());
 }
 
 async function makeEngine(): Promise<Uint8Array> {
-  // No import, so that a bundler for pages passes over them.
+  // Avoid `import`, so that browser bundlers skip these modules.
   const { readFile } = process.getBuiltinModule('node:fs/promises');
   const { createRequire } = process.getBuiltinModule('node:module');
   const { resolve } = createRequire(import.meta.url);

@@ -1,4 +1,4 @@
-/** The error of a query, or of the tables that it reads. */
+/** The error for a problem with a query or with the tables that it reads. */
 import { ProtocolError } from '../../protocol/errors.ts';
 
 export class SqlError extends ProtocolError<{ readonly code: string; readonly reason: string }> {

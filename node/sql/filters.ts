@@ -1,4 +1,4 @@
-/** Finds the conditions of WHERE that the engine tests by itself, before SQLite sees a row. */
+/** Finds the WHERE conditions that the engine can test itself, before SQLite sees a row. */
 import type { Expr } from 'sqlite3-parser';
 import type { SqlOrigin } from './names.ts';
 import type { SqlFilter } from './parameters.ts';
@@ -16,12 +16,12 @@ const accepted: Readonly<Record<string, number>> = {
   GreaterEquals: above | equal,
   NotEquals: below | above,
 };
-/** The engine tries each constant in turn; for more, SQLite's index is faster. */
+/** The engine tries the constants one by one. For more than this, SQLite's index is faster. */
 const constantCountMax = 12;
 
 type ColumnOf = (expr: Expr) => SqlOrigin | undefined;
 
-/** @param columnOf - The column of the input that an expression is, if it is one. */
+/** @param columnOf - Returns the input column that an expression refers to, if it is a plain column. */
 export function scanFilters(
   where: Expr | undefined,
   columnOf: ColumnOf,
@@ -81,7 +81,7 @@ function filtersOf(expr: Expr, columnOf: ColumnOf): (SqlFilter | null)[] {
   }
 }
 
-/** Only a constant of the column's kind, since SQLite would convert any other. */
+/** Accepts only a constant of the column's type, because SQLite would convert any other. */
 function constantFor({ type }: SqlOrigin, expr: Expr): string | null {
   if (type === 'text') return expr.type === 'StringLiteral' ? expr.value : null;
   const text = numberText(expr);

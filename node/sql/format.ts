@@ -1,4 +1,4 @@
-/** Writes the result of a query as a table for people, as CSV, or as JSON. */
+/** Formats the result of a query as a human-readable table, as CSV, or as JSON. */
 import { SqlError } from './error.ts';
 import { readSqlResult, type SqlResult } from './result.ts';
 
@@ -6,7 +6,7 @@ export type ResultFormat = 'table' | 'csv' | 'json';
 
 type Cell = SqlResult['rows'][number][number];
 
-/** Null for bytes that are no result of a query. */
+/** Returns null if the bytes are not a query result. */
 export function tableOf(result: Uint8Array): SqlResult | null {
   try {
     return readSqlResult(result);
@@ -22,14 +22,16 @@ export function formatResult(result: SqlResult, format: ResultFormat): string {
   return `${lines.join('\n')}\n`;
 }
 
-/** The shortest digits that give a real number again; with a point, so that it is no integer. */
+/**
+ * Formats a number. A real gets the shortest digits that round-trip, and always a point or an exponent.
+ */
 export function numberText(value: number | bigint): string {
   if (typeof value === 'bigint') return `${value}`;
   if (!Number.isFinite(value)) return `${Math.sign(value)}e999`;
   return /[.e]/.test(`${value}`) ? `${value}` : `${value}.0`;
 }
 
-/** A cell for people: on one line, with its invisible characters written out. */
+/** Formats a cell for display: on one line, with invisible characters escaped. */
 export function cellText(cell: Cell): string {
   if (typeof cell !== 'string') return cell === null ? 'NULL' : numberText(cell);
   return cell.replace(/[\p{C}\u2028\u2029]/gu, (character) =>
@@ -41,7 +43,7 @@ export function cellText(cell: Cell): string {
   );
 }
 
-/** One long text must not push the other columns off every line. */
+/** Limits padding, so that one long string does not push the other columns off every line. */
 const paddedWidthMax = 80;
 
 export function tableLines({ columns, rows }: SqlResult): string[] {
@@ -50,19 +52,19 @@ export function tableLines({ columns, rows }: SqlResult): string[] {
     texts.reduce((most, row) => Math.max(most, Math.min(widthOf(row[at]!), paddedWidthMax)), 0),
   );
   const areTexts = columns.map((_, at) => rows.some((row) => typeof row[at] === 'string'));
-  const [titles, ...lines] = texts.map((row) => {
+  const [header, ...lines] = texts.map((row) => {
     const cells = row.map((text, at) => {
       const gap = ' '.repeat(Math.max(widths[at]! - widthOf(text), 0));
       return areTexts[at] ? text + gap : gap + text;
     });
     return cells.join('  ').trimEnd();
   });
-  return [titles!, widths.map((width) => '-'.repeat(width)).join('  '), ...lines];
+  return [header!, widths.map((width) => '-'.repeat(width)).join('  '), ...lines];
 }
 
 const wide = /[\p{Script=Han}\p{Emoji_Presentation}\u3000-\u30ff\uac00-\ud7a3\uff01-\uff60]/gu;
 
-/** Places on a terminal, as far as that can be told without its font. */
+/** The width in terminal columns, as far as it can be determined without knowing the font. */
 function widthOf(text: string): number {
   if (/^[ -~]*$/.test(text)) return text.length;
   return [...text.replace(/\p{Mn}/gu, '').replace(wide, '  ')].length;
@@ -74,7 +76,8 @@ function csvLines({ columns, rows }: SqlResult): string[] {
 
 function csvCell(cell: Cell): string {
   if (typeof cell !== 'string') return cell === null ? '' : numberText(cell);
-  // A spreadsheet would run it as a formula, also in quotes, and where it splits at other signs.
+  // Prevent formula injection. A spreadsheet runs a formula even in quotes, or after splitting at
+  // another separator.
   const isHarmless = /^(-|[+-]?\d+(\.\d+)?)$/.test(cell);
   const text = isHarmless ? cell : cell.replace(/^\s*[=+\-@＝＋－＠]|^[\t\r]/, "'$&");
   return /^$|[",;\t\r\n]|^ | $/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;

@@ -1,9 +1,9 @@
-/** The functions that a query may call: those of SQLite that give every validator the same value. */
+/** The functions that a query may call: the SQLite functions that give every validator the same value. */
 import { argumentsOf, folded, type SqlCall } from './syntax.ts';
 
 const words = (text: string): readonly string[] => text.trim().split(/\s+/);
 
-/** Aggregates whose partial results can be merged, with the letter that the engine has for each. */
+/** Aggregates whose partial results can be merged, each with its letter code in the engine. */
 export const mergeableAggregates: ReadonlyMap<string, string> = new Map([
   ['count', 'c'],
   ['sum', 's'],
@@ -38,17 +38,17 @@ export const allowedFunctions: readonly string[] = [
   ...[...mathFunctions, ...textFunctions, ...jsonFunctions, ...dateFunctions, ...choices],
 ];
 
-/** Functions that stand in FROM. Their columns are those of SQLite's JSON extension. */
+/** Table-valued functions, for use in FROM. Their columns come from SQLite's JSON extension. */
 export const tableFunctions = words('json_each json_tree');
 export const tableFunctionColumns = words('key value type atom id parent fullkey path');
 
-/** Functions that compute with their arguments, and those whose value is one of their arguments. */
+/** `computing` functions do arithmetic on their arguments. `choosing` functions return one of them. */
 export const computing = [...mathFunctions, ...percentiles, 'sum', 'avg', 'total'];
 export const choosing = [...choices, ...words('min max lag lead first_value last_value nth_value')];
 
 export const functionName = (call: SqlCall): string => folded(call.name.name);
 
-/** `min` and `max` of several arguments are no aggregates. */
+/** `min` and `max` with several arguments are not aggregates. */
 export function isAggregate(call: SqlCall): boolean {
   const name = functionName(call);
   if (name === 'min' || name === 'max') return argumentsOf(call).length < 2;

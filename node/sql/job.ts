@@ -1,4 +1,4 @@
-/** Makes a job of a query and its files. */
+/** Builds a job from a query and its files. */
 
 import { joinBytes, utf8 } from '../../protocol/brand.ts';
 import { InputError } from '../../protocol/input/error.ts';
@@ -32,17 +32,17 @@ export type SqlSource = { readonly name: string; readonly files: readonly InputF
 
 export type SqlJob = {
   readonly program: Uint8Array;
-  /** Reading it gives the parameters of the job. */
+  /** Reading the input also produces the job's parameters. */
   readonly input: JobInput;
-  /** How the query runs; known once the input was read. */
+  /** Describes how the query runs. It is available once the input has been read. */
   readonly explanation: () => readonly string[];
 };
 
 type SmallTable = LinkedTable & Partial<{ readonly read: ReadTable }>;
 
 /**
- * The few items that are tried say little about how many groups all of them have. The engine's merge
- * always ends, so it gets these limits wherever they cost nothing.
+ * Measuring a few items says little about the number of groups in all of them. The engine's merge always
+ * terminates, so it gets these maximum limits wherever they cost nothing.
  */
 export const sqlFuel = { combine: fuelCallMax, fold: fuelFoldMax, render: fuelCallMax } as const;
 
@@ -50,7 +50,7 @@ export const sqlFuel = { combine: fuelCallMax, fold: fuelFoldMax, render: fuelCa
 const noRows = utf8('\\z\n');
 
 /**
- * The largest table becomes the input. The others are read at once, and linked into the program.
+ * The largest table becomes the input. The others are read immediately, and linked into the program.
  * @throws SqlError, InputError, ClientError
  */
 export async function sqlJob(
@@ -117,7 +117,7 @@ export function sqlInput(
     try {
       return planFor(columns).whyWhole;
     } catch (error) {
-      // Later rows may bring the column that is missing; the last plan tells.
+      // Later rows may add the missing column, so only the final plan decides.
       if (error instanceof SqlError) return null;
       throw error;
     }
@@ -129,7 +129,8 @@ export function sqlInput(
     return { parameters: plan.parameters, notes, reading, isReformed: true };
   };
   const read: JobInput['read'] = async (job, keep) => {
-    // Whether a query is split depends on the columns, so items wait while they could still be one.
+    // Whether the query is split depends on the columns, so buffer the items while they still fit in
+    // one.
     const held: ReadItem[] = [];
     const release = async (): Promise<void> => {
       for (const item of held.splice(0))
@@ -144,7 +145,7 @@ export function sqlInput(
     let rows = 0;
     let isSplit = false;
     const table = await readTable(files, options, job, async (bytes, columns) => {
-      // A misspelt column is told before gigabytes are read.
+      // Plan early, so that a misspelled column is reported before gigabytes are read.
       if (count === 0 && files.length === 1 && !columns.mayGrow)
         isSplit = planFor(columns).whyWhole === null;
       if (++count > itemCountMax)
@@ -160,11 +161,11 @@ export function sqlInput(
     });
     const plan = planFor(table.columns);
     if (isSplit) checkSplit(plan.whyWhole);
-    const told = concluded(plan, table, rows);
+    const summary = concluded(plan, table, rows);
     if (count === 0) await keep({ bytes: noRows, line: 1, start: 0 });
     else if (plan.whyWhole === null) await release();
     else await keep({ bytes: joinBytes(held.map(({ bytes }) => bytes)), line: 1, start: 0 });
-    return { ...told, bytes: start };
+    return { ...summary, bytes: start };
   };
   const cutter = (job: InputOf): FileCutter<TableSummary> => {
     const columns = new Columns(options.types ?? {});
@@ -178,13 +179,13 @@ export function sqlInput(
         const own = new Columns(options.types ?? {});
         own.add(columns.layout());
         let count = 0;
-        const said = await readTableFile(file, own, options, job, async (bytes) => {
-          // As above, a misspelt column is told at once.
+        const fileNotes = await readTableFile(file, own, options, job, async (bytes) => {
+          // As above, report a misspelled column early.
           if (count === 0 && files.length === 1 && !own.mayGrow) planFor(own);
           await keep(bytes, count + 1);
           count += lineEnds(bytes);
         });
-        return { columns: own.saved(), notes: said, rows: count };
+        return { columns: own.saved(), notes: fileNotes, rows: count };
       },
       take: (_, summary) => {
         columns.add(summary.columns);
@@ -207,7 +208,7 @@ type TableSummary = {
   readonly rows: number;
 };
 
-/** Columns that a note names. */
+/** Maximum number of columns that a note lists. */
 const namedCountMax = 12;
 
 function usedColumns({ uses }: SqlPlan, table: string, columns: Columns): string {
@@ -243,7 +244,9 @@ function checkTables(
   return [...tables.flatMap(({ read }) => read?.notes ?? []), ...warnings];
 }
 
-/** The options in a stranger's parameters; null unless they are such as a user can give. */
+/**
+ * Validates the options in untrusted parameters. Returns null unless a user could have specified them.
+ */
 export function knownOptions(given: unknown): TableOptions | null {
   if (typeof given !== 'object' || given === null) return null;
   const { types = {}, headerLine = 0, decimal = '.', ...rest } = given as TableOptions;

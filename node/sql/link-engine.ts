@@ -1,9 +1,9 @@
 /**
- * Makes one module without imports from SQLite, as it is published, and our relocatable module.
+ * Links the published SQLite module and our relocatable module into one module without imports.
  *
- * Our functions, types and table slots come behind SQLite's, so that none of its indexes changes. Both
- * use its stack. Our data lie in the first block of its allocator. The result begins with the memory
- * that is there once SQLite is initialized and a database is open.
+ * Our functions, types and table slots are appended after SQLite's, so that none of its indexes change.
+ * Both modules use SQLite's stack. Our data is placed in the first block from SQLite's allocator. The
+ * initial memory of the result is a snapshot taken after SQLite is initialized and a database is open.
  */
 import { assert } from '../../protocol/assert.ts';
 import { joinBytes } from '../../protocol/brand.ts';
@@ -17,7 +17,7 @@ import { type DataPiece, type LinkableEngine, link, prepareEngine } from '../lin
 import { generous, readBody } from '../linker/tree.ts';
 import { enginePages, tablesAddress } from './linked-tables.ts';
 
-/** SQLite's stack, which grows down towards its data; the rest is for functions that call no other. */
+/** SQLite's stack, which grows down toward its data. The reserve is for leaf functions. */
 const stackBytes = 2 ** 19;
 const stackReserveBytes = 2 ** 14;
 
@@ -35,12 +35,12 @@ const constant = (value: number): number[] => [0x41, ...leb(value, 'signed')];
 const call = (index: number): number[] => [0x10, ...leb(index)];
 const storeZero = (parameter: number): number[] => [0x20, parameter, 0x41, 0, 0x36, 2, 0];
 
-/** Code in the place of the imports that SQLite needs. */
+/** Code that replaces the imports that SQLite needs. */
 const served: Readonly<Record<string, readonly number[]>> = {
   environ_sizes_get: [...storeZero(0), ...storeZero(1), ...constant(0)],
   environ_get: constant(0),
   emscripten_get_heap_max: constant(2 ** 28),
-  // `memory.grow` costs a million units of fuel, so it adds 128 pages, or what is missing.
+  // `memory.grow` costs a million units of fuel, so grow by at least 128 pages at a time.
   emscripten_resize_heap: [
     ...[0x20, 0, ...constant(65_535), 0x6a, ...constant(16), 0x76, 0x3f, 0, 0x6b, 0x22, 0],
     ...[...constant(128), 0x20, 0, ...constant(128), 0x4b, 0x1b, 0x40, 0, 0x41, 0x7f, 0x47],
@@ -71,7 +71,7 @@ function exportsOf(module: ParsedModule): Map<string, number> {
   return new Map(all.filter(([, kind]) => kind === 0).map(([name, , index]) => [name, index]));
 }
 
-/** The bytes of data that a relocatable module needs; its first section says so. */
+/** The size of a relocatable module's data, as declared in its first section. */
 function dataBytesOf(side: Uint8Array): number {
   const reader = new Reader(side, 9);
   reader.u32();
@@ -80,7 +80,9 @@ function dataBytesOf(side: Uint8Array): number {
   return reader.u32();
 }
 
-/** The only segment of a section, behind its offset, which is an imported base. */
+/**
+ * A reader for the only segment of a section, positioned after its offset, which is an imported base.
+ */
 function segmentOf(side: ParsedModule, id: number): Reader {
   const reader = sectionOf(side, id);
   expect(reader.u32() === 1 && reader.byte() === 0 && reader.byte() === 0x23, 'one segment');
@@ -88,7 +90,7 @@ function segmentOf(side: ParsedModule, id: number): Reader {
   return reader;
 }
 
-/** A body in which `change` replaces instructions; it returns null for those that stay. */
+/** Copies a function body with instructions replaced by `change`, which returns null to keep one. */
 function changedBody(
   module: ParsedModule,
   at: number,
@@ -108,17 +110,21 @@ function changedBody(
   return out.written;
 }
 
-/** SQLite's bodies, with a check wherever one takes a frame: nothing else guards the stack. */
+/**
+ * SQLite's function bodies, with an overflow check on each frame allocation. Nothing else guards the
+ * stack.
+ */
 function guardedBodies(sqlite: ParsedModule, overflow: number): Uint8Array[] {
   const { bytes } = sqlite;
   const pointer = sectionOf(sqlite, 6);
   pointer.skip(4);
-  const least = pointer.u32() - stackBytes + stackReserveBytes;
-  expect(least > stackReserveBytes, 'a stack of 512 KiB');
-  const guard = [0x24, 0, 0x23, 0, ...constant(least), 0x49, 0x04, 0x40, ...call(overflow), 0x0b];
+  const stackLimit = pointer.u32() - stackBytes + stackReserveBytes;
+  expect(stackLimit > stackReserveBytes, 'a stack of 512 KiB');
+  const guard = [0x24, 0, 0x23, 0, ...constant(stackLimit), 0x49, 0x04, 0x40, ...call(overflow), 0x0b];
   return sqlite.bodies.map(({ start: from, end }, at) => {
     const body = bytes.subarray(from, end);
-    // Parsing is most of the time of linking, and many bodies do not even have these two bytes.
+    // Parsing dominates the linking time, so skip the many bodies without the two bytes of `global.set
+    // 0`.
     let set = body.indexOf(0x24);
     while (set >= 0 && body[set + 1] !== 0) set = body.indexOf(0x24, set + 1);
     if (set < 0) return body;
@@ -204,7 +210,7 @@ function merge(sqlite: ParsedModule, side: ParsedModule, dataAt: number) {
   return { bytes: out.written.slice(), exported };
 }
 
-/** Zeros that are worth a new segment: one takes about as many bytes. */
+/** The shortest run of zeros that is worth a new segment, whose overhead is about this many bytes. */
 const gapMin = 16;
 
 function nonZero(memory: Uint8Array): DataPiece[] {
@@ -227,7 +233,7 @@ export function linkEngine(published: Uint8Array, ours: Uint8Array): Uint8Array 
   const imports = importsOf(sqlite, 0);
   const dataBytes = dataBytesOf(ours);
 
-  /** Runs SQLite's constructors in a new instance, and takes the block for our data. */
+  /** Runs SQLite's constructors in a new instance, and allocates the block for our data. */
   const boot = (engine: LinkableEngine, more: ReadonlyMap<string, number> = new Map()) => {
     const exported = new Map(more)
       .set('construct', offered.get('__wasm_call_ctors')!)

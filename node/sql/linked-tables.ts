@@ -1,8 +1,9 @@
 /**
- * Links small tables into the engine, and takes them out again.
+ * Links small tables into the engine, and extracts them again.
  *
- * They are one more data segment, in a memory that is large enough for it. The segment holds its
- * length, then for each table its name and columns as JSON, and its rows, each behind its length.
+ * The tables are an additional data segment, and the memory is enlarged to fit it. The segment starts
+ * with its length. Then, for each table, it has the name and columns as JSON, followed by the rows, each
+ * of the two prefixed with its length.
  */
 import { joinBytes, sameBytes, utf8 } from '../../protocol/brand.ts';
 import { programBytesMax } from '../../protocol/params.ts';
@@ -12,9 +13,9 @@ import { Writer } from '../../protocol/wasm/writer.ts';
 import { SqlError } from './error.ts';
 import { type LinkedTable, type SqlTable, sqlTypes } from './table.ts';
 
-/** Pages of the engine's memory: with more, the executor would not reuse its instances. */
+/** Pages of the engine's memory. With more, the executor would not reuse its instances. */
 export const enginePages = 32;
-/** The address of the segment, behind all that the engine has at its start. */
+/** The address of the segment, above all of the engine's initial data. */
 export const tablesAddress = 14 * 65_536;
 
 const memorySection = 5;
@@ -37,7 +38,7 @@ export function withTables(engine: Uint8Array, tables: readonly LinkedTable[]): 
     return [word(head.length), head, word(rows.length), rows];
   });
   const length = parts.reduce((sum, part) => sum + part.length, 4);
-  // The head of the segment, and longer counts in front of it.
+  // Reserve 16 bytes for the segment header, and for the counts before it to grow.
   const room = programBytesMax - engine.length - 16;
   if (length > room) {
     const names = tables.map(({ name }) => name).join(', ');
@@ -53,7 +54,7 @@ export function withTables(engine: Uint8Array, tables: readonly LinkedTable[]): 
   return rewritten(engine, pages, (segments) => [...segments, segment.written]);
 }
 
-/** The engine and the tables from which `withTables` made the program; null if it did not. */
+/** Recovers the engine and the tables; null if the program was not built by `withTables`. */
 export function withoutTables(
   program: Uint8Array,
 ): { engine: Uint8Array; tables: LinkedTable[] } | null {
@@ -68,7 +69,7 @@ export function withoutTables(
     const tables = block === undefined ? [] : readTables(block);
     return sameBytes(withTables(engine, tables), program) ? { engine, tables } : null;
   } catch {
-    // Whatever is malformed is not ours.
+    // A malformed program cannot have been built by `withTables`.
     return null;
   }
 }
@@ -84,9 +85,9 @@ function readTables(block: Uint8Array): LinkedTable[] {
   const tables: LinkedTable[] = [];
   while (at < block.length) {
     const [name, pairs]: [unknown, unknown[][]] = JSON.parse(new TextDecoder().decode(next()));
-    // What has another type comes out differently, and fails the comparison of the programs.
-    const columns = pairs.map(([title, type]) => ({
-      name: String(title),
+    // A value of the wrong type is changed by this coercion, so the comparison of the programs fails.
+    const columns = pairs.map(([columnName, type]) => ({
+      name: String(columnName),
       type: sqlTypes.find((known) => known === type) ?? 'text',
     }));
     tables.push({ name: String(name), columns, rows: next() });
@@ -102,7 +103,7 @@ function readSegment(reader: Reader): { address: number; content: Uint8Array } {
   return { address, content: bytes.subarray(at, end) };
 }
 
-/** A module with another size of memory, and other data segments. */
+/** Rewrites a module with a different memory size and different data segments. */
 function rewritten(
   module: Uint8Array,
   pages: number,

@@ -1,8 +1,8 @@
 /**
- * Finds what each name of a query means, by SQLite's rules.
+ * Resolves the names in a query, following SQLite's rules.
  *
- * SQLite does the same when the query runs. The planner needs it before: to name an unknown column,
- * to learn which columns are read and how, and to compare expressions with those of GROUP BY.
+ * SQLite does the same when the query runs. The planner needs the result earlier: to report an unknown
+ * column, to learn which columns are read and how, and to compare expressions with those in GROUP BY.
  */
 import type {
   AstNode,
@@ -44,38 +44,38 @@ import type { SqlColumn, SqlTable } from './table.ts';
 const columnUses = ['plain', 'order', 'arithmetic'] as const;
 export type SqlColumnUse = (typeof columnUses)[number];
 
-/** A column of a file: the places of its table in the plan, and of it in its table. */
+/** A column of a file, with the index of its table in the plan and its own index in that table. */
 export type SqlOrigin = SqlColumn & { readonly table: number; readonly index: number };
 
-/** A column of something in FROM, or of a result. */
+/** A column of a FROM source or of a result. */
 export type SqlField = {
   readonly name: string;
-  /** The columns of files whose cells it may pass on unchanged. */
+  /** The file columns whose cells it may pass through unchanged. */
   readonly origins: readonly SqlOrigin[];
-  /** Set if it is the column of a file itself. */
+  /** Set if the field is itself a column of a file. */
   readonly column?: SqlOrigin;
 };
 
 /** A column of a result: an expression, or a field that `*` stands for. */
 export type SqlOutput = SqlField & { readonly expr?: Expr; readonly alias?: string | undefined };
 
-/** `isOpen` says that there are more, since the columns of a file are not known yet. */
+/** `isOpen` means that there are more fields, because the columns of a file are not known yet. */
 export type SqlFields<Field = SqlField> = {
   readonly all: readonly Field[];
   readonly isOpen: boolean;
 };
 
 export type SqlNames = {
-  /** The name of a file for each time that the query refers to one. */
+  /** The file names that the query refers to, with one element per reference. */
   readonly references: string[];
   readonly fields: Map<AstNode, SqlField>;
-  /** The expressions that names of result columns stand for. */
+  /** The expressions that result column aliases stand for. */
   readonly aliases: Map<AstNode, Expr>;
-  /** The place in the result of the column that a term of ORDER BY names. */
+  /** The index of the result column that an ORDER BY term refers to. */
   readonly places: Map<Expr, number>;
-  /** Whether a subquery uses the name of a result column of the query around it. */
+  /** Whether a subquery uses a result column alias of the enclosing query. */
   usesOuterAlias: boolean;
-  /** What makes the text fit the engine, whose tables are `t0`, `t1` and so on. */
+  /** Edits that adapt the query text to the engine, whose tables are named `t0`, `t1` and so on. */
   readonly edits: SqlEdit[];
   readonly uses: Map<SqlOrigin, SqlColumnUse>;
   outputs: SqlFields<SqlOutput>;
@@ -95,17 +95,17 @@ export function fileName({ dbName, objName }: QualifiedName): string {
 
 /** SQLite's limit. */
 const columnCountMax = 2_000;
-/** Of expressions and queries inside each other, through WITH too; bounds the stack of this code. */
+/** Maximum nesting of expressions and queries, including through WITH. It bounds this code's stack. */
 export const depthMax = 500;
-/** Columns and tables that are looked at; a short query can refer to very many, and verifiers wait. */
+/** Maximum column and table lookups. A short query can cause very many, which would stall verifiers. */
 const stepCountMax = 2_000_000;
 
 type FromSource = SqlFields & {
   readonly qualifiers: readonly string[];
-  /** The name that the engine has for it, if that may differ from what is written. */
+  /** The engine's name for the source, if that may differ from the name in the query. */
   readonly renamed?: string;
   readonly byName: ReadonlyMap<string, SqlField>;
-  /** For each column of USING or NATURAL, what its name means without a qualifier. */
+  /** For each column of USING or NATURAL, what its unqualified name refers to. */
   readonly merged: Map<string, SqlField>;
 };
 
@@ -186,7 +186,7 @@ export function tooDeep(span: Span): SqlError {
   return errorAt('SQL_TOO_LARGE', span, `the query is nested more than ${depthMax} levels deep`);
 }
 
-/** @param own - The table of WITH that the query defines, which its later parts may read. */
+/** @param own - The WITH table that this query defines, which its later parts may read recursively. */
 function resolveSelect(
   names: Resolver,
   select: Select,
@@ -199,7 +199,7 @@ function resolveSelect(
     common.set(folded(node.tblName.text), { node, scope });
   for (const table of common.values()) commonFields(names, table, table.node.tblName.span);
   const first = resolveCore(names, select.select, scope);
-  if (own !== undefined) own.fields = titled(own.node, first.outputs);
+  if (own !== undefined) own.fields = withColumnNames(own.node, first.outputs);
   const others = (select.compounds ?? []).map((next) => resolveCore(names, next.select, scope));
   const all = first.outputs.all.map((one, at) => {
     const more = others.map(({ outputs }) => outputs.all[at]?.origins ?? []);
@@ -214,8 +214,8 @@ function resolveSelect(
 type ResolvedCore = { readonly outputs: SqlFields<SqlOutput>; readonly scope: NameScope };
 
 /**
- * A name alone means the first column of the result that has it as an alias or from `*`. After UNION,
- * a term may belong to any of the parts.
+ * A bare name refers to the first result column that has this name as an alias or from `*`. After a
+ * UNION, a term may belong to any of the parts.
  */
 function resolveSortTerm(
   names: Resolver,
@@ -240,7 +240,7 @@ function resolveSortTerm(
     use(names, result[place]?.origins ?? [], 'order');
     return;
   }
-  // The name may be one that `*` of a later part stands for.
+  // The name may be a column that `*` expands to in a later part.
   if (parts.length > 1 && name !== null && parts.some(({ outputs }) => outputs.isOpen)) return;
   const { scope } = parts.find((part) => hasColumnsOf(names, part.scope, term)) ?? parts[0];
   use(names, resolveExpr(names, expr, scope), 'order');
@@ -258,7 +258,7 @@ function hasColumnsOf(names: Resolver, { sources = [], aliases }: NameScope, ter
   return findNode(term, isForeign) === undefined;
 }
 
-/** The position, from 1, that a term of ORDER BY or GROUP BY names; null for an expression. */
+/** The 1-based position that an ORDER BY or GROUP BY term refers to; null for an expression. */
 export function positionOf(term: Expr): number | null {
   const position = integerOf(term);
   return position !== null && Math.abs(position) < 2 ** 31 ? position : null;
@@ -271,7 +271,7 @@ function checkPosition({ all, isOpen }: SqlFields, term: Expr, clause: string): 
   throw errorAt('SQL_UNKNOWN_NAME', term.span, isOpen ? reason : `${reason} to ${all.length}`);
 }
 
-function titled({ columns }: CommonTableExpr, fields: SqlFields): SqlFields {
+function withColumnNames({ columns }: CommonTableExpr, fields: SqlFields): SqlFields {
   if (columns === undefined) return derived(fields);
   const all = columns.map(({ colName }, at) => ({
     name: colName.text,
@@ -280,7 +280,7 @@ function titled({ columns }: CommonTableExpr, fields: SqlFields): SqlFields {
   return { all, isOpen: false };
 }
 
-/** The result of a subquery as a table. SQLite numbers names that repeat. */
+/** The result of a subquery as a table. SQLite adds a number to duplicate names. */
 function derived({ all, isOpen }: SqlFields): SqlFields {
   const seen = new Map<string, number>();
   const fields = all.map(({ name, origins }) => {
@@ -298,7 +298,7 @@ function commonFields(names: Resolver, table: CommonTable, span: Span): SqlField
   table.fields = null;
   const { node, scope } = table;
   const fields = deeper(names, span, () => resolveSelect(names, node.select, scope, table));
-  table.fields = titled(node, fields);
+  table.fields = withColumnNames(node, fields);
   return table.fields;
 }
 
@@ -368,7 +368,7 @@ function resolveOutput(
   const field = names.fields.get(bare(expr));
   const name = alias ?? field?.name ?? textOf(names.text, expr.span);
   const isEdited = names.edits.slice(editsBefore).some(({ span }) => isInside(span, expr.span));
-  // SQLite names a column by the text of its expression, which must be the text that was written.
+  // SQLite names a column after the text of its expression, so preserve the original text as an alias.
   if (alias === undefined && field === undefined && isEdited) {
     const span = { offset: expr.span.offset + expr.span.length, length: 0 };
     names.edits.push({ span, text: ` as ${quoted(name)}` });
@@ -479,11 +479,11 @@ function findTable(
     column,
     origins: [column],
   }));
-  // With its schema, the name cannot mean a table of WITH.
+  // Qualify the name with its schema, so that it cannot refer to a WITH table.
   return { fields: { all, isOpen: false }, engineName: `main.t${place}` };
 }
 
-/** The sources that a qualifier may mean; a whole name wins over the stem of another. */
+/** The sources that a qualifier may refer to. A full name wins over the stem of another name. */
 function qualified(sources: readonly FromSource[], qualifier: string): FromSource[] {
   const by = (at: number): FromSource[] =>
     sources.filter(({ qualifiers }) => folded(qualifiers[at] ?? '\0') === folded(qualifier));
@@ -573,7 +573,7 @@ function unknownTable(scope: NameScope, qualifier: string, span: Span): SqlError
 const arithmetic = ['Add', 'Subtract', 'Multiply', 'Divide', 'Modulus'];
 const comparisons = /^(Less|Greater)?(Equals)?$|^NotEquals$/;
 
-/** Resolves all below a node; returns the origins of its children. */
+/** Resolves everything below a node, and returns the origins of its children. */
 function resolveBelow(names: Resolver, node: AstNode, scope: NameScope): Map<AstNode, SqlOrigin[]> {
   const found = new Map<AstNode, SqlOrigin[]>();
   for (const child of childrenOf(node)) {
@@ -593,7 +593,7 @@ function resolveBelow(names: Resolver, node: AstNode, scope: NameScope): Map<Ast
   return found;
 }
 
-/** Returns the columns of files whose cells the expression may pass on unchanged. */
+/** Returns the file columns whose cells the expression may pass through unchanged. */
 function resolveExpr(names: Resolver, expr: Expr, scope: NameScope): SqlOrigin[] {
   if (expr.type === 'Id' || expr.type === 'QualifiedExpr')
     return [...resolveColumn(names, expr, scope).origins];
@@ -611,7 +611,7 @@ function resolveExpr(names: Resolver, expr: Expr, scope: NameScope): SqlOrigin[]
     const origins = of(argumentsOf(expr));
     if (computing.includes(name)) use(names, origins, 'arithmetic');
     if (name === 'min' || name === 'max') use(names, origins, 'order');
-    // `nullif(x, 'NA')` is how a query says that it knows about such cells.
+    // `nullif(x, 'NA')` shows that the query handles such cells, so its origins are not passed on.
     return choosing.includes(name) && name !== 'nullif' ? origins : [];
   }
   switch (expr.type) {

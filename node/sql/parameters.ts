@@ -1,25 +1,27 @@
-/** The parameters of an SQL job: JSON with fields in a fixed order, which programs/sql/source/plan.c reads. */
+/** The parameters of an SQL job: JSON with a fixed field order, read by programs/sql/source/plan.c. */
 import { utf8 } from '../../protocol/brand.ts';
 
-/** What the planner makes of a query must never change under the same version. */
+/** The planner's output for a query must never change within a version. */
 export const planVersion = 1;
 
-/** Stands for no limit: a result of 16 MiB has fewer rows. */
+/** Means no limit, because a 16 MiB result cannot have this many rows. */
 export const noLimit = 2 ** 30;
 
 /**
- * A column of the input; which of below (1), equal (2) and above (4) one of the constants pass, and
- * whether NULL does (8); and the constants. Without constants, every cell counts as equal.
+ * An input column, a bit mask, and constants. The mask says which cells pass: those below (1), equal to
+ * (2) or above (4) one of the constants, and NULL (8). Without constants, every cell counts as equal.
  */
 export type SqlFilter = readonly [column: number, accepted: number, constants: readonly string[]];
 
-/** The form of values, and the order of the result. */
+/** The format of the job's values, and the order of the result. */
 export type SqlShape = {
   readonly mode: 'whole' | 'rows' | 'groups';
-  /** The number of keys of a group, and a letter for each of its aggregates (see groups.h). */
+  /** The number of keys in a group, and a letter for each of its aggregates (see groups.h). */
   readonly keys: number;
   readonly states: string;
-  /** Columns of a row before it is sorted; those after the first `shown` are only sorted by. */
+  /**
+   * The number of columns in a row before sorting. Columns after the first `shown` are only sort keys.
+   */
   readonly width: number;
   readonly shown: number;
   readonly sort: readonly (readonly [column: number, descending: number, nullsLast: number])[];
@@ -30,11 +32,11 @@ export type SqlShape = {
 
 export type SqlSteps = {
   readonly filters: readonly SqlFilter[];
-  /** For each key and aggregate, its column of the input; -1 for the next argument of `gather`. */
+  /** For each key and aggregate, its input column; -1 for the next argument of `gather`. */
   readonly sources: readonly number[];
-  /** The column of the input that the first sort key is, or -1. With it, a limit skips rows early. */
+  /** The input column of the first sort key, or -1. It lets a LIMIT skip rows early. */
   readonly bound: number;
-  /** Runs on each item; empty if filters and sources say all. */
+  /** Runs on each item. Empty if `filters` and `sources` are sufficient. */
   readonly partial: string;
   readonly shape: SqlShape;
   /** Runs for each group, with its keys and aggregates as parameters. */
@@ -49,13 +51,13 @@ export type SqlPlannedTable = {
 };
 
 export type SqlParameters = SqlSteps & {
-  /** The input, then the linked tables by their names. */
+  /** The input, followed by the linked tables sorted by name. */
   readonly tables: readonly SqlPlannedTable[];
   readonly query: string;
   readonly options: unknown;
 };
 
-/** The steps of a statement that runs as it is. */
+/** The steps for a statement that runs without being split. */
 export function wholeSteps(partial: string): SqlSteps {
   const order = { width: 0, shown: 0, sort: [], distinct: 0, offset: 0, limit: noLimit };
   const shape = { mode: 'whole', keys: 0, states: '', ...order } as const;

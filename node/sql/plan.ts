@@ -1,22 +1,23 @@
 /**
- * Plans an SQL query as a job: the parameters with which the engine answers it.
+ * Plans an SQL query as a job, producing the parameters with which the engine answers it.
  *
  * The *engine* is one program for all queries: SQLite, linked to programs/sql/ (`engine.ts`). The
- * *input* is the table whose rows are the items of the job; other tables are small, and *linked*
- * into the program (`linked-tables.ts`). `table.ts` has the format of rows.
+ * *input* is the table whose rows are the items of the job. Other tables are small, and are *linked*
+ * into the program (`linked-tables.ts`). `table.ts` defines the row format.
  *
- * `query.ts` parses the text, `names.ts` resolves its names, and `split.ts` chooses one of three ways:
+ * `query.ts` parses the text, `names.ts` resolves its names, and `split.ts` chooses one of three modes:
  *
- * - *rows*: each item gives its sorted rows, up to the limit; values merge like sorted lists.
- * - *groups*: each item gives its groups, with counts, exact sums, extremes and sets; at the end,
- *   a statement turns each group into a row.
- * - *whole*: a query that cannot be split runs as it is, on an input of one item.
+ * - *rows*: each item produces its sorted rows, up to the limit. Values merge like sorted lists.
+ * - *groups*: each item produces its groups, with counts, exact sums, extremes and sets. At the end, a
+ *   statement turns each group into a row.
+ * - *whole*: a query that cannot be split runs unchanged, on an input of one item.
  *
- * A value does not depend on how the rows were divided or ordered. Rendered, it is JSON (`result.ts`).
+ * A value does not depend on how the rows were divided or ordered. It is rendered as JSON (`result.ts`).
  *
- * The parameters (`parameters.ts`) also hold the text of the query, but the engine never runs it. So
- * a verifier plans it again, and shows it only if the bytes are the same (`question.ts`). That is why
- * the output of this planner is frozen: a change needs a new version beside it.
+ * The parameters (`parameters.ts`) also contain the text of the query, but the engine never runs that
+ * text. So a verifier plans the query again, and shows it only if the resulting parameters are identical
+ * (`question.ts`). This is why the planner's output is frozen: a change requires a new version alongside
+ * this one.
  */
 import { parameterBytesMax } from '../../protocol/params.ts';
 import { SqlError } from './error.ts';
@@ -30,9 +31,9 @@ import type { SqlTable } from './table.ts';
 
 export type SqlPlan = {
   readonly parameters: Uint8Array;
-  /** Why the query cannot be split, so that its input must be one item; null if it is split. */
+  /** Why the query cannot be split, in which case its input must be one item; null if it is split. */
   readonly whyWhole: string | null;
-  /** The steps, in words. */
+  /** A human-readable description of the steps. */
   readonly explanation: readonly string[];
   /** Each column that the query reads, with its strongest use. */
   readonly uses: readonly {
@@ -45,7 +46,7 @@ export type SqlPlan = {
 export type SqlPlanSettings = {
   readonly input: SqlTable;
   readonly linked: readonly SqlTable[];
-  /** A JSON value that is only carried in the parameters. */
+  /** A JSON value that is copied into the parameters without being interpreted. */
   readonly options: unknown;
 };
 
@@ -89,7 +90,7 @@ function unsplit({ text }: SqlQuery, names: SqlNames, reason: string): SqlSplit 
   return { steps: wholeSteps(statement), explanation };
 }
 
-/** Names that the query does not read may be left empty, so that wide tables fit. */
+/** The names of columns that the query does not read may be left empty, so that wide tables fit. */
 function plannedTable(
   { name, columns }: SqlTable,
   read: ReadonlySet<number>,
@@ -105,6 +106,6 @@ function plannedTable(
     seen.add(folded(title));
   }
   const letters = columns.map(({ type }, at) => (read.has(at) ? type[0]!.toUpperCase() : type[0]));
-  const titles = columns.map((column, at) => (hasAllNames || read.has(at) ? column.name : ''));
-  return { name, types: letters.join(''), columns: titles };
+  const columnNames = columns.map((column, at) => (hasAllNames || read.has(at) ? column.name : ''));
+  return { name, types: letters.join(''), columns: columnNames };
 }

@@ -15,12 +15,12 @@ import { argumentsOf, bare, childrenOf, errorAt, folded, isCall, type SqlCall } 
 
 export type SqlQuery = {
   readonly text: string;
-  /** The distinct names of the files that it reads, without quotes. */
+  /** The distinct names of the files that the query reads, without quotes. */
   readonly tables: readonly string[];
   readonly select: Select;
 };
 
-/** Each takes room on SQLite's stack, and multiplies the work of the planner. */
+/** Each SELECT uses space on SQLite's stack, and multiplies the planner's work. */
 const selectCountMax = 200;
 
 /** @throws SqlError SQL_SYNTAX, SQL_UNSUPPORTED, SQL_UNKNOWN_NAME, SQL_TOO_LARGE */
@@ -45,7 +45,7 @@ export function parseQuery(text: string): SqlQuery {
   return { text, tables: [...new Set(resolveNames(text, select, null).references)], select };
 }
 
-/** The parser's own hints also offer statements that change tables. */
+/** Replaces the parser's own hints where they would suggest statements that modify tables. */
 function syntaxHint(text: string, offset: number, given: string | undefined): string | undefined {
   const start = text.replace(/^(\s+|--.*|\/\*[\s\S]*?\*\/)*/, '');
   if (!/^(select|with|values)\b/i.test(start)) return 'a query begins with SELECT or WITH';

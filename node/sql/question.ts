@@ -1,4 +1,4 @@
-/** Tells which query a job of the SQL engine answers, without taking the submitter's word for it. */
+/** Determines which query a job of the SQL engine answers, without trusting the submitter. */
 import { hex, sameBytes } from '../../protocol/brand.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
@@ -17,13 +17,13 @@ export const knownEngines: ReadonlyMap<string, string> = new Map([
 
 export type SqlQuestion = {
   readonly engine: string;
-  /** Null unless planning it again gives exactly the parameters of the job. */
+  /** Null unless replanning the query gives exactly the job's parameters. */
   readonly query: string | null;
-  /** What the engine is told to run. Without a query, it is all of the parameters, as text. */
+  /** The statements that the engine runs. If `query` is null, this is the full parameters as text. */
   readonly statements: readonly string[];
   /** In a very wide table, the columns that the query does not read have empty names. */
   readonly input: SqlTable;
-  /** `sha256` is that of the rows, in hex. */
+  /** `sha256` is the hash of the rows, in hex. */
   readonly linked: readonly (LinkedTable & { readonly sha256: string })[];
   readonly options: unknown;
 };
@@ -51,14 +51,15 @@ function replanned(
 ): Omit<SqlQuestion, 'engine' | 'linked'> | null {
   try {
     const { tables, query, options, partial, final }: SqlParameters = JSON.parse(text);
-    const { name, types, columns: titles } = tables[0]!;
-    const columns = titles.map((title, at) => ({
+    const { name, types, columns: columnNames } = tables[0]!;
+    const columns = columnNames.map((title, at) => ({
       name: String(title),
       type: sqlTypes.find((type) => type[0] === types[at]!.toLowerCase()) ?? 'text',
     }));
     const input = { name: String(name), columns };
     const parsed = parseQuery(String(query));
-    // A table that is named but never read, or hidden by another of its name, would mislead.
+    // Reject a table that is listed but never read, or shadowed by one with the same name. It would
+    // mislead.
     const given = [input, ...linked].map((table) => table.name);
     const isRead = (table: string): boolean => parsed.tables.includes(table);
     if (parsed.tables.length > 0 && (given.length !== parsed.tables.length || !given.every(isRead)))
@@ -67,7 +68,7 @@ function replanned(
       return null;
     return { query, statements: [partial, final].filter((one) => one !== ''), input, options };
   } catch {
-    // Parameters may be anything, and only those that the planner writes are of interest.
+    // The parameters can be anything, and only parameters that the planner writes are accepted.
     return null;
   }
 }

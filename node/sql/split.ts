@@ -30,11 +30,11 @@ type Splitter = {
   readonly select: Select;
   readonly core: SelectFrom;
   readonly names: SqlNames;
-  /** A part of the query as the engine reads it, with expressions in the place of aliases. */
+  /** Prints part of the query as the engine reads it, with aliases replaced by their expressions. */
   readonly print: (range: SqlRange) => string;
-  /** An expression without parentheses, or the one that it is the alias of. */
+  /** Strips the parentheses from an expression, and resolves it if it is an alias. */
   readonly meaning: (expr: Expr) => Expr;
-  /** The same number for expressions that are the same. */
+  /** Returns the same number for equal expressions. */
   readonly identity: (expr: Expr) => number;
 };
 
@@ -44,7 +44,7 @@ function refuse(reason: string): never {
   throw new Unsplittable(reason);
 }
 
-/** The split, or the reason why there is none. */
+/** Returns the split, or the reason why the query cannot be split. */
 export function splitQuery(
   text: string,
   select: Select,
@@ -59,7 +59,8 @@ export function splitQuery(
     if (isGrouped) return splitGroups(splitter, groupKeys(splitter));
     if (core.having !== undefined || select.orderBy?.some(hasAggregate))
       refuse('it has HAVING or sorts by an aggregate, but selects none and has no GROUP BY');
-    // Groups are found by hash, which is faster than to sort; but they cannot stop at a limit.
+    // Run DISTINCT as grouping where possible: hashing is faster than sorting, but cannot stop at a
+    // LIMIT.
     const isListed = core.columns.every(({ type }) => type === 'ExprResultColumn');
     if (core.distinctness !== 'Distinct' || select.limit !== undefined || !isListed)
       return splitRows(splitter);
@@ -113,13 +114,13 @@ function checkJoins({ from }: SelectFrom, names: SqlNames, input: string): void 
   if (isOptional) refuse(`an outer join keeps rows that have no match in ${input}`);
 }
 
-/** Many uses of a long alias would make a statement of any size. */
+/** Limits the length, because many uses of a long alias could expand to a statement of any size. */
 function bounded(statement: string): string {
   if (statement.length <= parameterBytesMax) return statement;
   throw new SqlError('SQL_TOO_LARGE', 'the query is too long once its aliases are written out');
 }
 
-/** Such as `TRUE`, `1E3` and `x'AB'`. */
+/** Node types whose text is case-insensitive, such as `TRUE`, `1E3` and `x'AB'`. */
 const caseless = ['Id', 'NumericLiteral', 'BlobLiteral'];
 
 function newSplitter(text: string, select: Select, core: SelectFrom, names: SqlNames): Splitter {
@@ -155,7 +156,7 @@ function newSplitter(text: string, select: Select, core: SelectFrom, names: SqlN
   return { text, select, core, names, print, meaning, identity };
 }
 
-/** The column of the input that an expression is, or -1. */
+/** The index of the input column that an expression refers to, or -1 if it is not such a column. */
 function inputColumn({ names, meaning }: Splitter, expr: Expr): number {
   const column = names.fields.get(meaning(expr))?.column;
   return column?.table === 0 ? column.index : -1;
@@ -178,7 +179,7 @@ function sourceOf(splitter: Splitter) {
   };
 }
 
-/** The order and the limits of the result, and the expressions of ORDER BY that it does not show. */
+/** The order and limits of the result, and the ORDER BY expressions that are not in the output. */
 function orderOf({ select, core, names, identity }: Splitter) {
   const { all } = names.outputs;
   const hidden: Expr[] = [];
@@ -225,7 +226,7 @@ function limitText({ offset, limit }: Pick<SqlShape, 'offset' | 'limit'>): strin
 }
 
 /** An expression of the select list, with the name that SQLite would have given it. */
-function titled(printed: string, name: string): string {
+function aliased(printed: string, name: string): string {
   return printed === name ? printed : `${printed} as ${quoted(name)}`;
 }
 
@@ -233,11 +234,11 @@ function splitRows(splitter: Splitter): SqlSplit {
   const { core, names, print } = splitter;
   const { shape, hidden } = orderOf(splitter);
   const { filters, clauses, told } = sourceOf(splitter);
-  const titles = new Map(names.outputs.all.map(({ expr, name }) => [expr, name]));
+  const outputNames = new Map(names.outputs.all.map(({ expr, name }) => [expr, name]));
   const columns = core.columns.map((column) => {
     if (column.type === 'StarResultColumn') return '*';
     if (column.type === 'TableStarResultColumn') return `${print(column.table.span)}.*`;
-    return titled(print(column.expr.span), titles.get(column.expr)!);
+    return aliased(print(column.expr.span), outputNames.get(column.expr)!);
   });
   const list = [...columns, ...hidden.map(({ span }) => print(span))];
   const partial = `select ${list.join(', ')} ${clauses}`;
@@ -264,11 +265,11 @@ function splitRows(splitter: Splitter): SqlSplit {
 
 /** A key or an aggregate. Its value is a parameter of the final statement. */
 type GroupPart = {
-  /** The letter of its state; empty for a key. */
+  /** The letter code of its aggregate state; empty for a key. */
   readonly state: string;
-  /** The column of the input that the engine reads by itself, or -1. */
+  /** The input column that the engine reads directly, or -1. */
   readonly source: number;
-  /** Otherwise, what SQLite computes for each row. */
+  /** Otherwise, the expression that SQLite computes for each row. */
   readonly computed: string | null;
   readonly written: string;
 };
@@ -293,7 +294,7 @@ function aggregatePart(splitter: Splitter, call: SqlCall): GroupPart {
       written,
     };
   if (argument === undefined) return { state: 'n', source: -1, computed: null, written };
-  // Only SQLite knows which number it takes a text for.
+  // Leave the conversion of a string to a number to SQLite, which defines it.
   const isConverted =
     'sat'.includes(state) && names.fields.get(meaning(argument))?.column?.type === 'text';
   return { state, ...readOrComputed(splitter, argument, isConverted), written };
@@ -304,7 +305,10 @@ function readOrComputed(splitter: Splitter, expr: Expr, isComputed = false) {
   return { source, computed: source < 0 ? splitter.print(expr.span) : null };
 }
 
-/** A parameter has no affinity, but a column and a CAST have one, and comparisons depend on it. */
+/**
+ * Adds a cast, because a parameter has no affinity, while a column or a CAST has one that affects
+ * comparisons.
+ */
 function keyParameter({ names, meaning, text }: Splitter, key: Expr, place: number): string {
   const expr = meaning(key);
   const cast = expr.type === 'CastExpr' && expr.typeName && textOf(text, expr.typeName.span);
@@ -352,7 +356,7 @@ function splitGroups(splitter: Splitter, groupBy: readonly Expr[]): SqlSplit {
   };
   const { shape, hidden } = orderOf(splitter);
   const list = [
-    ...all.map(({ expr, name }) => titled(ofGroup(expr!), name)),
+    ...all.map(({ expr, name }) => aliased(ofGroup(expr!), name)),
     ...hidden.map(ofGroup),
   ];
   const having = core.having === undefined ? '' : ` where ${ofGroup(core.having)}`;

@@ -1,4 +1,4 @@
-/** Walks and prints the syntax tree of a query, and names places in its text. */
+/** Walks and prints the syntax tree of a query, and reports positions in its text. */
 import type { AstNode, Expr, FunctionCallExpr, FunctionCallStarExpr, Span } from 'sqlite3-parser';
 import { SqlError } from './error.ts';
 
@@ -16,7 +16,7 @@ export function isExpr(node: AstNode): node is Expr {
   return node.type === 'Id' || /(?<!CommonTable)Expr$|Literal$/.test(node.type);
 }
 
-/** The nodes right below one, without the name of a function. */
+/** The direct children of a node, excluding a function's name. */
 export function childrenOf(node: AstNode): AstNode[] {
   const children: AstNode[] = [];
   for (const [key, value] of Object.entries(node)) {
@@ -58,7 +58,7 @@ export function numberText(expr: Expr): string | null {
   return text.startsWith('-') ? text.slice(1) : `-${text}`;
 }
 
-/** The value of an integer that is written out, or null. */
+/** The value of an integer literal, or null. */
 export function integerOf(expr: Expr): number | null {
   const [, sign, digits] = /^(-?)(\d{1,18}|0x[\da-f]{1,15})$/i.exec(numberText(expr) ?? '') ?? [];
   return digits === undefined ? null : sign === '-' ? 0 - Number(digits) : Number(digits);
@@ -80,7 +80,7 @@ export function isInside(inner: SqlRange, { offset, length }: SqlRange): boolean
   return inner.offset >= offset && inner.offset + inner.length <= offset + length;
 }
 
-/** A part of the query, with those edits that lie inside it. Edits do not overlap. */
+/** A range of the query text, with the edits inside it applied. Edits do not overlap. */
 export function textOf(text: string, range: SqlRange, edits: readonly SqlEdit[] = []): string {
   const inside = edits.filter(({ span }) => isInside(span, range));
   let out = '';

@@ -1,18 +1,20 @@
-/** Tells which of some files a table of a query means, where its name cannot be looked up on a disk. */
+/** Matches a table name in a query to the given files, when the name cannot be looked up on disk. */
 import type { InputFile } from '../program/input.ts';
 
-/** Spark and Hive put files such as _SUCCESS and _metadata beside the data. */
+/** Drops files such as _SUCCESS and _metadata, which Spark and Hive put next to the data. */
 export function dataFiles(files: readonly InputFile[]): readonly InputFile[] {
   const beside = /(^|\/)_(SUCCESS|(common_)?metadata|(started|committed)_)/;
   return files.filter(({ name, isFound }) => !(isFound && beside.test(name)));
 }
 
-/** The folder that was given for a file. */
+/** The folder that the user specified for a file. */
 export function rootOf({ path, name }: InputFile): string {
   return path.slice(0, -name.length);
 }
 
-/** The files whose paths, or whose folders, end in the most parts of the name; each once. */
+/**
+ * The files whose path or folder matches the most trailing components of the name, without duplicates.
+ */
 export function filesNamed(table: string, files: readonly InputFile[]): readonly InputFile[] {
   const wanted = partsOf(table);
   const score = (path: string): number => {
@@ -30,7 +32,7 @@ export function filesNamed(table: string, files: readonly InputFile[]): readonly
   return [...new Map(found.map((file) => [file.path, file])).values()];
 }
 
-/** The last first. */
+/** The components of a path, last one first. */
 function partsOf(path: string): string[] {
   return path
     .split(/[/\\]/)
@@ -38,7 +40,10 @@ function partsOf(path: string): string[] {
     .reverse();
 }
 
-/** A pattern with `*`, which may be a stranger's: so no regular expression is made of it. */
+/**
+ * Matches a pattern with `*`. The pattern may be untrusted, so it is not turned into a regular
+ * expression.
+ */
 function fits(pattern: string, name: string): boolean {
   const [first, ...others] = pattern.split('*') as [string, ...string[]];
   const last = others.pop();

@@ -1,4 +1,4 @@
-/** The columns of a table over all its files: their names, what their cells hold, and their types. */
+/** The columns of a table across all its files: their names, statistics about their cells, and their types. */
 import { SqlError } from '../error.ts';
 import type { SqlColumn, SqlType } from '../table.ts';
 
@@ -8,21 +8,21 @@ const columnCountMax = 2_000;
 /** A cell for a message: `place` is its file and line. */
 export type NamedCell = { readonly place: string; readonly text: string };
 
-/** What the cells of a column held so far. Empty ones, and words such as `NA`, count as nothing. */
+/** Statistics about a column's cells so far. Empty cells and markers such as `NA` are not counted. */
 export class ColumnTally {
   readonly name: string;
-  /** The type that the user gave it. */
+  /** The type that the user specified. */
   readonly given: SqlType | undefined;
   integers = 0;
   reals = 0;
   texts = 0;
-  /** The first cell of each kind that decides something. */
+  /** The first cell of each kind that affects the column's type. */
   text: NamedCell | null = null;
   real: NamedCell | null = null;
-  /** Digits with a leading zero, or too many for 64 bits. */
+  /** `code` is a number with a leading zero, and `huge` is an integer that does not fit in 64 bits. */
   code: NamedCell | null = null;
   huge: NamedCell | null = null;
-  /** A number that was written in another way than the row has it now. */
+  /** A number that was normalized, so that the row differs from the file. */
   rewritten: NamedCell | null = null;
 
   constructor(name: string, given: SqlType | undefined) {
@@ -38,7 +38,7 @@ export class ColumnTally {
   }
 }
 
-/** Names in SQL are the same in any letter case. */
+/** SQL names are case-insensitive. */
 const keyOf = (name: string): string => name.normalize('NFC').toLowerCase();
 
 /** Columns as plain JSON. */
@@ -51,9 +51,12 @@ export type SavedColumns = {
 
 export class Columns {
   readonly all: ColumnTally[] = [];
-  /** Whether a later row of the same file may bring a new column. */
+  /** Whether a later row of the same file may add a column. */
   mayGrow = false;
-  /** A number such as 1.234 in a file that shows no decimal sign, and whether any has decimal commas. */
+  /**
+   * An ambiguous number such as 1.234 in a file whose decimal separator is unknown, and whether any file
+   * uses decimal commas.
+   */
   doubtful: NamedCell | null = null;
   hasCommas = false;
   readonly #spelt = new Map<string, number>();
@@ -64,25 +67,29 @@ export class Columns {
     this.#given = new Map(Object.entries(types).map(([name, type]) => [keyOf(name), type]));
   }
 
-  /** The place of each title of a file in the rows. New ones are appended, doubled ones numbered. */
-  placesOf(titles: readonly string[]): number[] {
+  /**
+   * Maps a file's column names to indexes in the rows. New names are appended, and duplicates get a
+   * suffix.
+   */
+  placesOf(names: readonly string[]): number[] {
     const taken = new Set<number | undefined>();
-    const free = (place: number | undefined): number | undefined => {
-      if (taken.has(place)) return undefined;
-      taken.add(place);
-      return place;
+    const free = (index: number | undefined): number | undefined => {
+      if (taken.has(index)) return undefined;
+      taken.add(index);
+      return index;
     };
-    // `t` and `T` keep their places, in whichever order they come again.
-    const known = titles.map((title) => free(this.#spelt.get(title)));
-    return titles.map((title, at) => {
-      let name = title.trim().normalize('NFC') || `column${at + 1}`;
-      let place = known[at] ?? free(this.#place(name));
-      while (place === undefined) {
+    // Match exact spellings first, so that `t` and `T` keep their indexes in whatever order they
+    // reappear.
+    const known = names.map((rawName) => free(this.#spelt.get(rawName)));
+    return names.map((rawName, at) => {
+      let name = rawName.trim().normalize('NFC') || `column${at + 1}`;
+      let index = known[at] ?? free(this.#place(name));
+      while (index === undefined) {
         name = `${name}_${at + 1}`;
-        place = free(this.#place(name));
+        index = free(this.#place(name));
       }
-      if (title.trim() !== '' && !this.#spelt.has(title)) this.#spelt.set(title, place);
-      return place;
+      if (rawName.trim() !== '' && !this.#spelt.has(rawName)) this.#spelt.set(rawName, index);
+      return index;
     });
   }
 
@@ -100,13 +107,13 @@ export class Columns {
     return { all: all.map((one) => ({ ...one })), spelt: [...this.#spelt], doubtful, hasCommas };
   }
 
-  /** All that decides where the cells of a further file go: no counts, no cells. */
+  /** Only the state that determines where the next file's cells go, without counts or sample cells. */
   layout(): SavedColumns {
     const all = this.all.map(({ name }) => ({ ...new ColumnTally(name, undefined) }));
     return { all, spelt: [...this.#spelt], doubtful: null, hasCommas: false };
   }
 
-  /** Adds the columns of a further file, which was read with this layout. @throws SqlError */
+  /** Adds the columns of another file, which was read with this layout. @throws SqlError */
   add({ all, spelt, doubtful, hasCommas }: SavedColumns): void {
     for (const other of all) {
       const own = this.all[this.#place(other.name)]!;
@@ -118,7 +125,9 @@ export class Columns {
     this.noteSigns(doubtful, hasCommas);
   }
 
-  /** @throws SqlError SQL_CELL if one file leaves its decimal sign open, and another has commas. */
+  /**
+   * @throws SqlError SQL_CELL if one file's decimal separator is ambiguous and another file uses commas.
+   */
   noteSigns(doubtful: NamedCell | null, hasCommas: boolean): void {
     this.doubtful ??= doubtful;
     this.hasCommas ||= hasCommas;
@@ -139,7 +148,9 @@ export class Columns {
   }
 }
 
-/** How a query uses a column: computes with it, orders or compares it, or only shows and groups it. */
+/**
+ * How a query uses a column: in arithmetic, for ordering or comparison, or only for output and grouping.
+ */
 export type ColumnUse = 'arithmetic' | 'order' | 'plain';
 
 /**
@@ -149,10 +160,10 @@ export type ColumnUse = 'arithmetic' | 'order' | 'plain';
  */
 export function checkColumn(column: ColumnTally, use: ColumnUse): string | null {
   const { name, given, type, text, real, huge, rewritten } = column;
-  const said = (cell: NamedCell, what: string): string =>
+  const describe = (cell: NamedCell, what: string): string =>
     `${cell.place} has ${JSON.stringify(cell.text.slice(0, 80))} in the column ${JSON.stringify(name)}, ${what}`;
   const refuse = (cell: NamedCell, what: string): never => {
-    throw new SqlError('SQL_CELL', said(cell, what));
+    throw new SqlError('SQL_CELL', describe(cell, what));
   };
   if (given !== undefined) {
     const misfit =
@@ -171,16 +182,16 @@ export function checkColumn(column: ColumnTally, use: ColumnUse): string | null 
   if (text === null)
     return code === null || use === 'plain'
       ? null
-      : said(code, 'so it is text, and is compared and ordered as text; for numbers, add --type');
+      : describe(code, 'so it is text, and is compared and ordered as text; for numbers, add --type');
   if (use === 'arithmetic' || (use === 'order' && isMostlyNumbers))
     return refuse(text, `which the query takes for numbers: ${remedy}`);
-  return isMostlyNumbers ? said(text, 'so all of it is read as text') : null;
+  return isMostlyNumbers ? describe(text, 'so all of it is read as text') : null;
 }
 
-/** Words that tables have where a value is missing. */
+/** Common markers for a missing value. */
 export const missingWord = /^(?:n\/?a|nan|null|none|\\\\N|[-–—?.]+|#n\/a)$/i;
 
-/** Whether digits with an optional sign are an integer of SQLite. */
+/** Whether a string of digits with an optional sign fits in an SQLite integer. */
 export function fits64Bits(text: string): boolean {
   return text.length < 19 || BigInt.asIntN(64, BigInt(text)) === BigInt(text);
 }

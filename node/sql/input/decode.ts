@@ -1,10 +1,10 @@
-/** Decodes a text file to UTF-8, and takes bytes that are none for those of Windows-1252. */
+/** Decodes a text file to UTF-8, interpreting bytes that are not valid UTF-8 as Windows-1252. */
 import { utf8 } from '../../../protocol/brand.ts';
 import { TextReader } from '../../../protocol/input/text.ts';
 
-/** The characters 0x80 to 0x9f; the others are those of Latin-1. */
+/** The Windows-1252 characters 0x80 to 0x9f. All others are the same as in Latin-1. */
 const windows = '€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ';
-/** A character of UTF-8, or else one byte, among bytes that are written as characters. */
+/** Matches one UTF-8 sequence, or else a single byte, in a string that has one character per byte. */
 const beyondAscii =
   /[\xc2-\xdf][\x80-\xbf]|(?:\xe0[\xa0-\xbf]|[\xe1-\xec\xee\xef][\x80-\xbf]|\xed[\x80-\x9f])[\x80-\xbf]|(?:\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf]{2}|([\x80-\xff])/y;
 

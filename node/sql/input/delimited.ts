@@ -1,4 +1,4 @@
-/** Reads CSV and its kin into rows, and tallies their cells in the same pass. */
+/** Reads CSV and other delimited text into rows, and collects column statistics in the same pass. */
 import { joinBytes, sameBytes, utf8 } from '../../../protocol/brand.ts';
 import { type DecimalSign, readDecimal } from '../../../protocol/input/decimal.ts';
 import { RecordFilter, titleCount } from '../../../protocol/input/records.ts';
@@ -21,7 +21,7 @@ const backslash = 92;
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 const plainNumber = /^-?\d+(\.\d+)?([eE][+-]?\d{1,3})?$/;
 
-/** Totals are found in spreadsheets, which are small; looking for them triples the time. */
+/** Total rows occur in spreadsheets, which are small. Looking for them triples the reading time. */
 const totalsBytesMax = 2 * 1024 * 1024;
 
 export async function* delimitedRows(
@@ -43,16 +43,16 @@ export async function* delimitedRows(
 class RowScanner {
   readonly #options: SourceOptions;
   readonly #layout: TableLayout;
-  /** For each column of the file: its place in the rows, its tally, and whether it may be rewritten. */
+  /** For each column of the file: its index in the rows, its tally, and whether it may be normalized. */
   readonly #places: readonly number[];
   readonly #tallies: readonly ColumnTally[];
   readonly #isNumeric: readonly boolean[];
-  /** Whether every row must be taken apart, to reorder or to trim its cells. */
+  /** Whether every row must be rebuilt, to reorder or trim its cells. */
   readonly #isRebuilt: boolean;
   readonly #isPadded: boolean;
   readonly #hasSemicolons: boolean;
   #sign: DecimalSign | null;
-  /** The first number such as 1.234, while no other has shown the decimal sign. */
+  /** The first ambiguous number, such as 1.234, that was seen before the decimal separator was known. */
   #doubtful: NamedCell | null = null;
   readonly #hasCommaCells: boolean;
   #totals: RecordFilter | null;
@@ -66,17 +66,17 @@ class RowScanner {
     const { columns, headerLine = null, decimal = null } = options;
     const layout = tableLayout(reader.head()!, { headerLine, names: [], needsTitles: true });
     const header = layout.header === null ? [] : layout.rows[layout.header]!;
-    const titles = Array.from({ length: titleCount(layout) }, (_, at) => header[at] ?? '');
+    const names = Array.from({ length: titleCount(layout) }, (_, at) => header[at] ?? '');
     const data = layout.rows.slice(layout.dataFrom);
     this.#options = options;
     this.#layout = layout;
     this.#line = layout.lines[0]!;
-    this.#places = columns.placesOf(titles);
+    this.#places = columns.placesOf(names);
     this.#tallies = this.#places.map((place) => columns.all[place]!);
     this.#isNumeric = this.#tallies.map(({ given }, at) =>
       given === undefined ? looksNumeric(data.map((row) => row[at] ?? '')) : given !== 'text',
     );
-    this.#isPadded = titles.length > 1 && titles.slice(1).every((title) => title.startsWith(' '));
+    this.#isPadded = names.length > 1 && names.slice(1).every((title) => title.startsWith(' '));
     this.#isRebuilt = this.#isPadded || this.#places.some((place, at) => place !== at);
     this.#hasSemicolons = reader.separator() === semicolon;
     this.#hasCommaCells = reader.separator() === comma;
@@ -134,12 +134,14 @@ class RowScanner {
       this.#options.note(`line ${line}${count > 1 ? ` (and ${count - 1} more)` : ''} ${what}`);
   }
 
-  /** The kinds of the cells of the row at hand: they count only once all of it is known to be plain. */
+  /**
+   * The kinds of the current row's cells. They are counted only once the whole row is known to be plain.
+   */
   readonly #kinds = new Uint8Array(2_001);
 
   /**
-   * The quick way, for a row that stays as it is and has no cell of a kind that is new to its column.
-   * @returns Where it ends; -1 for any other row.
+   * The fast path, for a row that needs no changes and has no cell of a kind that is new to its column.
+   * @returns The end of the row; -1 if the row does not qualify.
    */
   #scan(bytes: Uint8Array, start: number): number {
     const tallies = this.#tallies;
@@ -181,7 +183,10 @@ class RowScanner {
     return at - 1;
   }
 
-  /** Whether a record may repeat the titles, as files do that were joined: perhaps behind a byte-order mark. */
+  /**
+   * Whether a record may repeat the header row, as in concatenated files, possibly after a byte-order
+   * mark.
+   */
   #mayBeHeader(bytes: Uint8Array, start: number, length: number): boolean {
     const header = this.#header;
     if (header === null) return false;
@@ -190,7 +195,7 @@ class RowScanner {
     return isAlike && sameBytes(bytes.subarray(start, start + length), header);
   }
 
-  /** Any record as its row; null if it is no data. */
+  /** The general path: converts any record to a row. Returns null if the record is not data. */
   #rebuilt(record: Uint8Array): string | null {
     const { header, dataFrom, doubtful } = this.#layout;
     const width = this.#places.length;
@@ -216,7 +221,7 @@ class RowScanner {
     return `${row.join('\t')}\n`;
   }
 
-  /** Counts a cell. @returns It as the row has it. */
+  /** Counts a cell. @returns The cell as it appears in the row. */
   #tallied(text: string, column: number): string {
     const tally = this.#tallies[column]!;
     const bare = text.trim();
@@ -246,7 +251,7 @@ class RowScanner {
     return plain;
   }
 
-  /** A number as people write it, in its plain form; null for a text. */
+  /** Normalizes a formatted number. Returns null if the cell is not a number. */
   #plain(text: string): string | null {
     const read = isCode(text) ? null : readDecimal(text);
     if (read === null) return null;
@@ -259,7 +264,7 @@ class RowScanner {
     const sign = this.#sign ?? '.';
     const number = read[sign];
     if (number === null) return null;
-    // 2,00 is a real number, as 2.00 is.
+    // 2,00 is a real number, just like 2.00.
     return number.digits === 0 && text.includes(sign) ? `${number.text}.0` : number.text;
   }
 
@@ -275,12 +280,12 @@ class RowScanner {
   }
 }
 
-/** Telephone numbers and the like. */
+/** Detects telephone numbers and similar codes. */
 function isCode(text: string): boolean {
   return /^\+\d{9,}$/.test(text);
 }
 
-/** Whether the first cells of a column are mostly numbers, or nothing yet, and none has a leading zero. */
+/** Whether a column's first cells are mostly numbers, or all empty, and none has a leading zero. */
 function looksNumeric(cells: readonly string[]): boolean {
   const filled = cells
     .map((cell) => cell.trim())
@@ -292,7 +297,7 @@ function looksNumeric(cells: readonly string[]): boolean {
   );
 }
 
-/** The decimal sign of a number that can be read in one way only. */
+/** The decimal separator of an unambiguous number; null otherwise. */
 function clearSign(text: string): DecimalSign | null {
   const read = /[.,]/.test(text) ? readDecimal(text) : null;
   if (read === null || (read['.'] === null) === (read[','] === null)) return null;

@@ -1,4 +1,4 @@
-/** Reads JSON Lines, or one JSON array of any length, into rows: one for each object. */
+/** Reads JSON Lines, or a single JSON array of any length, into one row per object. */
 
 import { concatBytes, utf8 } from '../../../protocol/brand.ts';
 import { parseJson } from '../../../protocol/json.ts';
@@ -30,12 +30,12 @@ export async function* jsonRows(
     yield utf8(some.map(([text, line]) => rowOf(text, line)).join(''));
 }
 
-/** The texts of the objects, some at a time, each with the line in which it begins. */
+/** Yields batches of the objects' source text, each with the line on which it starts. */
 export async function* jsonObjects(
   texts: AsyncIterable<Uint8Array>,
   refuse: (line: number, what: string) => never,
 ): AsyncGenerator<readonly (readonly [text: string, line: number])[], void, undefined> {
-  /** The beginning of an object whose end has not come yet. */
+  /** The start of an incomplete object. */
   let held: Uint8Array = new Uint8Array(0);
   let line = 1;
   let firstLine = 1;
@@ -82,14 +82,19 @@ export async function* jsonObjects(
   if (isInList) refuse(line, 'ends the file within its array: it is cut off');
 }
 
-/** A number whose digits a double would lose, or that it would make an integer. */
+/** Matches a number that would lose digits as a double, or a real that would turn into an integer. */
 const needsSource = /\d{16}|\.0+[\s,}\]]/;
 
 const textOrNumber = /"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g;
-/** Begins a text that stands for a number. It is half a character, so no real text has it. */
+/**
+ * The prefix of a string that stands for a number. It is a lone surrogate, so no valid string has it.
+ */
 const mark = '\ud800';
 
-/** The object, with such numbers as marked texts. Not every host tells a reviver their digits. */
+/**
+ * Parses an object with such numbers as marked strings, because not every host gives a reviver their
+ * digits.
+ */
 function withDigits(text: string): Readonly<Record<string, unknown>> {
   const marked = (token: string): string =>
     token[0] !== '"' && needsSource.test(`${token} `) ? `"${mark}${token}"` : token;

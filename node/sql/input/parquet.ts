@@ -71,7 +71,7 @@ export async function* parquetRows(
 
 type CellWriter = (value: unknown, tally: ColumnTally, place: () => string) => string;
 
-/** For a decimal it takes the annotation off the field: the library would round its digits. */
+/** For a decimal, this removes the field's annotation, because the library would round the value. */
 function cellWriter(field: SchemaElement): CellWriter {
   const { type, converted_type: converted, logical_type: logical } = field;
   if (converted === 'DECIMAL' || logical?.type === 'DECIMAL') {
@@ -97,7 +97,7 @@ function cellWriter(field: SchemaElement): CellWriter {
   return valueCell;
 }
 
-/** Neighbouring rows are mostly of one day. */
+/** Caches the last date, because neighboring rows usually have the same one. */
 let lastDay = { days: Number.NaN, text: null as string | null };
 
 function dayText(days: number): string | null {
@@ -108,7 +108,7 @@ function dayText(days: number): string | null {
 
 const twoDigits = (value: number): string => `${Math.floor(value) % 60}`.padStart(2, '0');
 
-/** A time in UTC as SQLite's functions take it, with the digits that it has. */
+/** Formats a UTC timestamp for SQLite's date functions, keeping all its fractional digits. */
 function timeText(ticks: bigint, perSecond: bigint): string | null {
   const rest = ticks % perSecond;
   const part = rest < 0n ? rest + perSecond : rest;

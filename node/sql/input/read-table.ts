@@ -1,14 +1,15 @@
 /**
  * Reads the files of one table into the rows of `../table.ts`, and infers the types of its columns.
  *
- * A file is known by its content: gzip and zstd are unpacked first, then it is Parquet
- * (`parquet.ts`), JSON (`json.ts`), or a table as spreadsheets save it (`delimited.ts`).
+ * The format is detected from the content. A gzip or zstd file is decompressed first, and is then read
+ * as Parquet (`parquet.ts`), JSON (`json.ts`), or delimited text such as CSV (`delimited.ts`).
  *
- * - It takes one pass. Rows do not depend on the types, which are known only at the end.
- * - Columns are matched by name over all files (`columns.ts`). One that a file lacks is NULL there.
- * - Rows are cut into *items* of about 1 MiB, each file by itself.
+ * - Reading takes one pass. Rows do not depend on the types, which are known only at the end.
+ * - Columns are matched by name across files (`columns.ts`). A column that a file lacks is NULL there.
+ * - Rows are cut into *items* of about 1 MiB, separately for each file.
  *
- * What a file gives never changes, because the reader of a receipt compares it with his own copy.
+ * The items that a file produces must never change, because verifiers compare a receipt with their own
+ * copy of the file.
  */
 import { joinBytes } from '../../../protocol/brand.ts';
 import { InputError } from '../../../protocol/input/error.ts';
@@ -22,7 +23,7 @@ import { delimitedRows } from './delimited.ts';
 import { jsonRows } from './json.ts';
 import type { RowSource, SourceOptions } from './source.ts';
 
-/** What a user may say of the files of a query, where they leave it open. */
+/** Options with which a user resolves ambiguities in the files of a query. */
 export type TableOptions = Pick<SourceOptions, 'headerLine' | 'decimal'> & {
   readonly types?: Readonly<Record<string, SqlType>> | undefined;
 };
@@ -30,7 +31,7 @@ export type TableOptions = Pick<SourceOptions, 'headerLine' | 'decimal'> & {
 export type ReadTable = { readonly columns: Columns; readonly notes: readonly string[] };
 
 /**
- * @param keep - Gets each item, and the columns so far.
+ * @param keep - Receives each item, and the columns so far.
  * @throws SqlError, InputError, ClientError INPUT_DAMAGED
  */
 export async function readTable(
@@ -45,7 +46,7 @@ export async function readTable(
   return { columns, notes: fewNotes(notes) };
 }
 
-/** Reads a further file of a table. Returns its notes. */
+/** Reads the next file of a table. Returns its notes. */
 export async function readTableFile(
   file: InputFile,
   columns: Columns,
@@ -88,7 +89,7 @@ async function* rowsOf(
   }
   const [head, pieces] = await peeked(unpacked(counted(file.open(signal), onRead), file), 5);
   if (isParquet(head)) {
-    // Its index is at its end.
+    // Parquet's index is at the end of the file, so the whole stream has to be buffered.
     const all: Uint8Array[] = [];
     for await (const piece of pieces) all.push(piece);
     const whole = joinBytes(all);
@@ -105,7 +106,10 @@ async function* rowsOf(
   yield* (isJson ? jsonRows : delimitedRows)(texts, options);
 }
 
-/** Each item ends with the first row that reaches the target, however the rows arrive. */
+/**
+ * Each item ends with the first row that reaches the target size, regardless of how the rows are
+ * chunked.
+ */
 async function* items(rows: RowSource): RowSource {
   let held: Uint8Array[] = [];
   let heldBytes = 0;

@@ -1,4 +1,4 @@
-/** What the readers of all formats are given, and how those with typed values write a cell. */
+/** The options shared by the readers of all formats, and the cell writers for formats with typed values. */
 import { hex } from '../../../protocol/brand.ts';
 import type { DecimalSign } from '../../../protocol/input/decimal.ts';
 import { utf8Text } from '../../text.ts';
@@ -7,18 +7,18 @@ import { type Columns, type ColumnTally, fits64Bits, missingWord } from './colum
 export type SourceOptions = {
   readonly path: string;
   readonly columns: Columns;
-  /** The line with the titles; 0 for none. */
+  /** The line of the header row; 0 for none. */
   readonly headerLine?: number | undefined;
   readonly decimal?: DecimalSign | undefined;
   readonly note: (text: string) => void;
 };
 
-/** Pieces of whole rows. */
+/** Chunks that consist of complete rows. */
 export type RowSource = AsyncGenerator<Uint8Array, void, undefined>;
 
 const escapes: Readonly<Record<string, string>> = { '\t': '\\t', '\n': '\\n', '\\': '\\\\' };
 
-/** @param place - Names the row, for the few cells that a message may need. */
+/** @param place - Describes the row. It is called only for the few cells that a message may need. */
 export function textCell(text: string, tally: ColumnTally, place: () => string): string {
   if (text === '') return '\\e';
   const isNumeric = tally.given === 'integer' || tally.given === 'real';
@@ -43,7 +43,9 @@ export function numberCell(text: string, tally: ColumnTally, place: () => string
   return text;
 }
 
-/** A value of JSON or Parquet. Truth values are 1 and 0, as in SQLite; lists and objects are JSON. */
+/**
+ * Writes a JSON or Parquet value. Booleans become 1 and 0, as in SQLite; lists and objects become JSON.
+ */
 export function valueCell(value: unknown, tally: ColumnTally, place: () => string): string {
   switch (typeof value) {
     case 'string':
@@ -66,7 +68,7 @@ export function valueCell(value: unknown, tally: ColumnTally, place: () => strin
   }
 }
 
-/** Older writers of Parquet do not mark their texts as such. */
+/** Older Parquet writers do not mark strings as strings. */
 function bytesText(bytes: Uint8Array): string {
   return utf8Text(bytes) ?? `0x${hex(bytes)}`;
 }
