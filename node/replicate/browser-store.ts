@@ -1,4 +1,4 @@
-/** A peer's store in IndexedDB. Tabs share it through a Web Lock and announce changes on a BroadcastChannel. */
+/** A peer's store in IndexedDB, which tabs share through a Web Lock and a BroadcastChannel. */
 import { type IDBPDatabase, openDB } from 'idb';
 import { CollectionError } from '../../protocol/replication/error.ts';
 import type { Store } from '../ports.ts';

@@ -1,4 +1,4 @@
-/** Tracks file systems mounted in a synchronized folder, so files on an unmounted disk do not count as removed. */
+/** Tracks disks mounted in a synchronized folder, so that unmounting one does not remove its files. */
 import { randomUUID } from 'node:crypto';
 import { lstat, readdir, readFile, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
