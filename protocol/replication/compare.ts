@@ -1,4 +1,4 @@
-/** Finds a peer's missing entries in few round trips, by version vector or by comparing many regions at once. */
+/** Finds a peer's missing entries in few round trips, by version vector or by many regions at once. */
 import { mark } from '../assert.ts';
 import { hex } from '../brand.ts';
 import { hash } from '../crypto/hash.ts';

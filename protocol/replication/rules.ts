@@ -1,4 +1,4 @@
-/** Reaction rules: each firing consumes or reads facts and produces others, in an order determined by names. */
+/** Reaction rules, which consume or read facts and produce others, in an order determined by names. */
 import { mark } from '../assert.ts';
 import { hex } from '../brand.ts';
 import { hash } from '../crypto/hash.ts';
