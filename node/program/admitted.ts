@@ -1,4 +1,4 @@
-/** Admits a program for its submitter, and tells which rewriter its job has to name. */
+/** Admits a program on the submitter's side, and determines which rewriter its job must name. */
 import { largeRewriterVersion, paidJobVersion } from '../../protocol/params.ts';
 import { featuresOf } from '../../protocol/versions.ts';
 import type { ProgramErrorDetail } from '../../protocol/wasm/error.ts';
@@ -6,7 +6,7 @@ import { judgeForAny } from '../executor/program.ts';
 import { refuseTableProgram } from './kind.ts';
 import type { Program } from './program.ts';
 
-/** @throws what `refuse` makes, if no rewriter admits it */
+/** @throws the error that `refuse` creates, if no rewriter admits the program */
 export function admittedParts(
   bytes: Uint8Array,
   refuse: (detail: ProgramErrorDetail) => Error,
@@ -21,9 +21,9 @@ export function admittedParts(
 }
 
 /**
- * The fields of a job that name rewriter 2; none for a program that does not need it.
- * @param rules - The version that the network has now.
- * @throws the program's refusal, if these rules lack that rewriter
+ * The job fields that select rewriter 2. Empty for a program that does not need that rewriter.
+ * @param rules - The network's current rules version.
+ * @throws the program's rejection error, if these rules do not have that rewriter
  */
 export function rewriterFields({ bytes, firstRefusal }: Program, rules: number) {
   if (firstRefusal === undefined) return {};
@@ -34,7 +34,7 @@ export function rewriterFields({ bytes, firstRefusal }: Program, rules: number) 
   return { version: paidJobVersion, rewriter: largeRewriterVersion, programBytes: bytes.length };
 }
 
-/** @throws the refusal of a program that needs rewriter 2, or is that of a table */
+/** @throws if the program needs rewriter 2, or is a table program */
 export function machineProgram(program: Program): Uint8Array {
   const { bytes, firstRefusal } = program;
   refuseTableProgram(program, 'a machine');

@@ -17,14 +17,14 @@ export type AuthoringErrorDetail = Readonly<
   | { code: 'PROGRAM_STALE'; file: string; folder: string; reason: string }
 >;
 
-/** An error in a project, or in the tools of the author's machine. */
+/** An error in a project, or in the tools installed on the author's computer. */
 export class AuthoringError extends ProtocolError<AuthoringErrorDetail> {
   constructor(detail: AuthoringErrorDetail, options?: ErrorOptions) {
-    super(detail, describeKit(detail), options);
+    super(detail, describeAuthoring(detail), options);
   }
 }
 
-function describeKit(detail: AuthoringErrorDetail): string {
+function describeAuthoring(detail: AuthoringErrorDetail): string {
   switch (detail.code) {
     case 'PROGRAM_TOOL_MISSING':
       return `${detail.tool} is not installed: ${detail.remedy}`;
@@ -71,7 +71,7 @@ export type ClientErrorDetail = Readonly<
   | { code: 'INPUT_DAMAGED'; path: string; format: string }
   | { code: 'INPUT_IS_DIRECTORY'; path: string }
   | { code: 'INPUT_EMPTY'; path: string }
-  /** Whether any parameters were given. */
+  /** `given` is true if any parameters were passed. */
   | { code: 'COUNT_FAILED'; reason: string; given: boolean }
   | { code: 'COUNT_OUT_OF_RANGE'; items: string; itemsMax: number }
   | { code: 'ITEM_OUT_OF_RANGE'; item: number; items: number }
@@ -230,11 +230,11 @@ export type ApiErrorDetail = {
   readonly remedy: string;
   /** Whether the same request may succeed later. */
   readonly retryable: boolean;
-  /** Milliseconds that the node asks to wait before that, if it does. */
+  /** How many milliseconds the node asks the client to wait before retrying, if it says so. */
   readonly retryAfterMs?: number;
 };
 
-/** An error response of a node. Its texts come from the node, without control characters. */
+/** An error response from a node. Its strings come from the node, without control characters. */
 export class ApiError extends ProtocolError<ApiErrorDetail> {
   constructor(detail: ApiErrorDetail, message: string) {
     super(detail, message);
@@ -246,6 +246,6 @@ export function rejected(
   program: string,
   { code: rejection, reason, offset }: ProgramErrorDetail,
 ): ClientError {
-  const said = `${reason} (at byte ${offset})`;
-  return new ClientError({ code: 'PROGRAM_REJECTED', program, reason: said, rejection });
+  const located = `${reason} (at byte ${offset})`;
+  return new ClientError({ code: 'PROGRAM_REJECTED', program, reason: located, rejection });
 }

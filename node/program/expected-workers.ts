@@ -1,30 +1,30 @@
-/** What follows for a job from the workers that its submitter expects behind each seat. */
+/** Adapts a job's subtasks and deadlines to the number of workers that the submitter expects per seat. */
 import { subtaskCountMax } from '../../protocol/params.ts';
 import { defaultSubtaskCount } from '../defaults.ts';
 
-/** Subtasks for each worker, so that few are idle while the last ones run. */
+/** Subtasks per worker, so that few workers are idle while the last subtasks run. */
 const perWorkerCount = 4;
-/** Items of a subtask of a data set: they are all on the disk while it runs. */
+/** Items per subtask for a data set. All items of a subtask are on disk while it runs. */
 const dataItemCount = 64;
 
 export type WorkShape = {
   readonly items: number;
-  /** The number that the submitter wishes; null for the default. */
+  /** The number of subtasks that the submitter requested; null for the default. */
   readonly subtasks: number | null;
-  /** Milliseconds of the slowest item on one core. */
+  /** Milliseconds that the slowest item takes on one core. */
   readonly slowItemMs: number;
   readonly seats: number;
   readonly isOfDataSet?: boolean;
-  /** As few as have room for their outputs; null if seats keep none. */
+  /** The fewest subtasks that have room for their outputs; null if seats keep no outputs. */
   readonly keptSubtasks?: number | null;
-  /** Cores that work for each seat. */
+  /** Number of cores available to each seat. */
   readonly expectWorkers?: number | undefined;
 };
 
-/** The subtasks of a job, and the time for an item from which its deadlines follow. */
+/** Returns a job's subtask count, and the time per item from which its deadlines are derived. */
 export function sharedAmongWorkers({
   items,
-  subtasks: wished,
+  subtasks: requested,
   slowItemMs,
   seats,
   expectWorkers,
@@ -34,7 +34,7 @@ export function sharedAmongWorkers({
   const enough = Math.min(perWorkerCount * seats * (expectWorkers ?? 0), subtaskCountMax);
   const small = isOfDataSet ? Math.ceil(items / dataItemCount) : 0;
   const subtasks = Math.min(
-    wished ?? Math.max(keptSubtasks ?? defaultSubtaskCount, enough, small),
+    requested ?? Math.max(keptSubtasks ?? defaultSubtaskCount, enough, small),
     items,
   );
   // A job has at most one lane for each seat, and a subtask runs on one core.

@@ -8,27 +8,27 @@ import type { FailingLines } from './failure.ts';
 import type { SandboxedProgram } from './program.ts';
 
 export type FailedItem = {
-  /** File of the item; items end at line ends. */
+  /** Path of the item's file. Items end at line boundaries. */
   readonly path: string;
   readonly class: FailureClass;
   /** Fuel limit of the run. */
   readonly fuel: bigint;
-  /** Line of the input at which the item starts, from 1; null if unknown. */
+  /** The input line at which the item starts, counted from 1; null if unknown. */
   readonly line: number | null;
 };
 
-/** Limits of a search: calls and milliseconds. */
+/** Limits of one search: the number of calls, and the time in milliseconds. */
 const callCountMax = 64;
 const searchMsMax = 3_000;
-/** Maximum length of the text that is kept of the last line. */
+/** Maximum number of bytes kept from the last line. */
 const textBytesMax = 512;
 
 const lineFeed = 0x0a;
 
 /**
- * Searches for the smallest range of whole lines that fails in the same way: first the shortest
- * failing beginning of the item, then as few of its last lines as possible. Best effort: null if no
- * smaller range was found in time, or this machine could not run them.
+ * Searches for the smallest range of whole lines that fails in the same way as the item. It first
+ * finds the shortest failing prefix, then the fewest lines at the end of that prefix. Best effort:
+ * returns null if no smaller range was found in time, or if this computer could not run the lines.
  */
 export async function failingLines(
   sandboxed: SandboxedProgram,
@@ -37,13 +37,13 @@ export async function failingLines(
   const { program, files, signal } = sandboxed;
   const form = programForm(program.bytes);
   const whole = await files.read(item.path);
-  const titles = whole.subarray(0, titleBytes(whole, form));
-  const bytes = whole.subarray(titles.length);
+  const header = whole.subarray(0, titleBytes(whole, form));
+  const bytes = whole.subarray(header.length);
   const ends = lineEnds(bytes);
   if (ends.length === 0 || item.class === 'out-of-fuel') return null;
   const startOf = (line: number): number => (line === 0 ? 0 : ends[line - 1]!);
   const part = (first: number, end: number): Uint8Array =>
-    concatBytes(titles, bytes.subarray(startOf(first), startOf(end)));
+    concatBytes(header, bytes.subarray(startOf(first), startOf(end)));
   const within = AbortSignal.any([signal, AbortSignal.timeout(searchMsMax)]);
   let calls = 0;
   const fails = async (first: number, end: number): Promise<boolean | null> => {
@@ -56,7 +56,7 @@ export async function failingLines(
   signal.throwIfAborted();
   if (found === null) return null;
   const { first, end, least } = found;
-  const last = part(end - 1, end).subarray(titles.length);
+  const last = part(end - 1, end).subarray(header.length);
   const lineOf = (index: number): number => (item.line ?? 1) + linesOfFile(part(0, index), form);
   return {
     first: lineOf(first),
@@ -70,9 +70,7 @@ export async function failingLines(
   };
 }
 
-/**
- * Whether a part fails in the same way as the whole item; null if this machine could not run it.
- */
+/** Whether a part fails in the same way as the whole item; null if this computer could not run it. */
 async function failsAlike(
   { executor, programPath, parameters, signal }: SandboxedProgram,
   { path, class: failure, fuel }: FailedItem,
@@ -87,9 +85,9 @@ async function failsAlike(
 type Run = { readonly first: number; readonly end: number; readonly least: boolean };
 
 /**
- * The smallest range `first..end-1` of `count` lines that bisection finds to fail; null if it is
- * not smaller than the whole. `fails` may return null to end the search with what is known so far.
- * The result was always run and failed.
+ * Uses bisection to find the smallest failing range `first..end-1` of `count` lines. Returns null if
+ * that range is the whole. `fails` may return null to end the search with the best range so far. The
+ * returned range has always been run and seen to fail.
  */
 export async function smallestRun(
   count: number,
@@ -110,18 +108,18 @@ export async function smallestRun(
   if (alone === true) return { first: end - 1, end, least: true };
   let first = 0;
   let late = end - 1;
-  let told = alone !== null;
-  while (told && late - first > 1) {
+  let isConclusive = alone !== null;
+  while (isConclusive && late - first > 1) {
     const middle = (first + late) >> 1;
     const failing = await fails(middle, end);
-    if (failing === null) told = false;
+    if (failing === null) isConclusive = false;
     else if (failing) first = middle;
     else late = middle;
   }
-  return end - first === count ? null : { first, end, least: told };
+  return end - first === count ? null : { first, end, least: isConclusive };
 }
 
-/** The end of each line, including an unterminated last one. */
+/** The end offset of each line, including an unterminated last line. */
 function lineEnds(bytes: Uint8Array): number[] {
   const ends: number[] = [];
   for (let end = 0; end < bytes.length; ends.push(end)) {

@@ -1,4 +1,4 @@
-/** The folder of files that an executor can read. */
+/** Stores files in a folder that an executor can read. */
 import { randomUUID } from 'node:crypto';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

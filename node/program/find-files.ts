@@ -1,4 +1,4 @@
-/** Finds the files of an input on this machine: single ones, those in folders, those of patterns. */
+/** Finds the files of an input on this computer, given as file paths, folders or glob patterns. */
 
 import { constants, createReadStream, type Stats } from 'node:fs';
 import { access, open, readdir, stat } from 'node:fs/promises';
@@ -15,11 +15,11 @@ const pieceBytes = 1024 * 1024;
 const patternSigns = /[*?[{]/;
 
 /**
- * The files in the order of the paths; those of one folder or pattern in the order of their names,
- * which is the same on every machine. Folders are read without hidden files, and without receipts,
- * which commands leave there.
- * @param mayBeEmpty - Whether empty files count, as where each file is an item.
- * @throws ClientError if a path names nothing that can be read, or all files are empty
+ * Returns the files in the order of `paths`. Files from one folder or pattern are sorted by name,
+ * which gives the same order on every computer. When a folder is read, hidden files are skipped, and
+ * so are the receipts that commands leave there.
+ * @param mayBeEmpty - Whether all files may be empty, for example when each file is an item.
+ * @throws ClientError if a path matches nothing readable, or all files are empty
  */
 export async function findFiles(
   paths: readonly string[],
@@ -46,10 +46,10 @@ export async function findFiles(
 }
 
 async function matches(pattern: string): Promise<InputFile[]> {
-  // The folders above may have such signs in their own names.
+  // The names of parent folders may themselves contain glob characters.
   let root = dirname(pattern);
   while ((await stat(root).catch(() => null)) === null) root = dirname(root);
-  // `anwansi-verify` also runs on Node 20, which has none.
+  // `anwansi-verify` also runs on Node 20, which has no `glob`.
   const { glob } = await import('node:fs/promises');
   if (glob === undefined) {
     const reason = 'patterns need Node 22: name the folder of the files';
@@ -64,12 +64,12 @@ async function matches(pattern: string): Promise<InputFile[]> {
   return files;
 }
 
-/** Whether an entry of a folder is no part of an input. */
+/** Whether a folder entry is skipped when the folder is read as an input. */
 export function isPassedOver(name: string): boolean {
   return /^\.|\.receipt$|\.receipts(\.part)?$/.test(name);
 }
 
-/** @param above - The folders on the way here: a link to one of them is not followed. */
+/** @param above - The ancestor folders. A link back to one of them is not followed. */
 async function filesBelow(
   root: string,
   folder: string,
@@ -89,7 +89,7 @@ async function filesBelow(
   return files;
 }
 
-/** macOS may spell a name in another form of Unicode than it was given in. */
+/** Normalizes the name, because macOS may return it in a different Unicode normalization form. */
 function nameBelow(root: string, path: string): string {
   return relative(root, path).split(sep).join('/').normalize('NFC');
 }
@@ -100,7 +100,7 @@ function bounded(count: number): void {
 
 export async function diskFile(path: string, name: string, found: Stats): Promise<InputFile> {
   await access(path, constants.R_OK).catch((cause: unknown) => refuse(path, cause));
-  // Each read allocates as much, also of a small file.
+  // Each read allocates a buffer of this size, even for a small file.
   const highWaterMark = found.isFile() ? Math.min(pieceBytes, found.size + 4096) : pieceBytes;
   const stream: InputFile['open'] = (signal) =>
     createReadStream(path, { highWaterMark, ...(signal && { signal }) });
@@ -116,7 +116,7 @@ export async function diskFile(path: string, name: string, found: Stats): Promis
   return { path, name, bytes: found.size, open: stream, slice, gunzip };
 }
 
-/** An error of either stream ends the loop over the last. */
+/** Decompresses gzip. An error in either stream ends the iteration over the returned stream. */
 export function gunzip(pieces: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
   return pipeline(pieces, createGunzip({ chunkSize: pieceBytes }), () => undefined);
 }
@@ -127,7 +127,7 @@ function refuse(path: string, cause: unknown): never {
     : new ClientError({ code: 'INPUT_UNREADABLE', path, reason: systemReason(cause) }, { cause });
 }
 
-/** The files of `--file`, under the names that a command sees: a folder keeps its own name. */
+/** The files given with `--file`, named as a command sees them. A folder's name stays in the path. */
 export async function findLinkedFiles(paths: readonly string[]): Promise<readonly InputFile[]> {
   const found: InputFile[] = [];
   for (const path of paths) {

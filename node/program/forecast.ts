@@ -22,8 +22,9 @@ export function foreseenCode({ what }: PredictedFailure): (typeof codes)[Predict
 }
 
 /**
- * The reasons why a job with these limits will fail, the deciding one first: its lowest failing
- * item, a combine, the rendering. Running out of fuel only counts if the job would have no more.
+ * The reasons why a job with these limits will fail, in order of precedence: the failing item with the
+ * lowest index, a combine, then rendering. Running out of fuel counts only if the job's limit is no
+ * higher than the measurement's.
  */
 export function foreseenFailures(
   measured: Measured,
@@ -32,7 +33,7 @@ export function foreseenFailures(
   const { items, combine, render } = measured;
   const found: PredictedFailure[] = [];
   const failing = items.filter((item) => item.class !== null);
-  const sure = failing.find((item) => isSure(item.class!, item.fuel, limits.item));
+  const sure = failing.find((item) => isCertain(item.class!, item.fuel, limits.item));
   if (sure !== undefined)
     found.push({
       what: 'item',
@@ -45,43 +46,43 @@ export function foreseenFailures(
       tried: items.length,
       failed: failing.length,
     });
-  const had = measured.limits;
-  if (combine?.class != null && isSure(combine.class, had.combine, limits.combine)) {
+  const measuredLimit = measured.limits;
+  if (combine?.class != null && isCertain(combine.class, measuredLimit.combine, limits.combine)) {
     const { class: failure, said, index } = combine;
-    found.push({ what: 'combine', item: index!, class: failure, said, limit: had.combine });
+    found.push({ what: 'combine', item: index!, class: failure, said, limit: measuredLimit.combine });
   }
-  if (render?.class != null && isSure(render.class, had.render, limits.render)) {
+  if (render?.class != null && isCertain(render.class, measuredLimit.render, limits.render)) {
     const folded = items.length - failing.length;
     const { class: failure, said } = render;
-    found.push({ what: 'render', items: folded, class: failure, said, limit: had.render });
+    found.push({ what: 'render', items: folded, class: failure, said, limit: measuredLimit.render });
   }
   return found;
 }
 
-/** Only a failure for lack of fuel may disappear with a higher limit. */
-function isSure(failure: FailureClass, had: bigint, limit: bigint): boolean {
-  return failure !== 'out-of-fuel' || had >= limit;
+/** Whether a failure is certain. Only running out of fuel may go away with a higher limit. */
+function isCertain(failure: FailureClass, measuredLimit: bigint, limit: bigint): boolean {
+  return failure !== 'out-of-fuel' || measuredLimit >= limit;
 }
 
 /**
- * What needed more fuel than the measurement allows, but less than the job may use. Without full
- * stops.
+ * Describes each step that ran out of fuel in the measurement but has a higher limit in the job. The
+ * sentences have no final period.
  */
-export function openEnds({ items, combine, render, limits: had }: Measured, limits: FuelLimits) {
+export function openEnds({ items, combine, render, limits: measuredLimit }: Measured, limits: FuelLimits) {
   const longer = (what: string, name: keyof FuelLimits): string =>
-    `${what} takes more than the ${formatFuel(had[name])} units of fuel within which it is ` +
+    `${what} takes more than the ${formatFuel(measuredLimit[name])} units of fuel within which it is ` +
     `measured; the job gives it ${formatFuel(limits[name])}`;
   const ran = (failure: FailureClass | null | undefined, name: keyof FuelLimits): boolean =>
-    failure === 'out-of-fuel' && had[name] < limits[name];
-  const dear = items.find((item) => ran(item.class, 'item') && item.fuel === had.item);
+    failure === 'out-of-fuel' && measuredLimit[name] < limits[name];
+  const expensive = items.find((item) => ran(item.class, 'item') && item.fuel === measuredLimit.item);
   return [
-    ...(dear === undefined ? [] : [longer(`item ${dear.index}`, 'item')]),
+    ...(expensive === undefined ? [] : [longer(`item ${expensive.index}`, 'item')]),
     ...(ran(combine?.class, 'combine') ? [longer('a combine', 'combine')] : []),
     ...(ran(render?.class, 'render') ? [longer('the rendering', 'render')] : []),
   ];
 }
 
-/** Describes a failure, without a full stop. */
+/** Describes a failure, without a final period. */
 export function foreseenSentence(failure: PredictedFailure): string {
   const said = failure.said === null ? '' : ` (${failure.said})`;
   const ranOut = failure.class === 'out-of-fuel';
@@ -104,7 +105,7 @@ export function foreseenSentence(failure: PredictedFailure): string {
   }
 }
 
-/** An item and its position in the input, with its beginning unless the failing lines are shown. */
+/** Describes an item and its position. Includes its first bytes unless failing lines are shown. */
 export function itemText(item: Pick<MeasuredItem, 'index' | 'place' | 'lines'>): string {
   const { index, place, lines } = item;
   if (place === null) return `item ${index}`;
@@ -152,7 +153,7 @@ export function shownLine({ text: bytes }: Pick<FailingLines, 'text'>): string {
   return `${escaped}${letters.length > lineLengthMax ? '…' : ''}`;
 }
 
-/** Possible causes of a trap that the engine only describes in general; null for others. */
+/** Possible causes of a trap for which the engine's message is generic; null for other traps. */
 export function trapHint(said: string | null): string | null {
   if (said?.includes('memory access out of bounds') !== true) return null;
   return (
@@ -171,7 +172,7 @@ export function refuseForeseen(measured: Measured, limits: FuelLimits): void {
   throw new ClientError({ code, failure, sentence: foreseenSentence(failure) });
 }
 
-/** A job's items, and the bytes of its input. */
+/** A job's measurement, its item count, and the size of its input in bytes. */
 type SizedJob = {
   readonly measured: Measured;
   readonly items: number;
@@ -179,8 +180,8 @@ type SizedJob = {
 };
 
 /**
- * Refuses a job whose result holds the output of all its items, if that will not fit.
- * @param parts - Values that share the output.
+ * Rejects a job whose result contains the output of all its items, if that output will not fit.
+ * @param parts - The number of values across which the output is split.
  * @throws ClientError RESULT_TOO_LARGE
  */
 export function refuseOverflow(
@@ -194,19 +195,22 @@ export function refuseOverflow(
     throw new ClientError({ code: 'RESULT_TOO_LARGE', bytes, bytesMax: valueBytesMax, reason });
 }
 
-/** The same for any program, also one whose outputs seats keep. @throws ClientError RESULT_TOO_LARGE */
+/**
+ * Like {@link refuseOverflow}, but also handles programs whose outputs are kept by the seats.
+ * @throws ClientError RESULT_TOO_LARGE
+ */
 export async function refuseUnkept(
-  wish: {
+  request: {
     readonly program: { readonly bytes: Uint8Array };
     readonly input: Pick<JobInput, 'files'> | null;
     readonly keepsOutputs?: () => Promise<boolean>;
   },
   job: SizedJob & { readonly subtasks: number },
 ): Promise<void> {
-  const { bytes: program } = wish.program;
+  const { bytes: program } = request.program;
   if (programOutput(program) !== 'kept') return refuseOverflow(program, job);
   if (outputBytes(job) <= valueBytesMax) return;
-  if ((await wish.keepsOutputs?.()) !== true)
+  if ((await request.keepsOutputs?.()) !== true)
     refuseOverflow(
       program,
       job,
@@ -217,19 +221,19 @@ export async function refuseUnkept(
     refuseOverflow(program, job, job.subtasks, `so may each of its ${job.subtasks} subtasks`);
   const tried = job.measured.items;
   const share = tried.filter(({ valueBytes = 0 }) => valueBytes > 0).length / tried.length;
-  const bytes = Math.round(share * summedBytes(wish.input?.files.map(({ name }) => name) ?? []));
+  const bytes = Math.round(share * summedBytes(request.input?.files.map(({ name }) => name) ?? []));
   const reason = 'that counts only the paths and the hashes of the files';
   if (bytes > valueBytesMax)
     throw new ClientError({ code: 'RESULT_TOO_LARGE', bytes, bytesMax: valueBytesMax, reason });
 }
 
-/** What all items will put out, by those that were tried. */
+/** Estimates the total output size of all items from the items that were measured. */
 function outputBytes({ measured: { items: tried }, items, inputBytes }: SizedJob): number {
   if (tried.length === 0) return 0;
   const sum = (of: (item: MeasuredItem) => number | null | undefined): number =>
     tried.reduce((all, item) => all + (of(item) ?? 0), 0);
   const read = sum((item) => item.bytes);
   const made = sum((item) => item.valueBytes);
-  // The largest item is always tried, so going by the number of items alone would overrate the rest.
+  // The largest item is always measured, so scaling by item count alone would overestimate.
   return Math.round(made * Math.min(items / tried.length, Math.max(inputBytes / read, 1)));
 }

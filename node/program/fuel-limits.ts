@@ -10,52 +10,52 @@ import type { Measured } from './measure.ts';
  */
 const itemRoom = 16n;
 const valueRoom = 256n;
-/** Combines at their limit that a fold must allow, and the minimum limit of a fold. */
+/** How many combines at their limit a fold must allow, and the minimum limit of a fold. */
 const foldRoom = 16n;
 const foldFuelMin = 2n ** 38n;
 
 /**
- * The fuel limits of a job: those that the user requested, else derived from a measurement. If an
- * item failed, its limit is at least that of the measurement, so that all seats see the same failure.
+ * The fuel limits of a job: the user's if given, otherwise derived from a measurement. If an item
+ * failed, the item limit is at least the measurement's, so that all seats see the same failure.
  * @throws ClientError FUEL_OUT_OF_RANGE
  */
-export function chooseLimits(wished: Partial<FuelLimits>, measured: Measured): FuelLimits {
-  checkLimits(wished);
+export function chooseLimits(requested: Partial<FuelLimits>, measured: Measured): FuelLimits {
+  checkLimits(requested);
   const { items, combine, render, limits, unrun } = measured;
   const most = (some: Measured['items']): bigint =>
     some.reduce((sum, { fuel }) => largest(sum, fuel), 0n);
   const returned = items.filter((item) => item.class === null);
   const failed = items.filter((item) => item.class !== null);
   const unseen = unrun === null ? 0n : limits.item;
-  // After running out of fuel, at least the limit of the measurement.
+  // A step that ran out of fuel gets at least the limit that it had in the measurement.
   const had = (failure: string | null | undefined, limit: bigint): bigint =>
     failure === 'out-of-fuel' ? limit : 0n;
   const rendered = render?.class === null ? render.fuel : 0n;
   const bounded = (used: bigint, room: bigint, least: bigint): bigint =>
     lesser(fuelCallMax, powerOfTwo(largest(used * room, least)));
   const combined =
-    wished.combine ??
+    requested.combine ??
     largest(
       bounded(combine?.most ?? 0n, valueRoom, valueFuelMin),
       had(combine?.class, limits.combine),
     );
   return {
     item:
-      wished.item ??
+      requested.item ??
       measured.paidItem ??
       largest(bounded(most(returned), itemRoom, itemFuelMin), largest(most(failed), unseen)),
     combine: combined,
     // Less than the maximum, because a combine that never ends uses all of it on every seat.
-    fold: wished.fold ?? lesser(fuelFoldMax, largest(combined * foldRoom, foldFuelMin)),
+    fold: requested.fold ?? lesser(fuelFoldMax, largest(combined * foldRoom, foldFuelMin)),
     render:
-      wished.render ??
+      requested.render ??
       largest(bounded(rendered, valueRoom, valueFuelMin), had(render?.class, limits.render)),
   };
 }
 
 /**
  * A higher limit to try after a failure.
- * @param needed - Fuel that is known to be used, or charged before anything runs.
+ * @param needed - Fuel that is known to be used, or that is charged before anything runs.
  */
 export function raisedLimit(name: keyof FuelLimits, limit: bigint, needed: bigint): bigint {
   return lesser(fuelMaxima[name], largest(limit, needed) * itemRoom);

@@ -8,18 +8,19 @@ import { ClientError } from './error.ts';
 
 /** The four limits of a job, in units of fuel. */
 export type FuelLimits = {
-  /** Limit of one item. Its usage is paid for. */
+  /** Limit for one item. The fuel that an item uses is paid for. */
   readonly item: bigint;
   /**
-   * Limits of one combine, of all combines of a fold together, and of rendering. These are free, but
-   * under rules 4 each combine within a subtask is paid at its limit, and the fold of a lane as used.
+   * Limits for one combine, for all combines of a fold together, and for rendering. This fuel is free,
+   * except under rules 4: there, each combine within a subtask is charged at its limit, and a lane's
+   * fold is charged for the fuel that it uses.
    */
   readonly combine: bigint;
   readonly fold: bigint;
   readonly render: bigint;
 };
 
-/** Default fee of a job: tokens for a million units of fuel. */
+/** Default fee of a job, in tokens per million units of fuel. */
 export const defaultFee = 1n;
 
 /** The maximum limits of a job. */
@@ -30,7 +31,7 @@ export const fuelMaxima: FuelLimits = {
   render: fuelCallMax,
 };
 
-/** The options for the limits. */
+/** The command-line flag for each limit. */
 export const fuelFlags = {
   item: '--fuel',
   combine: '--fuel-combine',
@@ -46,9 +47,9 @@ export const itemFuelMin = 2n ** 24n;
 export const valueFuelMin = 1_024n * BigInt(valueBytesMax);
 
 /** @throws ClientError FUEL_OUT_OF_RANGE */
-export function checkLimits(wished: Partial<FuelLimits>): void {
+export function checkLimits(requested: Partial<FuelLimits>): void {
   for (const name of fuelNames) {
-    const fuel = wished[name];
+    const fuel = requested[name];
     if (fuel !== undefined && (fuel < 1n || fuel > fuelMaxima[name]))
       throw new ClientError({
         code: 'FUEL_OUT_OF_RANGE',
@@ -59,7 +60,7 @@ export function checkLimits(wished: Partial<FuelLimits>): void {
   }
 }
 
-/** The minimum fuel of a call of any program. */
+/** The minimum fuel that any call costs, whatever the program. */
 export function leastCallFuel(argumentBytes: number): bigint {
   return callFuel(argumentBytes, 0);
 }
@@ -88,14 +89,14 @@ export function parseFuel(text: string): bigint | null {
 }
 
 /**
- * Formats fuel with three significant digits, rounded down, so that a formatted maximum is a valid
- * option.
+ * Formats fuel with three significant digits. It rounds down, so that a formatted maximum is still a
+ * valid option value.
  */
 export function formatFuel(fuel: bigint): string {
   if (fuel < 10_000n) return String(fuel);
   const [suffix, factor] = Object.entries(suffixes).findLast(([, each]) => fuel >= each)!;
   const whole = String(fuel / factor);
   const fraction = String((fuel * 1_000n) / factor).slice(whole.length, 3);
-  const behind = fraction.replace(/0+$/, '');
-  return `${whole}${behind === '' ? '' : `.${behind}`}${suffix}`;
+  const decimals = fraction.replace(/0+$/, '');
+  return `${whole}${decimals === '' ? '' : `.${decimals}`}${suffix}`;
 }

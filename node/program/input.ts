@@ -1,4 +1,4 @@
-/** The input of a job: files, read one after the other and cut into items for its program. */
+/** The input of a job: files that are read in sequence and split into items for its program. */
 import { concatBytes, hex, unhex } from '../../protocol/brand.ts';
 import { Cutter } from '../../protocol/input/cut.ts';
 import { InputError } from '../../protocol/input/error.ts';
@@ -16,87 +16,87 @@ import { programManifest } from '../../protocol/wasm/manifest.ts';
 import { ClientError } from './error.ts';
 import { type PackedFile, unpacked } from './unpack.ts';
 
-/** A file on a disk, in a page or in memory. It may be larger than the memory. */
+/** A file on disk, in a web page or in memory. It may be larger than the available memory. */
 export type InputFile = PackedFile & {
-  /** Its path below the folder that was given, with slashes; the base name of a single file. */
+  /** The path relative to the given folder, with forward slashes. For a single file, its base name. */
   readonly name: string;
-  /** Whether it was found in a folder or by a pattern, and not named itself. */
+  /** Whether the file was found in a folder or by a pattern, rather than named directly. */
   readonly isFound?: boolean;
   /** Null for a stream. */
   readonly bytes: number | null;
   readonly open: (signal?: AbortSignal) => AsyncIterable<Uint8Array>;
-  /** A range of it; absent for a stream. */
+  /** Reads a byte range; absent for a stream. */
   readonly slice?: (start: number, end: number) => Promise<Uint8Array>;
 };
 
-/** For which job an input is read. */
+/** The job for which an input is read. */
 export type InputOf = {
   /** The program's bytes. */
   readonly program: Uint8Array;
   readonly parameters: Uint8Array;
   readonly signal?: AbortSignal | undefined;
-  /** Told of the bytes of each piece that was read from a file. */
+  /** Called with the size of each chunk that is read from a file. */
   readonly onRead?: ((bytes: number) => void) | undefined;
 };
 
-/** An item, and where it begins: its line in its file, from 1, and its byte in all that was read. */
+/** An item and where it starts: the line in its file (from 1), and the byte offset in all data read. */
 export type ReadItem = {
   readonly bytes: Uint8Array;
   /** 0 for an item that is a whole file. */
   readonly line: number;
   readonly start: number;
-  /** The path of its file, where there are several. */
+  /** The path of the item's file, if the input has several files. */
   readonly file?: string | undefined;
 };
 
-/** What is known once the input was read to its end. */
+/** What is known after the whole input has been read. */
 export type ReadInput = {
-  /** Those of the job: a column that was named has its number. */
+  /** The job's parameters, with a column name resolved to its number. */
   readonly parameters: Uint8Array;
-  /** What the submitter should know of the input. */
+  /** Notes about the input for the submitter. */
   readonly notes: readonly string[];
-  /** Which line of a table was taken for its titles; null if the form does not decide that. */
+  /** Describes which line was taken as the header row; null if the form does not detect one. */
   readonly reading: string | null;
-  /** Whether the file was read into another form, so that bytes are not counted in it. */
+  /** Whether the file was converted to another form, so that byte offsets do not refer to it. */
   readonly isReformed: boolean;
-  /** Bytes of the files. */
+  /** Total size of the files in bytes. */
   readonly bytes: number;
 };
 
 export type JobInput = {
   readonly files: readonly InputFile[];
   /**
-   * Hands over the items one by one, so that the input is never held whole. Ends early once `keep`
-   * returns false.
-   * @throws ClientError INPUT_EMPTY, InputError, ProgramError; what `keep` throws
+   * Passes the items to `keep` one at a time, so that the whole input is never in memory. Stops early
+   * if `keep` returns false.
+   * @throws ClientError INPUT_EMPTY, InputError, ProgramError; any error that `keep` throws
    */
   readonly read: (job: InputOf, keep: (item: ReadItem) => Promise<unknown>) => Promise<ReadInput>;
-  /** Gives the same items as `read`. */
+  /** Produces the same items as `read`. */
   readonly cutter?: (job: InputOf) => FileCutter;
 };
 
-/** Gets an item and its line. Reading ends early once it returns false. */
+/** Receives an item and its line number. Return false to stop reading early. */
 export type KeepItem = (bytes: Uint8Array, line: number) => Promise<unknown>;
 
 /**
- * Cuts an input file by file, so that what a file has given can be kept for the next job.
- * @typeParam Summary - What else is known of a file once it is cut; plain JSON.
+ * Splits an input file by file, so that the items of a file can be cached for the next job.
+ * @typeParam Summary - Other facts about a file that are known once it has been split, as plain JSON.
  */
 export type FileCutter<Summary = unknown> = {
-  /** The name of the form, and all settings that decide the items of any file. */
+  /** The name of the form, and all settings that affect how any file is split into items. */
   readonly form: readonly [name: string, ...settings: unknown[]];
-  /** Whether each item begins with a line that its file does not have. */
+  /** Whether each item starts with an added line that is not in its file. */
   readonly isNumbered: boolean;
-  /** What the files that were taken decide of the items of this one. */
+  /** A key for how the files taken so far affect the items of this file. */
   readonly context: (file: InputFile) => string;
-  /** Cuts the file that is taken next. */
+  /** Splits the file that will be taken next. */
   cut(file: InputFile, keep: KeepItem): Promise<Summary>;
   take(file: InputFile, summary: Summary, items: number): void;
-  /** Null if the job does not consist of the items of the files, and they must be read together. */
+  /** Null if the job's items are not simply those of each file, so the files must be read together. */
   readonly finish: () => Omit<ReadInput, 'bytes'> | null;
 };
 
-/** Files in the form that the program declares. Each is cut by itself. */
+/** Reads files in the form that the program declares. Each file is split separately. */
 export function filesInput(files: readonly InputFile[]): JobInput {
   const cutter = (job: InputOf) =>
     isNumberedForm(programForm(job.program)) ? numberedCutter(files, job) : formCutter(files, job);
@@ -104,7 +104,7 @@ export function filesInput(files: readonly InputFile[]): JobInput {
     let count = 0;
     let start = 0;
     let bytes = 0;
-    let goesOn = true;
+    let shouldContinue = true;
     const onRead = (length: number): void => {
       bytes += length;
       job.onRead?.(length);
@@ -116,12 +116,12 @@ export function filesInput(files: readonly InputFile[]): JobInput {
         if (++count > itemCountMax)
           throw new InputError({ code: 'INPUT_TOO_MANY_ITEMS', itemCountMax });
         const file = line === 0 || files.length > 1 ? one.path : undefined;
-        goesOn = (await keep({ bytes: item, line, start, file })) !== false;
+        shouldContinue = (await keep({ bytes: item, line, start, file })) !== false;
         start += item.length;
-        return goesOn;
+        return shouldContinue;
       });
       cutting.take(one, summary, count - before);
-      if (!goesOn) break;
+      if (!shouldContinue) break;
     }
     return { ...cutting.finish()!, bytes };
   };
@@ -131,7 +131,7 @@ export function filesInput(files: readonly InputFile[]): JobInput {
 type FormSummary = {
   readonly notes: readonly string[];
   readonly reading: string | null;
-  /** In hexadecimal; null if the form leaves them as they are. */
+  /** The parameters in hexadecimal; null if the form does not change them. */
   readonly parameters: string | null;
 };
 
@@ -184,7 +184,7 @@ function formCutter(files: readonly InputFile[], job: InputOf): FileCutter<FormS
   };
 }
 
-/** Bytes as they are, not even unpacked: a command may be the one that unpacks them. */
+/** Passes the bytes on unchanged, not even decompressed: the command itself may decompress them. */
 function numberedCutter(files: readonly InputFile[], job: InputOf): FileCutter<null> {
   const { kind } = programForm(job.program);
   const { cut } = programManifest(job.program);
@@ -230,15 +230,15 @@ function numberedCutter(files: readonly InputFile[], job: InputOf): FileCutter<n
 
 export async function* counted(
   pieces: AsyncIterable<Uint8Array>,
-  tell: (bytes: number) => void,
+  report: (bytes: number) => void,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   for await (const piece of pieces) {
-    tell(piece.length);
+    report(piece.length);
     yield piece;
   }
 }
 
-/** Runs the reading of one file, and puts its path before what is wrong with it. */
+/** Calls `read` for one file, and prefixes the message of any input error with the file's path. */
 export async function naming<T>(path: string | undefined, read: () => Promise<T>): Promise<T> {
   try {
     return await read();
@@ -249,13 +249,13 @@ export async function naming<T>(path: string | undefined, read: () => Promise<T>
   }
 }
 
-/** The files of an input, for a message. */
+/** Names the files of an input, for use in a message. */
 export function pathsOf(files: readonly InputFile[]): string {
   const [{ path = '' } = {}, ...others] = files;
   return others.length === 0 ? path : `${path} and ${others.length} more`;
 }
 
-/** A folder may have the same to say of thousands of files. */
+/** Limits the notes, because thousands of files in a folder may produce the same note. */
 const noteCountMax = 20;
 
 export function fewNotes(notes: readonly string[]): readonly string[] {
@@ -265,7 +265,7 @@ export function fewNotes(notes: readonly string[]): readonly string[] {
     : [...notes.slice(0, noteCountMax), `and ${more} more notes of this kind`];
 }
 
-/** A job has one set of parameters: its files may differ only in their decimal places. */
+/** A job has one set of parameters, so its files may differ only in their decimal places. */
 function agreed(one: Uint8Array, other: Uint8Array, digits: string, path: string): Uint8Array {
   const [first, second] = [one, other].map((bytes) => {
     const { [digits]: places = 0, ...rest } =
@@ -279,10 +279,10 @@ function agreed(one: Uint8Array, other: Uint8Array, digits: string, path: string
   throw new InputError({ code: 'INPUT_HEADER', reason });
 }
 
-/** Bytes of a file in memory that are processed at once, so that a page stays responsive. */
+/** Bytes of an in-memory file that are processed at a time, so that a web page stays responsive. */
 const pieceBytes = 1024 * 1024;
 
-/** What programs and pages have of a file. A stream can be read once. */
+/** The ways in which programs and web pages can supply a file. A stream can be read only once. */
 export type InputData = Uint8Array | Blob | AsyncIterable<Uint8Array>;
 
 export function memoryFile(name: string, data: InputData): InputFile {

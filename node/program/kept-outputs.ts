@@ -1,4 +1,4 @@
-/** The values and results of a program whose outputs seats keep (programs/outputs/keeper.c). */
+/** The values and results of a program whose outputs are kept by the seats (programs/outputs/keeper.c). */
 import { mark } from '../../protocol/assert.ts';
 import { type Hex, hex, utf8 } from '../../protocol/brand.ts';
 import { subtaskItems } from '../../protocol/job/split.ts';
@@ -7,22 +7,22 @@ import { utf8Text } from '../text.ts';
 import type { JobItems, Measured } from './measure.ts';
 import { programOutput } from './output.ts';
 
-/** A file by its SHA-256. Its path is a stranger's text. */
+/** A file identified by its SHA-256. Its path is untrusted. */
 export type SummedFile = { readonly path: string; readonly digest: Hex };
 
-/** A file of a value, and the item that made it. */
+/** A file in a value, and the item that produced it. */
 export type KeptFile = SummedFile & { readonly item: number; readonly bytes: Uint8Array | null };
 
-/** Whether a value has the contents of its files, and not only their hashes. */
+/** Whether a value includes the contents of its files, and not only their hashes. */
 export function isWholeValue(value: Uint8Array): boolean {
   mark('O2');
   return value[0] !== 0;
 }
 
-/** The item, the size, the digest and the length of the path. */
+/** Size of a file's header: the item, the size, the digest and the length of the path. */
 const headBytes = 4 + 4 + 32 + 4;
 
-/** The files of a value, as far as it is well formed. Only a result proves them. */
+/** Yields the files of a value, up to the first truncated entry. Only a result proves them. */
 export function* keptFiles(value: Uint8Array): Generator<KeptFile, void, undefined> {
   mark('O1');
   const view = new DataView(value.buffer, value.byteOffset, value.length);
@@ -40,7 +40,7 @@ export function* keptFiles(value: Uint8Array): Generator<KeptFile, void, undefin
   }
 }
 
-/** The files of a result that has lines as `sha256sum` prints them; null for other results. */
+/** Parses a result in the format of `sha256sum`; null for any other result. */
 export function summedFiles(result: Uint8Array): SummedFile[] | null {
   mark('O3');
   if (result[0] === 0x3d || result.at(-1) !== 0x0a) return null;
@@ -52,17 +52,17 @@ export function summedFiles(result: Uint8Array): SummedFile[] | null {
   return files;
 }
 
-/** Bytes of such a result. */
+/** The size in bytes of a result in that format with these paths. */
 export function summedBytes(paths: readonly string[]): number {
   return paths.reduce((sum, path) => sum + 67 + utf8(path).length, 0);
 }
 
-/** Each subtask costs a copy of the result so far, when they are folded from the left. */
+/** Kept low, because in a left fold each subtask costs a copy of the result so far. */
 export const growingSubtasks = 64;
-/** Expected bytes of a subtask with several items: beyond four times as many its files are lost. */
+/** Target output size of a subtask with several items. Above four times this, its files are lost. */
 const subtaskBytesMax = 4 * 1024 * 1024;
 
-/** As few subtasks as have room for their outputs; null for a program whose outputs are not kept. */
+/** The fewest subtasks that have room for their outputs; null if the program's outputs are not kept. */
 export function keptSubtasks(
   program: Uint8Array,
   { count, size }: Pick<JobItems, 'count' | 'size'>,
@@ -71,12 +71,12 @@ export function keptSubtasks(
   if (size === undefined || programOutput(program) !== 'kept') return null;
   const made = tried.map(({ valueBytes = 0 }) => valueBytes);
   const read = tried.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0);
-  // The items that were not tried may be the ones that put out much.
+  // The items that were not measured may be the ones with large outputs.
   const factor = Math.max(1, made.reduce((sum, bytes) => sum + bytes, 0) / Math.max(read, 1));
-  const usual = made.toSorted((a, b) => a - b)[(made.length - 1) >> 1] ?? 0;
+  const median = made.toSorted((a, b) => a - b)[(made.length - 1) >> 1] ?? 0;
   const before = new Float64Array(count + 1);
   for (let at = 0; at < count; at++)
-    before[at + 1] = before[at]! + Math.max(usual, factor * size(at));
+    before[at + 1] = before[at]! + Math.max(median, factor * size(at));
   const hasRoom = (subtasks: number): boolean =>
     Array.from({ length: subtasks }, (_, at) => subtaskItems(count, subtasks, at)).every(
       ({ first, end }) => end === first + 1 || before[end]! - before[first]! <= subtaskBytesMax,

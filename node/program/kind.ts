@@ -1,4 +1,4 @@
-/** Tells the programs of jobs, machines and tables apart, before one is run as another. */
+/** Distinguishes job, machine and table programs, so that a program is not run as the wrong kind. */
 import { ClientError } from './error.ts';
 import { sectionText, withSection } from './output.ts';
 import type { Program } from './program.ts';
@@ -9,7 +9,7 @@ export function packTableMark(program: Uint8Array): Uint8Array {
   return withSection(program, kindSection, 'table');
 }
 
-/** Whether its project says so. The ledger does not ask. */
+/** Whether the program's project marked it as a table program. The ledger does not check this. */
 export function isTableProgram(program: Uint8Array): boolean {
   return sectionText(program, kindSection) === 'table';
 }
@@ -22,8 +22,8 @@ export function refuseTableProgram({ name, bytes }: Program, wanted: 'a job' | '
 }
 
 /**
- * The bytes of a program for a table. One of another toolchain has no mark, and is taken if it can be
- * called at all.
+ * Returns the bytes of a program for use in a table. A program built by another toolchain has no
+ * marker, and is accepted if it can be called at all.
  * @throws ClientError PROGRAM_KIND, PROGRAM_REJECTED
  */
 export function tableProgram({ name, bytes, bundled, exports, firstRefusal }: Program): Uint8Array {

@@ -10,9 +10,9 @@ export function readKeeper(): Promise<Uint8Array> {
   return readPackaged(new URL('../../programs/outputs/keeper-1.wasm', import.meta.url));
 }
 
-/** Bundlers such as Vite and webpack copy the file of such a URL beside the page's script. */
+/** Bundlers such as Vite and webpack copy the file at such a URL next to the page's script. */
 async function readPackaged(url: URL): Promise<Uint8Array> {
-  // Not an import, so that a bundler for pages ignores it.
+  // Not an import, so that browser bundlers ignore it.
   const fs = globalThis.process?.getBuiltinModule?.('node:fs/promises');
   if (fs !== undefined) return new Uint8Array(await fs.readFile(url));
   const response = await fetch(url);

@@ -1,4 +1,4 @@
-/** The error of everything that has to do with machines. */
+/** The error class for all operations on machines. */
 import { ProtocolError } from '../../protocol/errors.ts';
 import { plainText } from '../text.ts';
 
@@ -6,13 +6,16 @@ import { plainText } from '../text.ts';
 export type Blame = {
   /** Content id of the program; null if the receiver is an account or a built-in machine. */
   readonly program: string | null;
-  /** Who made the capability that the message used, and then each account or machine that passed it on. */
+  /**
+   * The creator of the capability that the message used, then each account or machine that passed it
+   * on.
+   */
   readonly links: readonly { readonly maker: string; readonly tag: string }[];
 };
 
 /**
- * A message that failed, or could not be made. Its code is one of docs/reference/codes.md. If the
- * failure says where it happened, `detail` has the fields of {@link Blame}.
+ * A message failed, or could not be built. The codes are listed in docs/reference/codes.md. If the
+ * failure reports where it happened, `detail` has the fields of {@link Blame}.
  */
 export class MachineError extends ProtocolError<{ readonly code: string } & Partial<Blame>> {
   constructor(code: string, message: string, blame?: Blame) {

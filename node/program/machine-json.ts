@@ -11,12 +11,12 @@ function refuse(message: string): never {
   throw new MachineError('MESSAGE_INVALID', message);
 }
 
-/** The texts, numbers, braces and colons of valid JSON. */
+/** Extracts the strings, numbers, braces and colons from valid JSON. */
 function tokensOf(json: string): readonly string[] {
   return json.match(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*|[{}:]/g) ?? [];
 }
 
-/** The same for all spellings of a decimal number, but for its sign. */
+/** A canonical form shared by all spellings of a decimal number, ignoring its sign. */
 function decimalOf(number: string): string {
   const [mantissa = '', exponent = 0] = number.replace(/^-/, '').split(/e/i);
   const [whole = '', fraction = ''] = mantissa.split('.');
@@ -27,14 +27,14 @@ function decimalOf(number: string): string {
   return `${digits.slice(0, end)}e${Number(exponent) - fraction.length + digits.length - end}`;
 }
 
-/** Whether a token is a number that JavaScript would print as another one. */
+/** Whether a token is a number that JavaScript would round to a different value. */
 function isRounded(token: string): boolean {
   return /^[-\d]/.test(token) && decimalOf(token) !== decimalOf(String(Number(token)));
 }
 
 /**
- * The value of JSON that a person has typed.
- * @throws SyntaxError; MachineError MESSAGE_INVALID if a part of it would be lost
+ * Parses JSON that a user typed.
+ * @throws SyntaxError; MachineError MESSAGE_INVALID if part of it would be lost
  */
 export function typedValue(json: string): unknown {
   const value = parseJson(json);
@@ -55,8 +55,8 @@ export function typedValue(json: string): unknown {
 }
 
 /**
- * The value of JSON from the network. A number that would be rounded is a `JSON.rawJSON`.
- * @throws SyntaxError; MachineError MESSAGE_INVALID where JavaScript has no such thing
+ * Parses JSON from the network. A number that would be rounded is returned as a `JSON.rawJSON`.
+ * @throws SyntaxError; MachineError MESSAGE_INVALID if that is needed but the runtime lacks it
  */
 export function receivedValue(json: string, visit: Visit): unknown {
   const rounded = rawJSON === undefined ? tokensOf(json).find(isRounded) : undefined;
@@ -69,13 +69,13 @@ export function receivedValue(json: string, visit: Visit): unknown {
 }
 
 /**
- * The JSON of plain data; undefined is null, and a field that is undefined is left out.
- * @throws MachineError MESSAGE_INVALID for anything else
+ * Serializes plain data as JSON. `undefined` becomes null, and undefined fields are omitted.
+ * @throws MachineError MESSAGE_INVALID for anything other than plain data
  */
 export function sentJson(data: unknown, visit: Visit = (_key, part) => part): string {
   try {
     return JSON.stringify(data ?? null, function (key) {
-      // Not what `toJSON` has made of it.
+      // Use the original value, not the result of its `toJSON`.
       const part = this[key];
       const lost = part === undefined && !Array.isArray(this) ? null : lostKind(part);
       if (lost !== null)
@@ -90,7 +90,7 @@ export function sentJson(data: unknown, visit: Visit = (_key, part) => part): st
   }
 }
 
-/** What a part is that would not be read back as it is; null for plain data. */
+/** Describes a value that would not survive a JSON round trip; null for plain data. */
 function lostKind(part: unknown): string | null {
   if (typeof part === 'number') return Number.isFinite(part) ? null : String(part);
   if (part === null || typeof part === 'string' || typeof part === 'boolean') return null;
@@ -98,7 +98,7 @@ function lostKind(part: unknown): string | null {
   if (Array.isArray(part))
     return Object.keys(part).length > part.length ? 'a list with named fields' : null;
   const prototype = Object.getPrototypeOf(part);
-  // Also the plain objects of another realm.
+  // This also accepts plain objects from another realm.
   if (prototype !== null && Object.getPrototypeOf(prototype) !== null)
     return `an instance of ${part.constructor?.name || 'a class'}`;
   const isField = (key: symbol): boolean => Object.prototype.propertyIsEnumerable.call(part, key);

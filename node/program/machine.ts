@@ -1,4 +1,4 @@
-/** Runs the steps of a machine in a sandbox, and makes updates of what a person writes. */
+/** Runs the steps of a machine in a sandbox, and builds updates from user input. */
 import { hex, sameBytes, unhex, utf8 } from '../../protocol/brand.ts';
 import {
   builtInAddress,
@@ -37,8 +37,9 @@ export type StepExecutor = Pick<Executor, 'render'> & {
 export type LocalCallFailure = Extract<CallOutcome, { kind: 'local' }>;
 
 /**
- * Runs a turn; or says why this computer cannot.
- * @param explain - Hears where the program fails. The outcome is then not the one that seats come to.
+ * Runs a turn, or returns the reason why this computer cannot.
+ * @param explain - Called with where the program fails. If it is given, the outcome differs from the
+ * one that seats compute.
  */
 export async function driveTurn(
   {
@@ -65,13 +66,19 @@ export async function driveTurn(
 /** Reads an entry of an account. */
 export type ReadEntry = (key: string) => Promise<OwnedEntry | null>;
 
-/** Gathers the capabilities that an update of an account needs, by their names. */
+/** Collects, by name, the capabilities that an account update needs. */
 export type Draft = {
-  /** A name is an entry, a built-in machine, or an address. @throws MachineError MACHINE_NAME */
+  /**
+   * Resolves the name of an entry or a built-in machine, or an address.
+   * @throws MachineError MACHINE_NAME
+   */
   readonly take: (name: string) => Promise<Capability>;
-  /** Of JSON in which `{"$capability": NAME}` stands for one; if `allowed` is a list, for one of these. */
+  /**
+   * Builds a value from JSON in which `{"$capability": NAME}` represents a capability. If `allowed` is
+   * a list, NAME must be in it.
+   */
   readonly value: (data: unknown, allowed?: readonly string[] | 'any') => Promise<CarriedValue>;
-  /** The update that sends messages with them. Names of those without copies go. */
+  /** The update that sends the messages. It deletes the names of capabilities that cannot be copied. */
   readonly sending: (sends: readonly Message[]) => Update;
 };
 
@@ -81,7 +88,7 @@ export function draftUpdate(read: ReadEntry): Draft {
   const take = async (name: string): Promise<Capability> => {
     const address = publicAddress(name);
     if (address !== null) return publicCapability(address);
-    // The node is not to see its secret.
+    // Do not look it up, because the node must not see the invitation's secret.
     if (name.startsWith('anwansi:'))
       throw new MachineError('MACHINE_NAME', 'an invitation is no name: accept it first');
     const [capability, another] = heldIn(await read(name));
@@ -99,7 +106,7 @@ export function draftUpdate(read: ReadEntry): Draft {
       const names: string[] = [];
       const text = sentJson(data, (key, part, holder) => {
         if (key !== '$capability') return part;
-        // A step would see the capability alone.
+        // A step would see only the capability, not the other fields.
         if (!['string', 'number'].includes(typeof part) || Object.keys(holder).length > 1)
           throw new MachineError(
             'MESSAGE_INVALID',
@@ -124,7 +131,7 @@ export function draftUpdate(read: ReadEntry): Draft {
   };
 }
 
-/** What a name means for every account: a built-in machine, or an address; null for others. */
+/** Resolves a name that is the same for every account: a built-in machine or an address. Else null. */
 export function publicAddress(name: string): Uint8Array | null {
   const builtIn = builtInNames.find((one) => one === name);
   if (builtIn !== undefined) return builtInAddress(builtIn);
@@ -136,7 +143,7 @@ export function machineOf({ to, context }: Capability): Uint8Array {
   return sameBytes(to, builtInAddress('admin')) ? (unhex(context) ?? to) : to;
 }
 
-/** The reply of one call. */
+/** The single-use capability for replying to one call. */
 export function replyTo(account: Uint8Array, context: string): Capability {
   return { ...madeBy(account, context, ''), use: 'once' };
 }
@@ -150,7 +157,11 @@ export function unpacking(key: string, entry: OwnedEntry, names: readonly string
   return { ...emptyUpdate, uses: [key], writes: [{ key, value: null }, ...kept] };
 }
 
-/** The JSON of a value, with names for its capabilities; its text if it is no JSON. @throws as {@link receivedValue} */
+/**
+ * Parses a value's JSON and replaces its capabilities with names. Returns the raw string if it is not
+ * JSON.
+ * @throws the same errors as {@link receivedValue}
+ */
 export function dataOf(
   { text }: Pick<CarriedValue, 'text'>,
   names: readonly string[] = [],
@@ -165,7 +176,7 @@ export function dataOf(
   }
 }
 
-/** What the value of a message `failed` says. A program can send anything in its place. */
+/** Parses the value of a `failed` message. The value is untrusted, since a program can send anything. */
 export function noticeOf(value: CarriedValue): {
   readonly code: string;
   readonly detail: string;
@@ -173,7 +184,7 @@ export function noticeOf(value: CarriedValue): {
   readonly blame: Blame | undefined;
 } {
   const { code, detail: stored, returned, program, links } = Object(dataOf(value));
-  // The ledger stores this one detail for a result that is too large, too.
+  // The ledger stores this same detail when a result is too large.
   const detail =
     code === 'COMPUTE_FAILED' && stored === 'JOB_ITEM_FAILED'
       ? `the result is too large (more than ${textBytesMax} bytes), or the program failed; \`anwansi run\` shows which`
@@ -186,7 +197,7 @@ export function noticeOf(value: CarriedValue): {
   };
 }
 
-/** Undefined if the notice has none, as before rules 4, or if it is malformed. */
+/** Undefined if the notice has no blame, as before rules 4, or if the blame is malformed. */
 function blameIn(program: unknown, links: unknown): Blame | undefined {
   if (program !== null && (typeof program !== 'string' || parseCid(program) === null))
     return undefined;
@@ -197,7 +208,7 @@ function blameIn(program: unknown, links: unknown): Blame | undefined {
   return read.every(isLink) ? { program, links: read } : undefined;
 }
 
-/** For a step that failed on this computer. */
+/** The blame for a step that failed on this computer. */
 export function blameOf(program: Uint8Array, { links }: Capability): Blame {
   return {
     program: formatCid(program as Cid),
@@ -205,12 +216,12 @@ export function blameOf(program: Uint8Array, { links }: Capability): Blame {
   };
 }
 
-/** The N of `inbox/N` or `returned/N`. It rises with the time of arrival. */
+/** The N of `inbox/N` or `returned/N`. It increases in order of arrival. */
 export function serialOf(key: string): number {
   return Number(key.slice(key.indexOf('/') + 1));
 }
 
-/** The capability by which an account listens under a name. Nobody else can make it. */
+/** The capability with which an account listens under a name. Only that account can create it. */
 export function endpointOf(account: Uint8Array, name: string): Capability {
   return madeBy(account, `listen ${name}`, 'listen');
 }
@@ -221,7 +232,7 @@ export type Delivery = {
   readonly id: number;
   readonly method: string;
   readonly value: unknown;
-  /** What was sealed into the capability by which it came; absent if that is the endpoint itself. */
+  /** The context sealed into the capability that the message used; absent for the endpoint itself. */
   readonly context?: unknown;
 };
 

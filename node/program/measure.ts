@@ -8,7 +8,7 @@ import type { FailingLines, ItemPlace } from './failure.ts';
 import { checkLimits, type FuelLimits, itemFuelMin, valueFuelMin } from './fuel.ts';
 import type { SandboxedProgram } from './program.ts';
 
-/** What must be known of the items of a job to run some of them. */
+/** The information about a job's items that is needed to run some of them. */
 export type JobItems = {
   readonly count: number;
   /** Total size in bytes, and index of the largest item; null if the program generates them. */
@@ -21,11 +21,11 @@ export type JobItems = {
   readonly size?: (index: number) => number;
   /** Line of the file in which an item begins, from 1; absent if unknown. */
   readonly line?: (index: number) => number;
-  /** The path of that file, where there are several. */
+  /** The path of that file, if the input has several files. */
   readonly file?: ((index: number) => string | undefined) | undefined;
   /** Whether the file was converted, so that offsets do not apply to it. */
   readonly isReformed?: boolean;
-  /** The items to run, in ascending order. Default: an even selection. */
+  /** The items to run, in ascending order. By default they are evenly spaced. */
   readonly only?: readonly number[];
 };
 
@@ -36,9 +36,9 @@ export type MeasuredItem = {
   readonly bytes: number | null;
   /** Why it failed, which is the same on all seats; null if it returned a value. */
   readonly class: FailureClass | null;
-  /** The message of the local WebAssembly engine, for people; null if there is none. */
+  /** The local WebAssembly engine's message, for display; null if there is none. */
   readonly said: string | null;
-  /** Where a failed item lies in the input; null if it is generated. */
+  /** The position of a failed item in the input; null if it is generated. */
   readonly place: ItemPlace | null;
   /** Some of its lines that fail in the same way; null if not searched for or not found. */
   readonly lines: FailingLines | null;
@@ -54,7 +54,7 @@ export type MeasuredItem = {
 /** The measurement of a few combines: fuel of those that returned a value. */
 export type MeasuredCombines = {
   readonly count: number;
-  /** 0 if none did. */
+  /** 0 if no combine returned a value. */
   readonly least: bigint;
   readonly most: bigint;
   /** Why the last one failed, and the item whose value it was adding; null if none failed. */
@@ -70,7 +70,7 @@ export type MeasuredRender = {
   readonly said: string | null;
 };
 
-/** A combine that returned a value: its fuel, the bytes of both arguments, and those of the value. */
+/** A combine that returned a value: its fuel, the total size of both arguments, and the value's size. */
 export type CombineSample = {
   readonly fuel: bigint;
   readonly argumentBytes: number;
@@ -84,29 +84,29 @@ export type Measured = {
   readonly items: readonly MeasuredItem[];
   /** Combines of the value so far with the next one; null if there was nothing to combine. */
   readonly combine: MeasuredCombines | null;
-  /** Each of them, in their order; absent if there was nothing to combine. */
+  /** One sample per combine, in order; absent if there was nothing to combine. */
   readonly samples?: readonly CombineSample[];
   /** Milliseconds of the slowest combine, including a failed one; 0 if none ran. */
   readonly combineMs: number;
   /** The rendering of the folded value; null if there was nothing to render. */
   readonly render: MeasuredRender | null;
-  /** Only for a program that encodes: the limit of an item, at which each is paid. */
+  /** Set only for a program that encodes its items: the item limit, which every item is charged. */
   readonly paidItem?: bigint;
-  /** Why this machine could not finish the measurement; null if it did. */
+  /** Why this computer could not finish the measurement; null if it finished. */
   readonly unrun: { readonly class: LocalFailureClass; readonly reason: string } | null;
 };
 
-/** Default fuel limit for measuring an item; combines and rendering use the minimum of a job. */
+/** Default fuel limit for measuring an item. Combines and rendering use a job's minimum limit. */
 export const measureFuel = 2n ** 33n;
-/** Maximum number of measured items; fuel and bytes after which no more are started. */
+/** The maximum number of measured items, and the fuel and bytes after which no more are started. */
 export const measuredCountMax = 16;
 const measuredFuelMax = 2n ** 31n;
 const measuredBytesMax = 8 * 1024 * 1024;
 /** A first guess, so that large items do not run out of fuel and start again. */
 const guessedFuelPerByte = 16n;
-/** Items that run side by side. */
+/** Number of items that run concurrently. */
 const measuredAtOnce = 2;
-/** Milliseconds after which no more are started once one has failed: each may take as long. */
+/** If an item has failed, none is started after this many milliseconds, as each may be just as slow. */
 const failedMsMax = 2_000;
 /** Number of bytes shown from the start of a failing item. */
 const headBytesMax = 64;
@@ -114,30 +114,30 @@ const headBytesMax = 64;
 export const fetchedBytesPerMs = 16_384;
 
 /**
- * Measures up to 16 items, spread evenly over the job: always the first, middle, last and largest
- * one, and others while that is cheap. A failing program never makes it reject.
+ * Measures up to 16 items, spread evenly over the job: always the first, middle, last and largest one,
+ * and others as long as that is cheap. A failing program does not make the promise reject.
  * @throws ClientError FUEL_OUT_OF_RANGE; errors of `items.source`
  */
 export async function measureJob(
   sandboxed: SandboxedProgram,
   items: JobItems,
-  wished: Partial<FuelLimits> = {},
+  requested: Partial<FuelLimits> = {},
 ): Promise<Measured> {
-  checkLimits(wished);
+  checkLimits(requested);
   const item = measureFuel;
   const value = valueFuelMin;
-  const limits = { item, combine: value, fold: value, render: value, ...wished };
-  // A failing item is charged its whole limit, so one that suffices for the others is tried first.
+  const limits = { item, combine: value, fold: value, render: value, ...requested };
+  // A failing item is charged its whole limit, so first try a limit that was enough for the others.
   const largestBytes = items.largest === null ? 0 : (items.size?.(items.largest) ?? 0);
-  let usual = nextLimit(itemFuelMin, BigInt(largestBytes) * guessedFuelPerByte);
-  const steps = () => (wished.item === undefined ? [usual, limits.item] : [limits.item]);
+  let firstLimit = nextLimit(itemFuelMin, BigInt(largestBytes) * guessedFuelPerByte);
+  const steps = () => (requested.item === undefined ? [firstLimit, limits.item] : [limits.item]);
   const measured: MeasuredItem[] = [];
   const values: IndexedValue[] = [];
   const done = (unrun: Measured['unrun'], rest: Partial<Measured> = {}): Measured => {
     const sorted = measured.toSorted((a, b) => a.index - b.index);
     const unmeasured = { combine: null, combineMs: 0, render: null };
     const paid = sandboxed.program.exports.encodes && {
-      paidItem: wished.item ?? tightLimit(sorted),
+      paidItem: requested.item ?? tightLimit(sorted),
     };
     return { limits, items: sorted, ...unmeasured, ...paid, unrun, ...rest };
   };
@@ -160,7 +160,7 @@ export async function measureJob(
       // The job will fail on this item. The others may take as long to fail.
       isOver ||= one.item.class === 'out-of-fuel';
       failed ||= one.item.class !== null;
-      if (one.item.class === null) usual = nextLimit(usual, one.item.fuel);
+      if (one.item.class === null) firstLimit = nextLimit(firstLimit, one.item.fuel);
       fuel += one.item.fuel;
       bytes += one.item.bytes ?? 0;
     }
@@ -169,11 +169,11 @@ export async function measureJob(
   return done(null, await measureValues(sandboxed, values, limits));
 }
 
-/** Twice the most that was used. An item whose encoding needs more is still mapped as it is. */
+/** Twice the highest usage measured. If encoding an item needs more, the item is mapped unencoded. */
 function tightLimit(items: readonly MeasuredItem[]): bigint {
   if (items.length === 0) return measureFuel;
   const wanted = items.map((item) => (item.class === null ? 2n * item.fuel : item.fuel));
-  const most = wanted.sort(rising).at(-1)!;
+  const most = wanted.sort(ascending).at(-1)!;
   return most < fuelCallMax ? most : fuelCallMax;
 }
 
@@ -198,10 +198,10 @@ export function evenIndices(count: number, wanted: number): readonly number[] {
   return Array.from({ length: steps + 1 }, (_, at) => Math.round((at * (count - 1)) / steps));
 }
 
-/** Four times what an item took, if that is more than others needed. */
-function nextLimit(usual: bigint, fuel: bigint): bigint {
+/** Raises the limit to four times what an item used, if that is higher, up to `measureFuel`. */
+function nextLimit(firstLimit: bigint, fuel: bigint): bigint {
   const wide = 4n * fuel;
-  return wide < usual ? usual : wide < measureFuel ? wide : measureFuel;
+  return wide < firstLimit ? firstLimit : wide < measureFuel ? wide : measureFuel;
 }
 
 type OneItem =
@@ -239,7 +239,7 @@ async function measureItem(
   };
 }
 
-/** What an item takes on a seat, if the program encodes it. */
+/** Measures the fuel and time that an item takes on a seat, if the program encodes its items. */
 async function measureEncoded(
   { program, executor, programPath, parameters, signal }: SandboxedProgram,
   item: ItemSource,
@@ -298,7 +298,7 @@ export async function firstFailing(
   return null;
 }
 
-/** Where an item lies in the input, and its first bytes; null if it is generated. */
+/** The position of an item in the input, and its first bytes; null if it is generated. */
 export async function placeOf(
   {
     start,
@@ -337,8 +337,8 @@ async function measureValues(
   const fuel = { combine: limits.combine, fold: limits.combine };
   const samples: CombineSample[] = [];
   let combineMs = 0;
-  const told = (failed: Failed | null = null): Partial<Measured> => {
-    const sorted = samples.map((sample) => sample.fuel).sort(rising);
+  const summary = (failed: Failed | null = null): Partial<Measured> => {
+    const sorted = samples.map((sample) => sample.fuel).sort(ascending);
     if (sorted.length === 0 && failed === null) return { combine: null, combineMs };
     const [least = 0n, most = 0n] = [sorted[0], sorted.at(-1)];
     const combine = { count: samples.length, least, most, ...(failed ?? unfailed) };
@@ -355,10 +355,10 @@ async function measureValues(
     const ms = outcome.kind === 'ok' ? outcome.wallMs : performance.now() - startedAt;
     combineMs = Math.max(combineMs, ms);
     if (outcome.kind === 'local')
-      return { ...told(), unrun: { class: outcome.class, reason: outcome.reason } };
+      return { ...summary(), unrun: { class: outcome.class, reason: outcome.reason } };
     if (outcome.kind === 'failed') {
       const { class: failure, reason: said } = outcome;
-      return told({ class: failure, said, index });
+      return summary({ class: failure, said, index });
     }
     const argumentBytes = folded.length + value.length;
     samples.push({ fuel: outcome.fuel, argumentBytes, valueBytes: outcome.value.length });
@@ -367,18 +367,18 @@ async function measureValues(
   const shown = await executor.render(programPath, parameters, folded, limits.render, signal);
   signal.throwIfAborted();
   if (shown.kind === 'local')
-    return { ...told(), unrun: { class: shown.class, reason: shown.reason } };
+    return { ...summary(), unrun: { class: shown.class, reason: shown.reason } };
   const failed =
     shown.kind === 'failed'
       ? { class: shown.class, said: shown.reason }
       : { class: null, said: null };
-  return { ...told(), render: { fuel: shown.fuel, ...failed } };
+  return { ...summary(), render: { fuel: shown.fuel, ...failed } };
 }
 
 const unfailed = { class: null, said: null, index: null };
 type Failed = Pick<MeasuredCombines, 'class' | 'said' | 'index'>;
 
-function rising(a: bigint, b: bigint): number {
+function ascending(a: bigint, b: bigint): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 

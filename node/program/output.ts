@@ -1,4 +1,4 @@
-/** What a program says of its result, and the listing in which a result holds files. */
+/** A program's declared output kind, and the listing format for results that contain files. */
 import { concatBytes, utf8 } from '../../protocol/brand.ts';
 import { formSection } from '../../protocol/input/form.ts';
 import { ProgramError } from '../../protocol/wasm/error.ts';
@@ -6,9 +6,9 @@ import { readModule } from '../../protocol/wasm/outline.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';
 
 /**
- * In all kinds the result holds all that the items have put out, so it grows with the input.
- * `joined` is their outputs one after the other, `files` a listing. `kept` is a listing while that
- * fits, and else has the hashes of the files (`kept-outputs.ts`).
+ * With every kind, the result contains the output of all items, so it grows with the input. `joined`
+ * concatenates the outputs, and `files` is a listing. `kept` is a listing if that fits, and otherwise
+ * contains the hashes of the files (`kept-outputs.ts`).
  */
 export type OutputKind = 'joined' | 'files' | 'kept';
 
@@ -25,7 +25,7 @@ export function withSection(module: Uint8Array, name: string, text: string): Uin
   return concatBytes(module, section.written);
 }
 
-/** The text of a custom section; null if there is not exactly one, or the bytes are no module. */
+/** The text of a custom section; null unless the bytes are a module with exactly one such section. */
 export function sectionText(module: Uint8Array, name: string): string | null {
   try {
     const [section, second] = readModule(module).customs.filter((one) => one.name === name);
@@ -51,20 +51,21 @@ export function hasFiles(program: Uint8Array): boolean {
   return ['files', 'kept'].includes(programOutput(program) ?? '');
 }
 
-/** Whether each item is a file, be it empty. Any bytes give an answer. */
+/** Whether each item is a file, even an empty one. Safe to call with arbitrary bytes. */
 export function takesFiles(program: Uint8Array): boolean {
   return sectionText(program, formSection) === 'files';
 }
 
-/** A file of a result. Its path is a stranger's text. */
+/** A file in a result. Its path is untrusted. */
 export type ResultFile = { readonly path: string; readonly bytes: Uint8Array };
 
 const lineFeed = 0x0a;
 const headPattern = /^==> (.+) \((\d{1,9}) bytes(, base64)?\) <==$/s;
 
 /**
- * The files of a listing; null if it is malformed. Each is a line `==> PATH (N bytes) <==`, N bytes
- * and a line end, so a listing of texts reads as a text. With `, base64` the N bytes are in that code.
+ * Parses a listing; null if it is malformed. Each file is a line `==> PATH (N bytes) <==` followed by
+ * N bytes and a newline, so a listing of text files is itself readable text. With `, base64`, the N
+ * bytes are Base64-encoded.
  */
 export function listedFiles(listing: Uint8Array): ResultFile[] | null {
   const decoder = new TextDecoder('utf-8', { fatal: true });

@@ -1,9 +1,10 @@
 /**
- * Chooses the subtasks and the limits of a job that pays for its combines, and estimates them.
+ * Chooses the subtasks and limits of a job that pays for its combines, and estimates their cost.
  *
- * A combine within a subtask is paid at its limit, which has to allow for the largest values there. One
- * of a fold is paid as used, but copies all that was folded before. So a subtask for each item is the
- * cheapest and the safest, unless values keep growing or combines cost less than a leaf of the receipt.
+ * A combine within a subtask is charged at its limit, which must allow for the largest values in the
+ * subtask. A combine in a fold is charged for the fuel that it uses, but copies everything folded so
+ * far. One subtask per item is therefore cheapest and safest, unless values keep growing or a combine
+ * costs less than a leaf of the receipt.
  */
 import { type FuelTerms, foldCountMax } from '../../protocol/job/paid-fuel.ts';
 import {
@@ -16,17 +17,19 @@ import {
 import type { FuelLimits } from './fuel.ts';
 import { expectedFuel, type JobItems, type Measured } from './measure.ts';
 
-/** Ratio of a limit to the estimate for the largest values; and where all values have one size. */
+/**
+ * Ratio of a limit to the estimate for the largest values: in general, and if all have the same size.
+ */
 const growingRoom = 4;
 const steadyRoom = 2;
-/** A combine may use this part of the dearest item's fuel, for values that no sample has shown. */
+/** A combine may use this fraction of the most expensive item's fuel, to allow for unsampled values. */
 const growingShare = 1 / 2;
 const steadyShare = 1 / 16;
-/** Fuel that weighs as much as a subtask: its leaf in the receipt, and its way to a sandbox. */
+/** The overhead of a subtask, expressed as fuel: its leaf in the receipt and its trip to a sandbox. */
 const subtaskFuel = 2 ** 17;
-/** What a tight limit has to save, as a factor, to be worth the risk that it is too tight. */
+/** The factor that a tight limit must save to be worth the risk of being too tight. */
 const tightFactor = 1.25;
-/** Memory doubles from about so many bytes on, and each time that costs so much. */
+/** The approximate size in bytes from which memory starts doubling, and the fuel per doubling. */
 const firstMemoryBytes = 16 * 1024;
 const doublingFuel = 2 ** 20;
 
@@ -35,11 +38,11 @@ export type MeasuredJob = {
   readonly items: Pick<JobItems, 'count' | 'bytes'>;
 };
 
-/** The fuel of a combine whose value is that of so many items: as expected, and at worst. */
+/** The expected and worst-case fuel of a combine whose result covers a given number of items. */
 type CombineModel = {
   readonly usual: (items: number) => number;
   readonly worst: (items: number) => number;
-  /** The items are generated, and all measured values have one size. */
+  /** The items are generated, and all measured values have the same size. */
   readonly isSteady: boolean;
   readonly dearestItem: number;
 };
@@ -48,7 +51,8 @@ function combineModel({ measured, items }: MeasuredJob): CombineModel {
   const sound = measured.items.filter((item) => item.class === null);
   const dearestItem = Math.max(0, ...sound.map(({ fuel }) => Number(fuel)));
   const samples = measured.samples ?? [];
-  // An item is a call too, and has made such a value.
+  // With no samples, use an item's fuel as the worst case: an item is also a call that produced a
+  // value.
   if (samples.length === 0)
     return { usual: () => 0, worst: () => dearestItem, isSteady: false, dearestItem };
   const sizes = sound.map(({ valueBytes = 0 }) => valueBytes).filter((bytes) => bytes > 0);
@@ -64,10 +68,10 @@ function combineModel({ measured, items }: MeasuredJob): CombineModel {
   const least = Math.min(...fuels);
   const most = Math.max(...fuels);
   const span = large.argumentBytes - small.argumentBytes;
-  // Samples of about one size do not tell what a call costs from what its bytes do.
+  // Samples of similar size cannot separate the fixed cost of a call from the cost per byte.
   const [rise, run] =
     4 * span >= large.argumentBytes ? [most - least, span] : [most, large.argumentBytes];
-  // Between small values most of the difference can be that memory has grown.
+  // For small values, memory growth can account for most of the difference.
   const grown = memoryFuel(large.argumentBytes) - memoryFuel(large.argumentBytes - run);
   const perByte = Math.max(rise - grown, rise / 3) / run;
   const fuelAt = (bytes: number, known: number, slope: number): number =>
@@ -94,12 +98,12 @@ function combineModel({ measured, items }: MeasuredJob): CombineModel {
   };
 }
 
-/** What it costs to grow memory for so many bytes. */
+/** The fuel needed to grow memory to hold `bytes` bytes. */
 function memoryFuel(bytes: number): number {
   return Math.log2(Math.max(1, bytes / firstMemoryBytes)) * doublingFuel;
 }
 
-/** The fuel of a left fold over so many subtasks of `size` items. */
+/** The fuel of a left fold over `subtasks` subtasks of `size` items each. */
 function foldFuel(combine: (items: number) => number, subtasks: number, size: number): number {
   let sum = 0;
   for (let count = 2; count <= subtasks; count++) sum += combine(count * size);
@@ -115,21 +119,23 @@ function foldsFuel(model: CombineModel, items: number, subtasks: number, lanesMa
 }
 
 export type PaidQuestion = MeasuredJob & {
-  /** The limits for a job whose combines are free, and those of them that the submitter has named. */
+  /** The limits that the job would have if combines were free, and the limits that the submitter set. */
   readonly limits: FuelLimits;
   readonly wished: Partial<FuelLimits>;
-  /** As for such a job; no fewer are chosen, and no more if the submitter has named them. */
+  /**
+   * The subtask count if combines were free. It is the minimum, and is fixed if the submitter set it.
+   */
   readonly subtasks: number;
   readonly isNamed: boolean;
   readonly seats: number;
-  /** The most lanes that the job can have. */
+  /** The maximum number of lanes that the job can have. */
   readonly lanes: number;
 };
 
 export type PaidTerms = {
   readonly subtasks: number;
   readonly limits: FuelLimits;
-  /** The fuel that one execution is expected to be paid for beside that of its items. */
+  /** The fuel that one execution is expected to be charged in addition to the fuel of its items. */
   readonly combineFuel: bigint;
 };
 
@@ -138,10 +144,10 @@ export function paidTerms(question: PaidQuestion): PaidTerms {
   const { count } = items;
   const model = combineModel(question);
   const [room, share] = model.isSteady ? [steadyRoom, steadyShare] : [growingRoom, growingShare];
-  // Nothing is known of a combine that the measurement did not finish.
+  // The cost of a combine is unknown if the measurement did not finish it.
   const isUnknown = measured.unrun !== null || measured.combine?.class === 'out-of-fuel';
   const itemsFuel = Number(expectedFuel(measured, items) ?? 0n);
-  const weighed = (subtasks: number) => {
+  const costOf = (subtasks: number) => {
     const needed = room * model.worst(Math.max(2, Math.ceil(count / subtasks)));
     const tight = within(Math.max(needed, share * model.dearestItem), fuelCallMax);
     const combine = wished.combine ?? (isUnknown ? limits.combine : tight);
@@ -150,16 +156,16 @@ export function paidTerms(question: PaidQuestion): PaidTerms {
     return { subtasks, combine, fuel, weight: risk * (itemsFuel + fuel + subtasks * subtaskFuel) };
   };
   const most = question.isNamed ? question.subtasks : Math.min(count, subtaskCountMax);
-  let best = weighed(question.subtasks);
+  let best = costOf(question.subtasks);
   for (let subtasks = question.subtasks; subtasks < most; ) {
     subtasks = Math.min(2 * subtasks, most);
-    const other = weighed(subtasks);
+    const other = costOf(subtasks);
     if (other.weight < best.weight) best = other;
   }
   const { subtasks, combine, fuel } = best;
-  // A job can be drawn with one lane.
+  // The draw may give a job a single lane, which then folds all subtasks.
   const needed = growingRoom * foldFuel(model.worst, subtasks, Math.ceil(count / subtasks));
-  // For values that no sample has shown, the folds get that share of the items' escrow.
+  // To allow for unsampled values, the folds get the same share of the items' escrow.
   const spare = (share * count * Number(limits.item)) / Math.max(1, foldCountMax(subtasks, seats));
   const roomy = within(Math.max(needed, spare), fuelFoldMax);
   const fold = wished.fold ?? (isUnknown ? limits.fold : roomy);

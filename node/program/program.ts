@@ -1,14 +1,14 @@
 /**
- * A program in its sandbox, with what its job gives it: what tests, checks and measurements run.
+ * A program in its sandbox, with its job's parameters: the subject of tests, checks and measurements.
  *
  * A *program* is a WebAssembly module with a manifest. It exports `anw_map`, which computes a value
- * from an item, `anw_combine`, which merges two values, and optionally `anw_render`, which makes the
- * result from the last value. This folder has what everyone needs who submits one; the tools that
- * find and make programs are in `../authoring/`.
+ * from an item, `anw_combine`, which merges two values, and optionally `anw_render`, which turns the
+ * final value into the result. This folder contains what every submitter needs. The tools that find
+ * and build programs are in `../authoring/`.
  *
- * - `input.ts` reads a file and cuts it into items.
+ * - `input.ts` reads a file and splits it into items.
  * - Before a job is submitted, `measure.ts` runs a few of its items. `fuel-limits.ts` derives its
- *   limits, and `forecast.ts` refuses jobs that would fail. `failing-lines.ts` finds the lines of the
+ *   limits, and `forecast.ts` rejects jobs that would fail. `failing-lines.ts` finds the lines of the
  *   input that cause a failure. `laws/` checks that the result does not depend on the order.
  * - `result.ts` audits a receipt and renders its result.
  * - `machine.ts` runs the steps of a machine.
@@ -19,26 +19,26 @@ import type { Executor, Files } from '../ports.ts';
 
 export type SandboxedProgram = {
   readonly program: {
-    /** Name for people and file names. */
+    /** The name used for display and in file names. */
     readonly name: string;
-    /** Whether it is one of those that come with Anwansi (`programs/README.md`). */
+    /** Whether the program ships with Anwansi (`programs/README.md`). */
     readonly bundled: boolean;
     readonly bytes: Uint8Array;
     readonly exports: ProgramExports;
     readonly manifest: Manifest;
-    /** Only in a program that needs rewriter 2: its error where there is only the first. */
+    /** Set only if the program needs rewriter 2. Creates the error for where only rewriter 1 exists. */
     readonly firstRefusal?: ((advice: string) => Error) | undefined;
   };
-  /** Where the sandbox reads it. */
+  /** The path from which the sandbox reads the program. */
   readonly programPath: string;
   readonly parameters: Uint8Array;
   readonly executor: Executor;
-  /** What the executor can read. */
+  /** The files that the executor can read. */
   readonly files: Files;
   readonly signal: AbortSignal;
-  /** Whose turn its calls take; the program's own unless given. */
+  /** The scheduling key under which its calls are queued. By default each program has its own. */
   readonly turn?: string;
-  /** Calls of a law check under way at once, at most; 64 unless given. */
+  /** Maximum number of concurrent calls in a law check. Defaults to 64. */
   readonly callCountMax?: number;
 };
 

@@ -15,14 +15,14 @@ import type { CallOutcome, Executor, Files } from '../ports.ts';
 
 export type SettledReceipt = {
   readonly audit: Audit;
-  /** What this machine's sandbox made of the lanes' values. */
+  /** The outcome of folding and rendering the lanes' values in the local sandbox. */
   readonly fold: FoldOutcome;
-  /** Why it failed, in the words of this machine's sandbox; null if it did not. */
+  /** The local sandbox's message if that failed; otherwise null. */
   readonly foldReason: string | null;
   readonly conclusion: Conclusion;
 };
 
-/** Audits receipt bytes and runs what is left to run. */
+/** Audits a receipt, then runs the remaining fold and rendering. */
 export async function settleReceipt(
   bytes: Uint8Array,
   trust: Trust | null,
@@ -31,7 +31,7 @@ export async function settleReceipt(
     readonly files: Files;
     readonly suite: CryptoSuite;
     readonly signal: AbortSignal;
-    /** Gets a program that the receipt only names; null if it cannot be had. */
+    /** Fetches a program that the receipt names but does not contain; null if it is unavailable. */
     readonly programOf?: (cid: Cid) => Promise<Uint8Array | null>;
   },
 ): Promise<SettledReceipt> {
@@ -43,7 +43,7 @@ export async function settleReceipt(
   return { audit, fold, foldReason, conclusion: concludeAudit(audit, { fold }) };
 }
 
-/** An audit for which a program is fetched, once the receipt has proved which one it needs. */
+/** Audits a receipt, fetching its program once the receipt has proved which program is needed. */
 export async function auditSupplied(
   bytes: Uint8Array,
   trust: Trust | null,
@@ -64,12 +64,12 @@ export async function foldWork(
     files,
     signal,
   }: { readonly executor: Executor; readonly files: Files; readonly signal: AbortSignal },
-  tell: (reason: string) => void = () => {},
+  onFailure: (reason: string) => void = () => {},
 ): Promise<FoldOutcome> {
   if (work === null) return { kind: 'not-run', because: 'there is nothing to fold' };
   const programPath = await files.write(work.program);
   try {
-    return await foldAndRender(work, programPath, executor, signal, tell);
+    return await foldAndRender(work, programPath, executor, signal, onFailure);
   } finally {
     await files.remove(programPath);
   }
@@ -80,7 +80,7 @@ async function foldAndRender(
   programPath: string,
   executor: Executor,
   signal: AbortSignal,
-  tell: (reason: string) => void,
+  onFailure: (reason: string) => void,
 ): Promise<FoldOutcome> {
   const { rewriter = largeRewriterVersion, parameters, values, fuel } = work;
   const { combine, fold } = fuel;
@@ -88,7 +88,7 @@ async function foldAndRender(
     step: 'fold' | 'render',
     failed: Extract<CallOutcome, { readonly kind: 'failed' }>,
   ): FoldOutcome => {
-    tell(failed.reason);
+    onFailure(failed.reason);
     return { kind: 'unrenderable', step, class: failed.class, limit: failed.fuel };
   };
   const admitted = await executor.admit?.(programPath, rewriter, signal);

@@ -1,4 +1,4 @@
-/** Finds out whether a program's result depends on where its input is cut, before a job is paid. */
+/** Checks whether a program's result depends on where its input is split, before a job is paid for. */
 import { concatBytes, sameBytes } from '../../protocol/brand.ts';
 import { placeStates } from '../../protocol/execution/evaluate.ts';
 import { type InputForm, programForm } from '../../protocol/input/form.ts';
@@ -9,7 +9,7 @@ import type { SandboxedProgram } from './program.ts';
 
 const lineFeed = 0x0a;
 
-/** The lines of an item as up to `countMax` items, each with the titles if the item has some. */
+/** Splits an item by lines into up to `countMax` items. Each repeats the header row, if there is one. */
 export function itemParts(item: Uint8Array, form: InputForm, countMax: number): Uint8Array[] {
   const starts = [titleBytes(item, form)];
   while (starts.at(-1)! < item.length)
@@ -22,16 +22,16 @@ export function itemParts(item: Uint8Array, form: InputForm, countMax: number): 
   );
 }
 
-/** The sample is so many lines from the start of the input, or fewer once it has so many bytes. */
+/** The sample is this many lines from the start of the input, or fewer if it reaches the byte limit. */
 const sampleLinesMax = 61;
 const sampleBytesMax = 65_536;
 const sampleLinesMin = 4;
-/** More than two, so that records of several lines are unlikely to stay whole. */
+/** More than two, so that multi-line records are unlikely to stay intact. */
 const partCount = 3;
 
 /**
- * Runs the first lines of the input as one item and as several. Returns a sentence if the results
- * differ; null if they do not, or if that cannot be told.
+ * Runs the first lines of the input as one item and as several. Returns a message if the results
+ * differ, and null if they match or cannot be compared.
  */
 export async function trySmallerCut(
   sandboxed: SandboxedProgram,
@@ -66,7 +66,9 @@ function firstLines(item: Uint8Array): Uint8Array {
   return item.subarray(0, end);
 }
 
-/** The rendered result of some items; why an item failed; or null if there is nothing to compare. */
+/**
+ * Returns the rendered result, the reason why an item failed, or null if there is nothing to compare.
+ */
 async function resultOf(
   { executor, files, programPath, parameters, signal }: SandboxedProgram,
   parts: readonly Uint8Array[],

@@ -1,4 +1,4 @@
-/** Runs the work on a table on this computer: blobs in memory, and the program in a sandbox. */
+/** Runs table operations on this computer, with blobs in memory and the program in a sandbox. */
 import { hex } from '../../protocol/brand.ts';
 import { blobCid, type Cid, formatCid, listBlob } from '../../protocol/merkle/blob.ts';
 import type { TableReply, TableRequest, TableWork } from '../../protocol/table/host.ts';
@@ -23,7 +23,7 @@ export class TableBlobs {
     return this.#blobs.get(hex(cid));
   }
 
-  /** @param cid - Of a list, or of bytes that were checked against it. */
+  /** @param cid - The content id of a list, or an id that the bytes were already checked against. */
   put(bytes: Uint8Array, cid: Uint8Array = blobCid(bytes)): Uint8Array {
     this.#blobs.set(hex(cid), bytes);
     return cid;
@@ -34,15 +34,18 @@ export type MemoryTableHost = {
   readonly blobs: TableBlobs;
   /** Null for work that calls no program, such as an edit. */
   readonly sandbox: TableSandbox | null;
-  /** Puts the blobs of a request into `blobs`, once one is missing. */
+  /** Called when a blob is missing, to load the requested blobs into `blobs`. */
   readonly fetch?: (wanted: TableRead) => Promise<void>;
-  /** Hears of each call: its fuel, its time, and where it failed. */
+  /** Called after each call with its fuel, its time, and where it failed. */
   readonly onCall?: (outcome: Exclude<CallOutcome, { kind: 'local' }>, input: Uint8Array) => void;
 };
 
 const noParameters = new Uint8Array(0);
 
-/** Such as `driveTable(runTransition(input), { blobs, sandbox })`. @throws TableHostError */
+/**
+ * Runs table work to completion. Example: `driveTable(runTransition(input), { blobs, sandbox })`.
+ * @throws TableHostError
+ */
 export async function driveTable<T>(work: TableWork<T>, host: MemoryTableHost): Promise<T> {
   let next = work.next();
   while (!next.done) next = work.next(await reply(next.value, host));

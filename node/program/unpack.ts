@@ -1,4 +1,4 @@
-/** Unpacks a stream that is compressed by gzip or zstd; any other passes unchanged. */
+/** Decompresses a gzip or zstd stream, and passes any other stream through unchanged. */
 import { Decompress } from 'fzstd';
 import { concatBytes } from '../../protocol/brand.ts';
 import { ClientError } from './error.ts';
@@ -6,13 +6,13 @@ import { ClientError } from './error.ts';
 type Pieces = AsyncGenerator<Uint8Array, void, undefined>;
 
 export type PackedFile = {
-  /** What messages call it. */
+  /** The name used in messages. */
   readonly path: string;
-  /** The host's own way to unpack gzip, where it has a better one than web pages. */
+  /** The host's own gzip decompressor, if it has a better one than the web API. */
   readonly gunzip?: (pieces: Pieces) => AsyncIterable<Uint8Array>;
 };
 
-/** Readers pay for each piece, and the streams of gzip give some of 16 KiB. */
+/** Output is merged into chunks of this size: readers have a cost per chunk, and gzip yields 16 KiB. */
 const pieceBytes = 1024 * 1024;
 
 /** @throws ClientError INPUT_DAMAGED */
@@ -52,7 +52,7 @@ export async function* unpacked(
   yield concatBytes(...held);
 }
 
-/** At least the first bytes of a stream, as far as it has them; and the whole stream again. */
+/** Returns at least the first `bytes` bytes of a stream, if it has that many, and the whole stream. */
 export async function peeked(
   pieces: AsyncIterable<Uint8Array>,
   bytes: number,
@@ -76,7 +76,7 @@ export async function peeked(
   return [head, all()];
 }
 
-/** It refuses a file of several members, as bgzip and `cat` make them. */
+/** The web API rejects multi-member gzip files, such as those that bgzip and `cat` produce. */
 async function* webGunzip(pieces: Pieces): Pieces {
   const source = new ReadableStream({
     pull: async (controller) => {
@@ -94,7 +94,7 @@ async function* webGunzip(pieces: Pieces): Pieces {
   }
 }
 
-/** Four bytes of zstd can stand for 128 KiB, and all that one push gives is held at once. */
+/** Input bytes per push. Four bytes of zstd can expand to 128 KiB, and a push's output is held whole. */
 const zstdStepBytes = 4_096;
 
 async function* unzstd(pieces: Pieces): Pieces {

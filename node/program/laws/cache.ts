@@ -1,4 +1,4 @@
-/** Checks the laws of a program before a job is submitted, and remembers reports in a folder. */
+/** Checks the laws of a program before a job is submitted, and caches the reports in a folder. */
 
 import { randomBytes, randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
@@ -26,7 +26,7 @@ import {
 } from './report.ts';
 import { type Items, noItems } from './runner.ts';
 
-/** Maximum number of remembered reports; the oldest are deleted first. */
+/** Maximum number of cached reports; the oldest are deleted first. */
 const rememberedCountMax = 1_024;
 
 /** Reports of earlier checks. They only save time: an unreadable report counts as missing. */
@@ -35,20 +35,20 @@ export type ReportCache = {
    * The report that decides whether a program with these parameters may run; null if there is none.
    */
   readonly read: (program: Cid, parameters: Uint8Array) => Promise<LawReport | null>;
-  /** The latest report that refutes it only for the items that the report names; null if there is none. */
+  /** The latest report that refutes the program only for the items that it names; null if none. */
   readonly readForItems: ReportCache['read'];
   /** Stores a report with a verdict. Never replaces a counterexample by a report without one. */
   readonly write: (program: Cid, parameters: Uint8Array, blob: LawBlob) => Promise<void>;
 };
 
-/** Remembers nothing. */
+/** A cache that stores nothing. */
 export const forgetful: ReportCache = {
   read: async () => null,
   readForItems: async () => null,
   write: async () => undefined,
 };
 
-/** Remembers reports in a folder, which is created when needed. */
+/** Caches reports in a folder, which is created when needed. */
 export function rememberedIn(folder: string): ReportCache {
   const fileOf = (program: Cid, digest: Uint8Array, isForItems: boolean): string =>
     join(
@@ -101,7 +101,7 @@ function refutesItems(report: LawReport): boolean {
   return report.verdict === 'refuted' && !refutesProgram(report);
 }
 
-/** Reads a file only if no other user can write it: a foreign report could approve any program. */
+/** Reads a file only if no other user can write it, since a forged report could approve any program. */
 async function readAtMost(path: string, bytesMax: number): Promise<Uint8Array | null> {
   // Non-blocking, because opening a pipe would wait for a writer.
   const file = await open(path, constants.O_RDONLY | (constants.O_NONBLOCK ?? 0));
@@ -144,13 +144,13 @@ export const checkMsMax = 3_000;
  * Additional milliseconds for shrinking a counterexample, because then the job is not submitted.
  */
 export const shrinkMsMax = 3_000;
-/** Additional milliseconds for running calls to end. */
+/** Additional milliseconds for calls in progress to finish. */
 const lastCallsMsMax = 2_000;
 
 /** What is known about the laws of a program before its job. */
 export type LawStatus = {
   readonly report: LawReport;
-  /** Null if the report was remembered. */
+  /** Null if the report came from the cache. */
   readonly check: Check | null;
   /** Whether the check reached its time limit. */
   readonly late: boolean;
@@ -169,8 +169,8 @@ export type LawCheckParts = {
 };
 
 /**
- * Runs a short check on the first items of the input, or returns a remembered report. Null if the
- * parameters or the input are invalid, which is reported when the job is prepared.
+ * Runs a short check on the first items of the input, or returns a cached report. Returns null if the
+ * parameters or the input are invalid; that error is reported when the job is prepared.
  */
 export async function lawsBefore(
   {
@@ -182,7 +182,7 @@ export async function lawsBefore(
     readonly parameters: string;
     readonly input: JobInput | null;
   },
-  { executor, scratch, remembered, signal, broke: tell = () => {} }: LawCheckParts,
+  { executor, scratch, remembered, signal, broke: onBroken = () => {} }: LawCheckParts,
 ): Promise<LawStatus | null> {
   const cid = nameBlob(program.bytes).cid as Cid;
   const passed = new TextEncoder().encode(parameters);
@@ -194,12 +194,12 @@ export async function lawsBefore(
   const folder = await mkdtemp(join(scratch, 'laws-'));
   const late = deadline();
   late.set(checkMsMax);
-  let smallBy = Number.POSITIVE_INFINITY;
-  const isSmallEnough = (): boolean => performance.now() >= smallBy;
+  let shrinkDeadline = Number.POSITIVE_INFINITY;
+  const isSmallEnough = (): boolean => performance.now() >= shrinkDeadline;
   const broke = (): void => {
     late.set(shrinkMsMax + lastCallsMsMax);
-    smallBy = performance.now() + shrinkMsMax;
-    tell();
+    shrinkDeadline = performance.now() + shrinkMsMax;
+    onBroken();
   };
   try {
     const files = folderFiles(folder);
@@ -233,7 +233,7 @@ export async function lawsBefore(
   }
 }
 
-/** Whether a job has the items that a report names, at their places. */
+/** Whether a job has the items that a report names, at the same indices. */
 async function hasItems(
   given: JobInput | null,
   job: InputOf,
@@ -242,7 +242,7 @@ async function hasItems(
   if (input.kind !== 'list' || given === null) return input.kind === 'generated';
   const cids: Uint8Array[] = [];
   let place = 0;
-  // What is wrong with the input is reported when the job is prepared.
+  // Errors in the input are reported when the job is prepared.
   await given
     .read(job, async ({ bytes }) => {
       if (input.places.includes(place++)) cids.push(nameBlob(bytes).cid);
@@ -253,8 +253,8 @@ async function hasItems(
 }
 
 /**
- * Whether a report is at least as thorough as the check before a job: as many statements, equal or
- * higher limits, and items of an input.
+ * Whether a report is at least as thorough as the check before a job: it has as many statements, has
+ * equal or higher limits, and used items of an input.
  */
 export function standsForQuick({ verdict, runs, bounds, input }: LawReport): boolean {
   const names = Object.keys(quickBounds) as (keyof typeof quickBounds)[];

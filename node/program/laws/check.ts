@@ -92,11 +92,11 @@ export type CheckOptions = {
   readonly isSmallEnough?: () => boolean;
   /** Called with the number of statements tried so far. */
   readonly trying?: (count: number) => void;
-  /** Whether to shrink an example for a warning, too: see {@link Check.warning}. */
+  /** Whether to also shrink an example for a warning. See {@link Check.warning}. */
   readonly warns?: boolean;
 };
 
-/** Limits of a check that an author starts. */
+/** Limits for a check that an author runs. */
 export const fullBounds: CheckBounds = {
   items: 24,
   made: 96,
@@ -108,7 +108,7 @@ export const fullBounds: CheckBounds = {
   fuel: 2n ** 42n,
 };
 
-/** Limits of a check before or beside a job. */
+/** Limits for a check that runs before or alongside a job. */
 export const quickBounds: CheckBounds = {
   items: 3,
   made: 48,
@@ -124,25 +124,25 @@ export const quickRunCount = 300;
 /** The outcome of a check. */
 export type Check = {
   readonly report: LawReport;
-  /** The encoded report; null if this machine could not run everything. */
+  /** The encoded report; null if this computer could not run everything. */
   readonly blob: LawBlob | null;
   /** What was not tested, for display. */
   readonly notTried: readonly string[];
   /** The complete values of the example, by their hash in hexadecimal. */
   readonly values: ReadonlyMap<string, Uint8Array>;
   /**
-   * If no law is refuted: a statement of which one side failed or was rounded above 2^53, on values
-   * that the job does not produce. Null if there is none or it was not requested.
+   * Set only if no law is refuted: a statement in which one side failed or was rounded above 2^53, on
+   * values that the job does not produce. Null if there is none or it was not requested.
    */
   readonly warning: Example | null;
   /** The law that was broken before the example was shrunk; null if none was. */
   readonly foundLaw: LawName | null;
-  /** Number of failed items of the job, and the first failure of any origin. */
+  /** The number of the job's items that failed, and the first origin of any kind that failed. */
   readonly failedItems: number;
   readonly refused: FailedOrigin | null;
 };
 
-/** Statements that are evaluated at the same time. */
+/** Number of statements that are evaluated concurrently. */
 const batchCount = 16;
 
 /** Tests the laws. Only rejects if an item of the job cannot be read. */
@@ -203,7 +203,7 @@ export async function checkLaws(
   const { notTried, doubtful } = tally;
   const blob = tally.unrun > 0 ? null : lawBlob(report);
   const isWanted = options.warns === true && found === null && doubtful !== null;
-  // Its fuel is not part of the report, so that the report does not depend on `warns`.
+  // This fuel is not counted in the report, so that the report does not depend on `warns`.
   const warned = isWanted ? await smallest(work, doubtful, isDoubtful, isSmallEnough) : null;
   const { example: warning = null, values = new Map() } = found ?? warned ?? {};
   return {
@@ -275,8 +275,8 @@ const bothRan = (a: ComputedValue, b: ComputedValue): boolean =>
   a.kind !== 'unrun' && b.kind !== 'unrun';
 
 /**
- * Whether a statement of which one side failed refutes the program: only if the job could produce
- * both sides. The author may have excluded other values.
+ * Whether a statement in which one side failed refutes the program. It does only if the job could
+ * produce both sides, because the author may have excluded other values.
  */
 function counts({ items, tally }: CheckWork, broken: Counterexample): boolean {
   mark('T14');
@@ -290,7 +290,7 @@ function counts({ items, tally }: CheckWork, broken: Counterexample): boolean {
 function isBeyondRange(held: StatementOutcome, statement: Statement): boolean {
   if (held.kind !== 'broken' || held.left.kind !== 'value' || held.right.kind !== 'value')
     return false;
-  // Rounding cannot tell a + b from b + a.
+  // Rounding cannot make a + b differ from b + a.
   if (statement.operands.length < 3 || isOfJob(statement)) return false;
   return numberFault(held.left.value, held.right.value, held.values ?? []) === 'large';
 }
@@ -299,7 +299,7 @@ function isDoubtful(held: StatementOutcome, statement: Statement): boolean {
   return held.kind === 'one-sided' || isBeyondRange(held, statement);
 }
 
-/** Whether a smaller example refutes as much as the original one. */
+/** Returns a test for whether a smaller example refutes as much as the original one. */
 function refutes(
   { items }: CheckWork,
   { left, right, statement: found }: Counterexample,
@@ -385,13 +385,13 @@ async function smallest(
   const bytes = new Map<number, Uint8Array | null>();
   for (const operand of statement.operands.flatMap(itemsIn))
     if (!bytes.has(operand)) bytes.set(operand, await items.bytes(operand));
-  // Candidates that cannot be run are skipped; after some of them, shrinking ends.
-  const calmly = (one: Statement): Promise<StatementOutcome> =>
+  // Candidates that cannot be run are skipped. Shrinking stops after several of them.
+  const tryJudge = (one: Statement): Promise<StatementOutcome> =>
     bench.judge(one).catch((error: unknown) => {
       if (!(error instanceof Unrunnable)) throw error;
       return { kind: 'unrun', reason: error.message };
     });
-  const again = await calmly(statement);
+  const again = await tryJudge(statement);
   if (!isEnough(again, statement)) return exampleOf(work, { statement, left, right });
   // Keeps the outcome, in case the statement cannot be run again at the end.
   const seen = new WeakMap<Statement, StatementOutcome>([[statement, again]]);
@@ -399,13 +399,13 @@ async function smallest(
     statement,
     (one) => smallerStatements(one, cut, (index) => bytes.get(index) ?? null),
     async (one) => {
-      const held = await calmly(one);
+      const held = await tryJudge(one);
       if (isEnough(held, one)) seen.set(one, held);
       return isEnough(held, one);
     },
     { triedCountMax: bounds.shrunk, enough: () => enough() || isSmallEnough() },
   );
-  const last = await calmly(shrunk);
+  const last = await tryJudge(shrunk);
   const kept = seen.get(shrunk);
   const sides = last.kind === 'unrun' && kept !== undefined ? kept : last;
   return exampleOf(

@@ -8,13 +8,13 @@ import { type CheckWork, type Counterexample, Unrunnable } from './shrink.ts';
 
 type Mapped = Extract<Origin, { readonly kind: 'item' | 'made' }>;
 
-/** Statements of a check for each encoding that it tries, and the most encodings. */
+/** The check tries one encoding per `runsEach` statements, and at most `triedCountMax` encodings. */
 const runsEach = 4;
 const triedCountMax = 100_000;
 
 /**
- * Tries the items of the job and the generated ones in turn, the smallest first, each time with a new
- * seed. An encoding that fails breaks nothing: a seat then maps the item as it is.
+ * Tries the job's items and the generated items in turn, smallest first, each time with a new seed. A
+ * failed encoding does not break the law, because a seat then maps the item unencoded.
  * @see spec/protocol/four.md F57
  */
 export async function tryEncodings(

@@ -144,7 +144,7 @@ function drawnText(draw: Stream): string {
   }
 }
 
-/** A line of the job with one number or word replaced. */
+/** A line of the job's input with one number or word replaced. */
 function changedLine(line: Uint8Array, draw: Stream): string {
   const text = Buffer.from(line).toString('latin1');
   const found = [...text.matchAll(/-?\d+(?:\.\d+)?|[A-Za-z]+/g)];
@@ -154,7 +154,7 @@ function changedLine(line: Uint8Array, draw: Stream): string {
   return `${text.slice(0, index)}${put}${text.slice(index + old.length)}`;
 }
 
-/** A line of the job with one letter or digit replaced, so that its length stays the same. */
+/** A line of the job's input with one letter or digit replaced, so that its length stays the same. */
 function twinLine(line: Uint8Array, draw: Stream): string {
   const text = Buffer.from(line).toString('latin1');
   const places = [...text.matchAll(/[A-Za-z0-9]/g)].map(({ index }) => index);
@@ -165,8 +165,8 @@ function twinLine(line: Uint8Array, draw: Stream): string {
 }
 
 /**
- * Generates items as other inputs could contain them.
- * @param lines - Lines of the job's items, or whole items of fixed size, to derive others from.
+ * Generates items that other inputs could contain.
+ * @param lines - Lines of the job's items, or whole fixed-size items, from which to derive new items.
  */
 export function madeItems(
   cut: CutRule,
@@ -244,11 +244,11 @@ export function drawnIndices(count: number, most: number, draw: Stream): number[
 
 /** Maximum size of a value that is combined individually. */
 export const lightBytesMax = 65_536;
-/** Maximum size of a smaller item that is cut from the beginning of a large one. */
+/** Maximum size of a piece that is cut from the beginning of a large item. */
 const pieceBytesMax = 2_048;
-/** Origins that are evaluated at the same time. */
+/** Number of origins that are evaluated concurrently. */
 const batchCount = 16;
-/** Lines of the job's items from which others are derived. */
+/** Maximum number of lines of the job's items from which new items are derived. */
 const lineCountMax = 256;
 
 /** Origins with small values by kind, and how many failed or were too large. */
@@ -256,7 +256,7 @@ export type OriginPool = {
   readonly groups: Map<PoolGroup, readonly Origin[]>;
   refusedItems: number;
   heavy: number;
-  /** The first one that failed, for display. */
+  /** The first origin that failed, for display. */
   refused: FailedOrigin | null;
 };
 
@@ -299,12 +299,12 @@ export async function fillPool(
   );
   if (!exports.generates) {
     const pieces: Uint8Array[] = [];
-    let titles: Uint8Array = new Uint8Array(0);
+    let header: Uint8Array = new Uint8Array(0);
     for (const index of places) {
       const item = await items.bytes(index);
       if (item === null) continue;
-      titles = item.subarray(0, titleBytes(item, programForm(subject.program.bytes)));
-      pieces.push(...piecesOf(item.subarray(titles.length)));
+      header = item.subarray(0, titleBytes(item, programForm(subject.program.bytes)));
+      pieces.push(...piecesOf(item.subarray(header.length)));
     }
     const isFixed = manifest.cut.kind === 'fixed';
     const lines = (isFixed ? pieces : pieces.flatMap(linesOf)).slice(0, lineCountMax);
@@ -312,7 +312,7 @@ export async function fillPool(
     if (!isFixed) made.unshift(...pieces.filter(({ length }) => length > 0));
     await keep(
       'made',
-      made.map((bytes) => ({ kind: 'made', bytes: concatBytes(titles, bytes) })),
+      made.map((bytes) => ({ kind: 'made', bytes: concatBytes(header, bytes) })),
     );
   }
   if (exports.sample) {

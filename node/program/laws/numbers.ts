@@ -1,9 +1,9 @@
-/** Tells from the values of a counterexample whether rounded numbers are its cause. */
+/** Determines from the values of a counterexample whether rounding caused it. */
 
-/** The numbers of a value in JSON, and the text around them. */
+/** The numbers in a JSON value, and the text around them. */
 type Numbered = { readonly numbers: readonly number[]; readonly frame: string };
 
-/** Null unless it is JSON with numbers as JavaScript prints them. */
+/** Returns null unless the value is JSON with numbers formatted as JavaScript prints them. */
 function numbered(value: Uint8Array): Numbered | null {
   const text = new TextDecoder().decode(value);
   try {
@@ -21,8 +21,9 @@ function numbered(value: Uint8Array): Numbered | null {
 }
 
 /**
- * Why two values differ: `large` whole numbers or `fractions` were rounded, or `whole` numbers differ
- * by more than that. Null if they differ in anything but numbers.
+ * Classifies why two values differ: `large` if large integers were rounded, `fractions` if fractions
+ * were rounded, and `whole` if integers differ by more than rounding. Returns null if the values
+ * differ in anything but numbers.
  */
 export function numberFault(
   left: Uint8Array,

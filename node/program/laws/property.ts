@@ -5,7 +5,7 @@ import type { Stream } from '../../../protocol/crypto/stream.ts';
 import type { CutRule } from '../../../protocol/wasm/manifest.ts';
 import { utf8Text } from '../../text.ts';
 
-/** Those of every program. */
+/** The laws that apply to every program. */
 export const combineLaws = [
   'commutative',
   'associative',
@@ -14,7 +14,7 @@ export const combineLaws = [
   'order',
   'replay',
 ] as const;
-/** Reports are stored, so new ones are only added at the end. */
+/** Reports are stored, so add new laws only at the end. */
 export const lawNames = [...combineLaws, 'encoding'] as const;
 export type LawName = (typeof lawNames)[number];
 
@@ -172,7 +172,7 @@ export function letter(place: number): string {
   return `${String.fromCharCode(97 + (place % 26))}${round === 0 ? '' : round}`;
 }
 
-/** The description of each law, and how to repair a program that breaks it. */
+/** The description of each law, and how to fix a program that breaks it. */
 export const lawTexts: Readonly<
   Record<LawName, { readonly says: string; readonly remedy: string }>
 > = {
@@ -238,7 +238,7 @@ export const doublingMax = 20;
 /** The bytes of the job's items; null for an item that the program generates. */
 export type ItemBytes = (index: number) => Uint8Array | null;
 
-/** A unique text for an origin. */
+/** A unique string key for an origin. */
 export function originKey(origin: Origin): string {
   switch (origin.kind) {
     case 'item':

@@ -32,7 +32,7 @@ export const seedLengthMax = 128;
 export const runCountMax = 10_000_000;
 /** Maximum number of operands of a statement, and of items in a check. */
 export const operandCountMax = 64;
-/** How many first bytes of a value a report contains, for display. */
+/** How many leading bytes of a value a report contains, for display. */
 export const headBytesMax = 256;
 /** Maximum size of a generated item in a report; a larger one is replaced by its hash. */
 export const madeBytesMax = 512;
@@ -135,13 +135,13 @@ const reportShape = struct({
     { encoding: count },
   ),
   /**
-   * Number of statements of which both sides failed; of which one side failed without refuting the
-   * program; and of which one side exceeded the fuel limit.
+   * The number of statements in which both sides failed; in which one side failed without refuting the
+   * program; and in which one side exceeded the fuel limit.
    */
   failedAlike: count,
   oneSided: count,
   dear: count,
-  /** Number of values by kind, and of origins that failed. */
+  /** The number of values of each kind, and the number of origins that failed. */
   pool: struct<Record<PoolGroup, number>>(counts(poolGroups)),
   refusedItems: count,
   fuel: bigUint(fuelMax),
@@ -179,9 +179,10 @@ export function readLawReport(bytes: Uint8Array): LawReport | null {
     mark('T3');
     return null;
   }
-  // A report without a verdict has no example, and only a refutation needs no further tests.
-  const isTold = verdict === 'refuted' ? example !== null : example === null;
-  if (!isTold || (verdict === 'none-found' && tried.associative === 0)) {
+  // A report has an example exactly if it refutes; `none-found` needs associativity to have been
+  // tested.
+  const matchesVerdict = verdict === 'refuted' ? example !== null : example === null;
+  if (!matchesVerdict || (verdict === 'none-found' && tried.associative === 0)) {
     mark('T4');
     return null;
   }

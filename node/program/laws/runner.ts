@@ -7,16 +7,14 @@ import type { CallOutcome, ItemSource, SubtaskOutcome } from '../../ports.ts';
 import type { SandboxedProgram } from '../program.ts';
 import { type Origin, originKey, type Statement, type Tree } from './property.ts';
 
-/**
- * The outcome of computing a value: its bytes, a failure on every machine, or one of this machine.
- */
+/** The outcome of computing a value: its bytes, a deterministic failure, or a local failure. */
 export type ComputedValue =
   | { readonly kind: 'value'; readonly value: Uint8Array }
   /** `said` is the engine's message, which is not part of a report. */
   | { readonly kind: 'failed'; readonly class: FailedClass; readonly said?: string }
   | { readonly kind: 'unrun'; readonly reason: string };
 
-/** Kinds of failures. Reports are stored, so new ones are only added at the end. */
+/** Kinds of failures. Reports are stored, so add new kinds only at the end. */
 export const failedClasses = [
   'trap',
   'bad-value',
@@ -30,7 +28,7 @@ export type FailedClass = (typeof failedClasses)[number];
 /** The outcome of evaluating a statement. */
 export type StatementOutcome =
   | { readonly kind: 'held' | 'failed-alike' }
-  /** Both sides gave different bytes, or only one side failed. */
+  /** The two sides gave different bytes, or only one side failed. */
   | {
       readonly kind: 'broken' | 'one-sided';
       readonly left: ComputedValue;
@@ -42,7 +40,7 @@ export type StatementOutcome =
   | { readonly kind: 'no-value' }
   /** A side exceeded the fuel limit of the check. The limit of a job may be higher. */
   | { readonly kind: 'dear' }
-  /** This machine could not run it. */
+  /** This computer could not run the statement. */
   | { readonly kind: 'unrun'; readonly reason: string };
 
 export type LawRunner = {
@@ -62,8 +60,8 @@ const keptCountMax = 8_192;
 const keptBytesMax = 65_536;
 
 /**
- * The share of its fuel limit that a failing call counts, as a divisor: engines may disagree on how
- * much it used. A call that runs out of fuel counts completely.
+ * A failing call counts as its fuel limit divided by this number, because engines may disagree on how
+ * much fuel it used. A call that runs out of fuel counts as its whole limit.
  */
 const failedShare = 256n;
 
@@ -74,7 +72,7 @@ const failed = (failedClass: FailedClass, said?: string): ComputedValue => ({
 });
 const unrun = (reason: string): ComputedValue => ({ kind: 'unrun', reason });
 
-/** Opens a workbench; `callFuel` limits each call, and a fold is one call. */
+/** Creates a runner. `callFuel` limits each call, and a fold is one call. */
 export function openWorkbench(
   subject: SandboxedProgram,
   items: Items,
@@ -137,14 +135,14 @@ export function openWorkbench(
   const combine = async (tree: Tree, values: readonly Uint8Array[]): Promise<ComputedValue> => {
     if (typeof tree === 'number') return { kind: 'value', value: values[tree]! };
     // A left-leaning tree is one call, which folds the values in order.
-    const behind: Tree[] = [];
+    const following: Tree[] = [];
     let first: Tree = tree;
     while (typeof first !== 'number') {
-      behind.unshift(first[1]);
+      following.unshift(first[1]);
       first = first[0];
     }
     const folded: Uint8Array[] = [values[first]!];
-    for (const part of behind) {
+    for (const part of following) {
       const made = await combine(part, values);
       if (made.kind !== 'value') return made;
       folded.push(made.value);
@@ -173,7 +171,7 @@ export function compared(one: ComputedValue, other: ComputedValue): StatementOut
   if (one.kind === 'unrun') return one;
   if (other.kind === 'unrun') return other;
   // A higher cost does not break a law, and the limit of a job may be higher.
-  if (isDear(one) || isDear(other)) return { kind: 'dear' };
+  if (isOutOfFuel(one) || isOutOfFuel(other)) return { kind: 'dear' };
   // For a job, any failure of combine is the same outcome.
   if (one.kind === 'failed' && other.kind === 'failed') return { kind: 'failed-alike' };
   if (sameMade(one, other)) return { kind: 'held' };
@@ -181,7 +179,7 @@ export function compared(one: ComputedValue, other: ComputedValue): StatementOut
   return { kind: isOneSided ? 'one-sided' : 'broken', left: one, right: other };
 }
 
-const isDear = (made: ComputedValue): boolean =>
+const isOutOfFuel = (made: ComputedValue): boolean =>
   made.kind === 'failed' && made.class === 'out-of-fuel';
 
 /** The calls of a check, with limits for their number and fuel. */
@@ -235,9 +233,9 @@ function meteredCalls(subject: SandboxedProgram, callFuel: bigint) {
 type Sum = { fuel: bigint; dear: number };
 
 function countFailed(sum: Sum, failedClass: string, callFuel: bigint): void {
-  const isDear = failedClass === 'out-of-fuel';
-  sum.fuel += isDear ? callFuel : callFuel / failedShare;
-  if (isDear) sum.dear += 1;
+  const isOutOfFuel = failedClass === 'out-of-fuel';
+  sum.fuel += isOutOfFuel ? callFuel : callFuel / failedShare;
+  if (isOutOfFuel) sum.dear += 1;
 }
 
 function countSubtask(sum: Sum, outcome: SubtaskOutcome, callFuel: bigint): SubtaskOutcome {
@@ -280,7 +278,7 @@ export function ofCall(outcome: CallOutcome): ComputedValue {
   }
 }
 
-/** The complete outcome of a subtask as a text, for comparison. */
+/** The complete outcome of a subtask as a string, for comparison. */
 export function subtaskText(outcome: SubtaskOutcome): string {
   if (outcome.kind === 'local') return outcome.reason;
   const { states, hashes, folds, value, mapFuel } = outcome;
@@ -295,7 +293,7 @@ export type Items = {
   /** Number of items; 0 without an input. */
   readonly count: number;
   readonly source: (index: number) => ItemSource;
-  /** Line of the input at which an item starts, from 1; absent if unknown. */
+  /** `line` gives the input line at which an item starts, counted from 1; absent if unknown. */
   readonly file?: (index: number) => string | undefined;
   readonly line?: (index: number) => number;
   /** Whether the file was converted, so that byte positions do not refer to it. */
@@ -304,7 +302,7 @@ export type Items = {
   readonly bytes: (index: number) => Promise<Uint8Array | null>;
   /** Indices of the items to use, in ascending order; selected by the seed by default. */
   readonly places?: readonly number[];
-  /** Whether a seat may combine exactly these items in an order of its own: true by default. */
+  /** Whether a seat may combine exactly these items in its own order. Defaults to true. */
   readonly together?: boolean;
 };
 

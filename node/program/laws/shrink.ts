@@ -85,12 +85,12 @@ export type ShrinkBounds = {
   readonly enough?: () => boolean;
 };
 
-/** Statements that are evaluated at the same time. */
+/** Number of statements that are evaluated concurrently. */
 const batchCount = 8;
 
 /**
- * Repeatedly replaces a broken statement by a smaller one. Deterministic: of each batch, the first
- * broken one is taken.
+ * Repeatedly replaces a broken statement with a smaller one. This is deterministic, because it takes
+ * the first broken statement of each batch.
  */
 export async function shrink(
   statement: Statement,
@@ -117,12 +117,12 @@ export async function shrink(
 
 // The shared state of a check: the program, its items, counters and limits.
 
-/** Failures of this machine after which a check is aborted. */
+/** Number of local failures after which a check is aborted. */
 export const unrunMax = 3;
-/** Calls that exceed their fuel limit after which a check is aborted. */
-const dearMax = 8;
+/** A check is aborted once more than this many calls have exceeded their fuel limit. */
+const outOfFuelCallsMax = 8;
 
-/** This machine could not run the program, so the check has no result. */
+/** This computer could not run the program, so the check has no result. */
 export class Unrunnable extends Error {}
 
 export type Counterexample = {
@@ -138,12 +138,12 @@ export type Tally = {
   readonly tried: Record<Exclude<LawName, 'encoding'>, number> & { encoding?: number };
   failedAlike: number;
   oneSided: number;
-  /** The first of these. */
+  /** The first statement that was doubtful without refuting the program. */
   doubtful: Counterexample | null;
   dear: number;
   /** Items of the job that failed, and were only compared by their failure. */
   failedItems: number;
-  /** Calls that this machine could not run. */
+  /** Number of calls that this computer could not run. */
   unrun: number;
   /** Whether the fuel limit ended the check early. */
   cut: boolean;
@@ -173,10 +173,10 @@ export function openWork(subject: SandboxedProgram, items: Items, bounds: CheckB
     cut: false,
     notTried: untried(subject, items),
   };
-  const bench = impatient(openWorkbench(subject, items, bounds.callFuel), tally);
+  const bench = abortingOnFailures(openWorkbench(subject, items, bounds.callFuel), tally);
   const enough = (): boolean => {
     const { fuel, dear } = bench.spent();
-    if (fuel < bounds.fuel && dear <= dearMax) return false;
+    if (fuel < bounds.fuel && dear <= outOfFuelCallsMax) return false;
     mark('T7');
     return true;
   };
@@ -187,8 +187,8 @@ export function openWork(subject: SandboxedProgram, items: Items, bounds: CheckB
  * Aborts the check when too many calls cannot be run, so that a program that hangs does not block
  * it.
  */
-function impatient(bench: LawRunner, tally: Tally): LawRunner {
-  const minded = <T extends { readonly kind: string }>(result: T, reason: string): T => {
+function abortingOnFailures(bench: LawRunner, tally: Tally): LawRunner {
+  const countFailure = <T extends { readonly kind: string }>(result: T, reason: string): T => {
     tally.unrun += 1;
     if (tally.unrun >= unrunMax) throw new Unrunnable(reason);
     return result;
@@ -196,15 +196,15 @@ function impatient(bench: LawRunner, tally: Tally): LawRunner {
   return {
     make: async (origin) => {
       const made = await bench.make(origin);
-      return made.kind === 'unrun' ? minded(made, made.reason) : made;
+      return made.kind === 'unrun' ? countFailure(made, made.reason) : made;
     },
     judge: async (statement) => {
       const held = await bench.judge(statement);
-      return held.kind === 'unrun' ? minded(held, held.reason) : held;
+      return held.kind === 'unrun' ? countFailure(held, held.reason) : held;
     },
     subtask: async (indices, plan) => {
       const outcome = await bench.subtask(indices, plan);
-      return outcome.kind === 'local' ? minded(outcome, outcome.reason) : outcome;
+      return outcome.kind === 'local' ? countFailure(outcome, outcome.reason) : outcome;
     },
     spent: bench.spent,
   };

@@ -17,7 +17,7 @@ import {
   treeOf,
 } from './report.ts';
 
-/** Renders a value with the program itself; null if it cannot, or not in one line. */
+/** Renders a value with the program itself; null if that fails or takes more than one line. */
 export type ValueRenderer = (side: Side) => string | null;
 
 const nothingShown: ValueRenderer = () => null;
@@ -100,24 +100,24 @@ function lawLine(
   { report, foundLaw, failedItems }: Pick<Check, 'report' | 'foundLaw' | 'failedItems'>,
 ): string | null {
   const { tried, example, input } = report;
-  const told = (mark: string, says = lawTexts[law].says): string =>
+  const lineWith = (mark: string, says = lawTexts[law].says): string =>
     `${mark.padEnd(4)}  ${law}: ${says} (${tried[law]} tried)`;
   // A broken order is shown as the simpler law that it was reduced to.
   if (example?.law === law && tried[law] === 0)
     return `FAIL  ${law}: ${lawTexts[law].says} (found in a broken ${foundLaw})`;
   if ((tried[law] ?? 0) === 0) return null;
-  if (example?.law === law || foundLaw === law) return told('FAIL');
+  if (example?.law === law || foundLaw === law) return lineWith('FAIL');
   const taken = input.kind === 'none' ? 0 : input.places.length;
   const failed = `${failedItems} of ${taken} items failed`;
   if (failedItems > 0 && law === 'order')
-    return told('none', `${failed}, in each order; no values were compared`);
+    return lineWith('none', `${failed}, in each order; no values were compared`);
   const others = failedItems === taken ? 'no values' : 'only values of items before them';
   if (failedItems > 0 && law === 'replay')
-    return told('none', `${failed}, alike each time; ${others} were compared`);
-  return told(combinesNothing(report) && combinedLaws.includes(law) ? 'none' : 'ok');
+    return lineWith('none', `${failed}, alike each time; ${others} were compared`);
+  return lineWith(combinesNothing(report) && combinedLaws.includes(law) ? 'none' : 'ok');
 }
 
-/** The laws about which a statement says nothing if combine fails on both sides. */
+/** The laws for which a statement is inconclusive if combine fails on both sides. */
 const combinedLaws: readonly LawName[] = ['commutative', 'associative', 'canonical'];
 
 /** Whether no values could be combined, so that no law was tested. */
@@ -135,7 +135,7 @@ const groupWords = {
   doubled: 'doublings',
 };
 
-/** The share of errors among `count` triples that would be missed with a probability of 0.1 %. */
+/** The error rate that testing `count` triples would miss with a probability of 0.1 %. */
 function missedShare(count: number): string {
   return `${(100 * (1 - 0.001 ** (1 / Math.max(count, 1)))).toPrecision(2)} %`;
 }
@@ -191,7 +191,7 @@ const numberRemedies = {
     'keep sums and counts, and compute the rest in render.',
 };
 
-/** Advice from the values themselves, where the example has them whole. */
+/** Advice derived from the values themselves, if the example contains them in full. */
 function numberRemedy({ operands, leftValue, rightValue }: Example): string | null {
   const whole = (side: Side): Uint8Array[] =>
     side.kind === 'value' && side.head.length === side.bytes ? [side.head] : [];
@@ -202,7 +202,7 @@ function numberRemedy({ operands, leftValue, rightValue }: Example): string | nu
   return fault === null ? null : numberRemedies[fault];
 }
 
-/** How to repair the program, depending on whether combine failed or gave different values. */
+/** How to fix the program, depending on whether combine failed or gave different values. */
 export function remedyOf(example: Example): string {
   const { law, leftValue, rightValue } = example;
   const failed = [leftValue, rightValue].find(({ kind }) => kind === 'failed');
