@@ -1,4 +1,4 @@
-/** What a machine can be given of the outside: one web service, one folder, one log. */
+/** Adapters that give a machine access to the outside world: one web service, one folder, or one log. */
 import { createReadStream } from 'node:fs';
 import { appendFile, lstat, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,19 +11,19 @@ import { sentJson } from '../program/machine-json.ts';
 import { isMissing } from '../system-error.ts';
 import { writeWhole } from './files.ts';
 
-/** Later messages wait while a request does. */
+/** The request timeout. Later messages wait while a request is in progress. */
 const requestMsMax = 10_000;
-/** With 16 KiB each, a folder stays below 160 MiB. */
+/** At 16 KiB per file, a folder stays below 160 MiB. */
 const fileCountMax = 10_000;
 
 function expected(what: string): never {
   throw new MachineError('MESSAGE_INVALID', `expected ${what}`);
 }
 
-/** A text in UTF-16 may have twice the bytes that it has in an answer. */
+/** A string can take twice as many bytes in UTF-16 as it does in an answer. */
 const readBytesMax = 2 * textBytesMax + 2;
 
-/** The text of some bytes in a charset; a mark of UTF-16 goes before that. Nothing is replaced. */
+/** Decodes bytes in a charset, which a UTF-16 byte order mark overrides. Invalid bytes are an error. */
 async function shortText(
   chunks: AsyncIterable<Uint8Array> | [],
   charset = 'utf-8',
@@ -39,7 +39,7 @@ async function shortText(
   const marked = { fffe: 'utf-16le', feff: 'utf-16be' }[hex(bytes.subarray(0, 2)) as string];
   let text: string;
   try {
-    // In UTF-8 a leading U+FEFF is a part of the text, so that `read` gives what `write` got.
+    // In UTF-8, a leading U+FEFF is kept, so that `read` returns exactly what `write` was given.
     text = new TextDecoder(marked ?? charset, { fatal: true, ignoreBOM: !marked }).decode(bytes);
   } catch {
     throw new MachineError(
@@ -58,7 +58,7 @@ function charsetOf({ headers }: Response): string | undefined {
   }
 }
 
-/** `get {path}` and `post {path, body}` below one URL. Redirects are answered, not followed. */
+/** `get {path}` and `post {path, body}` under one base URL. Redirects are returned, not followed. */
 export function httpAdapter({ origin, pathname }: URL): Adapter {
   const base = origin + pathname.replace(/\/?$/, '/');
   return async ({ id, method, value }, signal) => {
@@ -67,7 +67,7 @@ export function httpAdapter({ origin, pathname }: URL): Adapter {
       expected('get {path} or post {path, body}');
     if (method === 'get' && body !== null) expected('no body with get');
     const url = path.isWellFormed() ? URL.parse(path, base) : null;
-    // Some servers read these as separators or dots, and would then leave the base.
+    // Some servers treat these sequences as separators or dots, which would escape the base URL.
     if (
       !url?.href.startsWith(base) ||
       /%(2[5ef]|5c)|;/i.test(url.href.slice(base.length).split('?')[0]!)
@@ -78,12 +78,12 @@ export function httpAdapter({ origin, pathname }: URL): Adapter {
       body: sentJson(body),
       headers: { 'content-type': 'application/json', 'idempotency-key': `"${id}"` },
     };
-    const late = AbortSignal.timeout(requestMsMax);
+    const timeout = AbortSignal.timeout(requestMsMax);
     try {
       const response = await fetch(url, {
         ...(method === 'post' ? posted : {}),
         redirect: 'manual',
-        signal: AbortSignal.any([signal, late]),
+        signal: AbortSignal.any([signal, timeout]),
       });
       return {
         status: response.status,
@@ -93,7 +93,7 @@ export function httpAdapter({ origin, pathname }: URL): Adapter {
       if (error instanceof MachineError) throw error;
       throw new MachineError(
         'ADAPTER_FAILED',
-        late.aborted ? 'the service is too slow' : 'the service cannot be reached',
+        timeout.aborted ? 'the service is too slow' : 'the service cannot be reached',
       );
     }
   };
@@ -122,7 +122,7 @@ export async function fileAdapter(folder: string): Promise<Adapter> {
   };
 }
 
-/** An adapter for which a sealed context fixes the `method`, and the other fields of the value. */
+/** Wraps an adapter so that a sealed context can override the `method` and fields of the value. */
 export function withFixedFields(adapter: Adapter): Adapter {
   return (delivery, signal) => {
     if (delivery.context === undefined) return adapter(delivery, signal);
@@ -131,7 +131,7 @@ export function withFixedFields(adapter: Adapter): Adapter {
   };
 }
 
-/** Appends each message as a line of JSON, which is on disk before the message is taken. */
+/** Appends each message as a line of JSON, and flushes it to disk before the message is acknowledged. */
 export async function logAdapter(file: string): Promise<Adapter> {
   await appendFile(file, '');
   return (delivery) => appendFile(file, `${sentJson(delivery)}\n`, { flush: true });

@@ -1,4 +1,4 @@
-/** The settings of a node: flags over environment over file over defaults. */
+/** The settings of a node. Flags override environment variables, which override the file and the defaults. */
 import { isIP } from 'node:net';
 import { dirname, resolve } from 'node:path';
 import { parse, TomlError } from 'smol-toml';
@@ -12,8 +12,8 @@ import { type OperatorPaths, readBounded } from './files.ts';
 
 /** A port; 0 selects a free one. */
 const port = z.int().min(0).max(65_535);
-const place = z.string().min(1).max(1_024);
-export const fleetUrl = place.refine(
+const shortString = z.string().min(1).max(1_024);
+export const fleetUrl = shortString.refine(
   (url) => /^tls:\/\/[^/@?#]+$/.test(url) && URL.canParse(url),
   'expected tls://HOST:PORT',
 );
@@ -24,7 +24,7 @@ export const fleetUrl = place.refine(
 export const configSchema = z.strictObject({
   network: z.strictObject({
     listen: z
-      .array(place)
+      .array(shortString)
       .min(1)
       .max(16)
       .default([`/ip4/0.0.0.0/tcp/${defaultPorts.peers}`])
@@ -33,7 +33,7 @@ export const configSchema = z.strictObject({
       ),
     announce: z
       .array(
-        place.refine(
+        shortString.refine(
           isAnnounceable,
           'expected the IP:PORT that peers can dial, such as 203.0.113.7:26920; they do not dial ' +
             'a host name that they are told, only one that they are given with --peer',
@@ -45,7 +45,7 @@ export const configSchema = z.strictObject({
         'Addresses that peers are told instead, as IP:PORT: those of a router that forwards the port.',
       ),
     peers: z
-      .array(place)
+      .array(shortString)
       .max(256)
       .default([])
       .describe(
@@ -68,13 +68,13 @@ export const configSchema = z.strictObject({
         'Whether other machines may reach the API, also through a proxy. It then needs the token.',
       ),
     allowed_hosts: z
-      .array(place)
+      .array(shortString)
       .max(64)
       .default([])
       .describe(
         'Host names for the API, in addition to its address. With any, it needs the token.',
       ),
-    token_file: place
+    token_file: shortString
       .optional()
       .describe(
         'File with the token that the API then needs. Default: api-token of this node, if other machines may reach it.',
@@ -92,14 +92,14 @@ export const configSchema = z.strictObject({
       .boolean()
       .default(false)
       .describe('Whether the node also replicates the collections of its data directory.'),
-    host: place.default(defaultHost).describe('Address for WebSockets of their peers.'),
+    host: shortString.default(defaultHost).describe('Address for WebSockets of their peers.'),
     port: port.default(defaultPorts.collections).describe('Port for these WebSockets.'),
-    token_file: place
+    token_file: shortString
       .optional()
       .describe('File with the token that peers need; required on any but a loopback address.'),
-    peers: z.array(place).max(64).default([]).describe('URLs of peers to stay connected to.'),
+    peers: z.array(shortString).max(64).default([]).describe('URLs of peers to stay connected to.'),
     gossip: z
-      .array(place)
+      .array(shortString)
       .max(1_024)
       .default([])
       .describe('URLs of servers, with a random one of which it exchanges entries each second.'),
@@ -114,8 +114,8 @@ export const configSchema = z.strictObject({
   }),
   fleet: z.strictObject({
     url: fleetUrl.optional().describe('NATS server of a fleet of workers, as tls://HOST:PORT.'),
-    credentials_file: place.optional().describe('File with the password of the seat there.'),
-    ca_file: place
+    credentials_file: shortString.optional().describe('File with the password of the seat there.'),
+    ca_file: shortString
       .optional()
       .describe('Certificate to trust for that server. Default: those of the system.'),
     lease_ms: z
@@ -139,7 +139,7 @@ export const configSchema = z.strictObject({
   }),
 });
 export type Config = z.infer<typeof configSchema> & {
-  /** The tables `[[stores]]`, which only a file can have. Their paths are absolute. */
+  /** The `[[stores]]` tables, which can be set only in a file. Their paths are absolute. */
   readonly stores?: readonly StoreSettings[];
 };
 
@@ -158,16 +158,16 @@ export type ConfigSources = {
   readonly flags: Readonly<Record<string, unknown>>;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly file: string;
-  /** Whether the file was given explicitly; then it must exist. */
+  /** Whether the file was given explicitly, in which case it must exist. */
   readonly fileGiven: boolean;
 };
 
-/** A setting as help and the file's template show it. */
+/** A setting as shown in the help and in the file template. */
 export type Setting = {
   readonly key: string;
   readonly variable: string;
   readonly describe: string;
-  /** Undefined if there is none. */
+  /** Undefined if the setting has no default. */
   readonly default: unknown;
 };
 
@@ -200,13 +200,13 @@ export async function settleConfig(sources: ConfigSources): Promise<ResolvedConf
   for (const [key, { setting, kind }] of leaves) {
     const [section, name] = key.split('.') as [string, string];
     const table = (chosen[section] ??= {});
-    // A file of variables with the line ends of Windows leaves a carriage return in each.
+    // An environment file with Windows line endings leaves a carriage return in each value.
     const variable = environment[setting.variable]?.trim();
     if (flags[key] !== undefined) {
       table[name] = flags[key];
       origins.set(key, flagOf(key));
     } else if (variable !== undefined && variable !== '') {
-      table[name] = ofText(variable, kind);
+      table[name] = parseVariable(variable, kind);
       origins.set(key, setting.variable);
     } else if (fromFile.has(key)) {
       table[name] = fromFile.get(key);
@@ -216,12 +216,12 @@ export async function settleConfig(sources: ConfigSources): Promise<ResolvedConf
   const read = configSchema.safeParse(chosen);
   if (!read.success) throw refusal(read.error, origins);
   const stores = fromFile.has('stores') ? { stores: storesOf(fromFile.get('stores'), file) } : {};
-  const config = { ...spelledOut(read.data), ...stores };
+  const config = { ...withMultiaddrs(read.data), ...stores };
   checkRemote(config, origins);
-  return { config, origins, warnings: strangeVariables(environment) };
+  return { config, origins, warnings: misspelledVariables(environment) };
 }
 
-/** Checks the tables `[[stores]]` of a file. @throws OperatorError `CONFIG_VALUE` */
+/** Validates the `[[stores]]` tables of a file. @throws OperatorError `CONFIG_VALUE` */
 export function storesOf(
   tables: unknown,
   file: string,
@@ -257,7 +257,7 @@ export function configTemplate(): string {
   return `${lines.join('\n')}\n`;
 }
 
-/** `10.0.0.7:26920`, `[::1]:26920` and `host.example:26920` converted to multiaddrs. */
+/** Converts `10.0.0.7:26920`, `[::1]:26920` or `host.example:26920` to a multiaddr. */
 export function multiaddrOf(text: string): string {
   const [, six, four, name, at] =
     /^(?:\[([0-9a-fA-F:.]+)\]|(\d+(?:\.\d+){3})|([\w-]+(?:\.[\w-]+)*)):(\d{1,5})$/.exec(text) ?? [];
@@ -272,12 +272,12 @@ function isAnnounceable(text: string): boolean {
   return isIP(host) === Number(version) && /[^0.:]/.test(host) && Number(port) <= 65_535;
 }
 
-/** `--api-port` for `api.port`; settings of the network omit the prefix. */
+/** The flag for a setting, such as `--api-port` for `api.port`. `network` settings omit the prefix. */
 function flagOf(key: string): string {
   return `--${key.replace('network.', '').replace('peers', 'peer').replace(/[._]/g, '-')}`;
 }
 
-function spelledOut(config: Config): Config {
+function withMultiaddrs(config: Config): Config {
   const { listen, announce, peers } = config.network;
   const network = {
     ...config.network,
@@ -288,7 +288,7 @@ function spelledOut(config: Config): Config {
   return { ...config, network };
 }
 
-/** The API is only reachable from other machines if that was set explicitly. */
+/** Refuses an API address that other computers can reach, unless `allow_remote` is set. */
 function checkRemote({ api }: Config, origins: Origins): void {
   if (api.allow_remote || /^(127(\.\d+){3}|::1|\[::1\]|localhost)$/.test(api.host)) return;
   const origin = origins.get('api.host')!;
@@ -296,7 +296,7 @@ function checkRemote({ api }: Config, origins: Origins): void {
   throw new OperatorError({ code: 'CONFIG_VALUE', key: 'api.host', origin, reason });
 }
 
-/** The file with the token that the API asks for; null if only this machine is to reach it. */
+/** The file with the token that the API requires; null if the API is only for this computer. */
 export function tokenFileOf(api: Config['api'], { apiToken }: OperatorPaths): string | null {
   // Any address but loopback needs `allow_remote`.
   const isReachable = api.allow_remote || api.allowed_hosts.length > 0;
@@ -319,8 +319,8 @@ function leafOf(key: string, schema: z.ZodType): Leaf {
   return { setting: { key, variable, describe: schema.description ?? '', default: value }, kind };
 }
 
-/** The value of a variable; invalid text is left for the schema to refuse. */
-function ofText(text: string, kind: Leaf['kind']): unknown {
+/** Parses an environment variable. Invalid values are passed on for the schema to reject. */
+function parseVariable(text: string, kind: Leaf['kind']): unknown {
   switch (kind) {
     case 'list':
       return text
@@ -343,7 +343,7 @@ function refusal(error: z.ZodError, origins: Origins): OperatorError {
   return new OperatorError({ code: 'CONFIG_VALUE', key, origin, reason: message });
 }
 
-function strangeVariables(environment: ConfigSources['environment']): readonly string[] {
+function misspelledVariables(environment: ConfigSources['environment']): readonly string[] {
   const known = [...settings.map(({ variable }) => variable), ...otherVariables];
   return Object.keys(environment)
     .filter((name) => name.startsWith('ANWANSI_') && !known.includes(name))
@@ -375,21 +375,21 @@ export async function readToml(file: string): Promise<Tables | null> {
   );
 }
 
-/** Reads text. @throws OperatorError `CONFIG_SYNTAX` */
+/** Parses a TOML string. @throws OperatorError `CONFIG_SYNTAX` */
 export function parseToml(text: string, file: string): Tables {
   try {
     return parse(text, { unsafeKeyBehaviour: 'throw', maxDepth: depthMax });
   } catch (cause) {
     if (!(cause instanceof TomlError)) throw cause;
     const { line, column } = cause;
-    // The library shows the position in further lines.
+    // Keep only the first line; the library uses the others to show the position.
     const reason = cause.message.split('\n')[0]!.replace('Invalid TOML document: ', '');
     throw new OperatorError({ code: 'CONFIG_SYNTAX', file, line, column, reason }, cause);
   }
 }
 
 /**
- * The values of a file by the paths of their keys (`api.port`), all of them among `known`.
+  * The values in a file, keyed by dotted path (`api.port`). Every path must be in `known`.
  * @throws OperatorError `CONFIG_UNKNOWN_KEY`
  */
 export function knownValues(

@@ -58,7 +58,8 @@ export async function startDevTogether(layout: DevLayout, log: Log): Promise<Dev
   const { root: directory, genesis, seats } = layout;
   const opened = nothingOpened();
   try {
-    // Locked as a separate process would, so that no copy of the directory signs at the same time.
+    // Lock each key as a separate process would, so that a copy of the directory cannot sign
+    // concurrently.
     for (const { seat, directory: own } of seats) {
       const seed = concatBytes(devSeatSeed(seat), networkId(genesis));
       const lock = await lockKey(seed, own);
@@ -73,7 +74,7 @@ export async function startDevTogether(layout: DevLayout, log: Log): Promise<Dev
       kept: { genesis, directory },
       stores: await allowedStores(layout.stores, directory),
       listen: (seat) => listenAddress(seats[seat]!.ports),
-      // A node that joins is connected to one seat, and needs the blobs and pages of the others.
+      // A joining node connects to only one seat, but needs the blobs and pages of the others.
       wrap: withRelays,
     });
     opened.add('the network', () => network.stop());
@@ -121,33 +122,34 @@ export async function startDevTogether(layout: DevLayout, log: Log): Promise<Dev
 }
 
 const script = fileURLToPath(new URL(`../main${extname(import.meta.url)}`, import.meta.url));
-/** Timeouts for a validator process in milliseconds: until it is ready, and until it has ended. */
+/** How long a validator process may take to become ready, and to exit, in milliseconds. */
 const readyMsMax = 60_000;
 const endMsMax = 25_000;
 /**
- * Milliseconds before a validator is restarted: doubled each time up to `most`, reset after it ran
- * for `good`.
+  * The delay before a validator is restarted, in milliseconds. It doubles each time up to `most`, and
+  * is reset once the validator has run for `good`.
  */
-const againMs = { first: 500, most: 30_000, good: 60_000 };
+const restartDelayMs = { first: 500, most: 30_000, good: 60_000 };
 
 /** One validator's process, which is restarted whenever it ends. */
 type SeatProcess = { readonly ready: Promise<void>; readonly stop: () => Promise<void> };
 
 /**
- * Starts a process for each seat (`node start`) and restarts those that end. If the signal is
- * aborted before all are ready, they are stopped. @throws its reason; OperatorError DEV_SEAT_ENDED
+  * Starts a process for each seat (`node start`) and restarts any that exit. If the signal is aborted
+  * before all are ready, they are stopped.
+  * @throws the signal's reason; OperatorError DEV_SEAT_ENDED
  */
 export async function startDevProcesses(
   layout: DevLayout,
   log: Log,
   signal: AbortSignal,
 ): Promise<DevNetwork> {
-  const keepers = layout.seats.map((seat) => keepRunning(seat, layout.genesisFile, log));
+  const processes = layout.seats.map((seat) => keepRunning(seat, layout.genesisFile, log));
   const stop = async (): Promise<void> => {
-    await Promise.all(keepers.map((keeper) => keeper.stop()));
+    await Promise.all(processes.map((seatProcess) => seatProcess.stop()));
   };
   try {
-    await abortable(Promise.all(keepers.map(({ ready }) => ready)), signal);
+    await abortable(Promise.all(processes.map(({ ready }) => ready)), signal);
   } catch (error) {
     await stop();
     throw error;
@@ -162,15 +164,15 @@ function keepRunning({ seat, directory }: DevSeat, genesisFile: string, log: Log
   let stopping = false;
   let child: ChildProcess | null = null;
   let timer: NodeJS.Timeout | null = null;
-  let waitMs = againMs.first;
+  let waitMs = restartDelayMs.first;
   let last = 'no error message';
-  const patience = setTimeout(
+  const readyTimer = setTimeout(
     () => reject(new Error(`seat ${seat} was not ready within ${readyMsMax / 1_000} s`)),
     readyMsMax,
   );
   const start = (): void => {
     const startedAt = Date.now();
-    const words = [
+    const args = [
       'node',
       'start',
       '--validator',
@@ -180,13 +182,13 @@ function keepRunning({ seat, directory }: DevSeat, genesisFile: string, log: Log
       genesisFile,
     ];
     // The IPC channel closes when this process ends, and then the validator stops.
-    const started = spawn(process.execPath, [script, ...words], {
+    const started = spawn(process.execPath, [script, ...args], {
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     });
     child = started;
     started.stdout!.setEncoding('utf8').on('data', (text: string) => {
       if (!text.includes('ready network')) return;
-      clearTimeout(patience);
+      clearTimeout(readyTimer);
       resolve();
     });
     started.stderr!.setEncoding('utf8').on('data', (text: string) => {
@@ -201,17 +203,17 @@ function keepRunning({ seat, directory }: DevSeat, genesisFile: string, log: Log
       // A validator that refuses to start would refuse again, so this is reported at once.
       if (code !== null && code !== 0)
         reject(new OperatorError({ code: 'DEV_SEAT_ENDED', seat, exitCode: code, reason: last }));
-      if (Date.now() - startedAt > againMs.good) waitMs = againMs.first;
+      if (Date.now() - startedAt > restartDelayMs.good) waitMs = restartDelayMs.first;
       const because = last;
       log.warn({ seat, code, signal, because, againInMs: waitMs }, 'a validator ended');
       timer = setTimeout(start, waitMs);
-      waitMs = Math.min(2 * waitMs, againMs.most);
+      waitMs = Math.min(2 * waitMs, restartDelayMs.most);
     });
   };
   start();
   const stop = async (): Promise<void> => {
     stopping = true;
-    clearTimeout(patience);
+    clearTimeout(readyTimer);
     if (timer !== null) clearTimeout(timer);
     const running = child;
     if (running === null) return;
@@ -226,7 +228,7 @@ function keepRunning({ seat, directory }: DevSeat, genesisFile: string, log: Log
 
 // The files of a development network: one genesis, and a data directory for each seat.
 
-/** Ports of one seat: ten higher than those of the seat before. */
+/** The ports of one seat. Each is ten higher than the previous seat's. */
 export type SeatPorts = {
   readonly network: number;
   readonly api: number;
@@ -255,39 +257,39 @@ export type DevSeat = {
 
 export type DevOptions = {
   readonly root: string;
-  /** Null for the number of an existing network, or the default. */
+  /** Null keeps an existing network's number of seats, or uses the default for a new network. */
   readonly seats: number | null;
   readonly nonce: Uint8Array;
   /** Port of seat 0's API; 0 for free ports. */
   readonly apiPort: number;
   /**
-   * Differences from the default parameters of development networks; an existing network keeps its
-   * own.
+    * Overrides for the default parameters of development networks. An existing network keeps its own
+    * parameters.
    */
   readonly parameters?: Partial<NetworkParameters>;
-  /** Version of the rules of a new network; 2 if it is left out. */
+  /** Version of the rules for a new network. Defaults to `usualRules`. */
   readonly rules?: number;
-  /** Length of its epochs, from version 2 on; a minute if it is left out. */
+  /** Length of its epochs, from version 2. Defaults to one minute. */
   readonly epochMs?: number;
-  /** A file with the tables `[[stores]]` of all seats. */
+  /** A file with the `[[stores]]` tables for all seats. */
   readonly storesFile?: string | undefined;
 };
 
 const portStep = 10;
 
 /**
- * Creates the files that do not exist yet; an existing network continues.
+  * Creates any files that do not exist yet. An existing network is resumed.
  * @throws OperatorError `DEV_OTHER_NETWORK` if a different network exists there
  */
-export async function layDevNetwork(wish: DevOptions): Promise<DevLayout> {
-  const { root } = wish;
-  const given = wish.storesFile === undefined ? [] : await readStores(wish.storesFile);
+export async function layDevNetwork(options: DevOptions): Promise<DevLayout> {
+  const { root } = options;
+  const given = options.storesFile === undefined ? [] : await readStores(options.storesFile);
   await makeFolder(root);
   const genesisFile = join(root, 'genesis.cbor');
   const trustFile = join(root, 'trust.json');
-  const genesis = await keptGenesis(genesisFile, wish);
+  const genesis = await loadOrCreateGenesis(genesisFile, options);
   const trust = checkpointOf(genesis, devPolicy);
-  // One of this network may have been renewed, or have another policy.
+  // Keep an existing trust file for this network: it may have been renewed or have a different policy.
   const kept = await readFile(trustFile, 'utf8')
     .then(parseTrust)
     .catch(() => null);
@@ -297,7 +299,7 @@ export async function layDevNetwork(wish: DevOptions): Promise<DevLayout> {
   for (const seat of genesis.seats.keys()) {
     const directory = seatDirectory(root, seat);
     const paths = await operatorPaths(directory);
-    const ports = await portsOf(wish.apiPort, seat);
+    const ports = await portsOf(options.apiPort, seat);
     const address = `${listenAddress(ports)}/p2p/${await peerIdOf(devPeerSeed(seat))}`;
     seats.push({ seat, directory, paths, ports, address });
   }
@@ -308,7 +310,7 @@ export async function layDevNetwork(wish: DevOptions): Promise<DevLayout> {
 }
 
 /**
- * Makes all seats ready for the latest rules, unless the network began with them.
+  * Marks all seats as ready for the latest rules, unless the network started with them.
  * @throws OperatorError `NETWORK_RULES_FIXED`, `NETWORK_RULES_UNSUPPORTED`
  */
 export async function upgradeDevNetwork({ genesis, seats }: DevLayout): Promise<void> {
@@ -317,7 +319,7 @@ export async function upgradeDevNetwork({ genesis, seats }: DevLayout): Promise<
   for (const { paths } of seats) await writeReady(paths, latestRules());
 }
 
-/** Other settings in the file are passed over, so that it may be the config.toml of a node. */
+/** Other settings in the file are ignored, so that it can be a node's config.toml. */
 async function readStores(file: string): Promise<readonly StoreSettings[]> {
   const tables = await readToml(file);
   if (tables?.stores !== undefined) return storesOf(tables.stores, file, storesSchema);
@@ -330,24 +332,24 @@ export function listenAddress({ network }: SeatPorts): string {
   return `/ip4/127.0.0.1/tcp/${network}`;
 }
 
-async function keptGenesis(file: string, wish: DevOptions): Promise<Genesis> {
-  const { seats, nonce } = wish;
+async function loadOrCreateGenesis(file: string, options: DevOptions): Promise<Genesis> {
+  const { seats, nonce } = options;
   const kept = await readGenesis(file).catch((error: unknown) => {
     if (error instanceof OperatorError && error.code === 'GENESIS_NOT_FOUND') return null;
     throw error;
   });
   if (kept === null) {
-    const version = wish.rules ?? usualRules;
+    const version = options.rules ?? usualRules;
     const dev = devGenesis({
       seats: seats ?? defaultSeatCount,
       nonce,
       timeMs: Date.now(),
       version,
     });
-    const { epochMs } = wish;
+    const { epochMs } = options;
     const genesis = {
       ...dev,
-      parameters: { ...dev.parameters, ...wish.parameters },
+      parameters: { ...dev.parameters, ...options.parameters },
       ...(epochMs === undefined ? {} : { epochMs }),
     };
     await writeWhole(file, genesisCodec.encode(genesis));
@@ -367,14 +369,14 @@ async function portsOf(apiPort: number, seat: number): Promise<SeatPorts> {
   return { network: api - 2, api, metrics: api + 1 };
 }
 
-/** Below those that systems give to outgoing connections, which could take one while its node is down. */
+/** Below the ephemeral range, where an outgoing connection could take a port while its node is down. */
 const freePorts = { first: 10_000, count: 16_000 };
-let portTurn = Math.floor(Math.random() * freePorts.count);
+let portCursor = Math.floor(Math.random() * freePorts.count);
 
-/** A free port on loopback, another one each time. */
+/** Returns a free loopback port, a different one on each call. */
 export async function freePort(): Promise<number> {
   for (let attempt = 1; ; attempt++) {
-    const port = freePorts.first + (portTurn++ % freePorts.count);
+    const port = freePorts.first + (portCursor++ % freePorts.count);
     const server = createServer();
     try {
       await new Promise<void>((resolve, reject) => {
@@ -388,7 +390,8 @@ export async function freePort(): Promise<number> {
 }
 
 /**
- * Writes the keys of a seat, which are public, and its settings with the addresses of all others.
+  * Writes a seat's keys, which are publicly known, and its settings with the addresses of all other
+  * seats.
  */
 async function writeSeat(
   { seat, paths, ports }: DevSeat,

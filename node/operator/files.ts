@@ -1,4 +1,4 @@
-/** Writes files atomically and durably, and keeps secret ones from other users. */
+/** Writes files atomically and durably, and protects secret files from other users. */
 import { randomBytes, randomUUID } from 'node:crypto';
 import { link, open, readFile, rename, rm, stat } from 'node:fs/promises';
 import { dirname, isAbsolute, join } from 'node:path';
@@ -28,21 +28,21 @@ export async function makeFolder(path: string): Promise<void> {
 
 /** Writes a file atomically, replacing an existing one. @throws OperatorError */
 export async function writeWhole(path: string, content: string | Uint8Array): Promise<void> {
-  await place(path, content, publicMode, rename);
+  await writeAtomically(path, content, publicMode, rename);
 }
 
 /**
  * Writes a file unless it exists.
- * @returns false if it existed; it is not changed.
+  * @returns false if the file already existed, in which case it is left unchanged.
  * @throws OperatorError
  */
 export function writeOnce(path: string, content: string): Promise<boolean> {
-  return place(path, content, publicMode, linkOnce);
+  return writeAtomically(path, content, publicMode, linkOnce);
 }
 
 /** Like {@link writeOnce}, but only its owner can read it. */
 export function writeSecretOnce(path: string, content: string): Promise<boolean> {
-  return place(path, content, secretMode, linkOnce);
+  return writeAtomically(path, content, secretMode, linkOnce);
 }
 
 /** Removes a file durably, if it exists. @throws OperatorError */
@@ -68,7 +68,7 @@ async function linkOnce(draft: string, target: string): Promise<boolean> {
   }
 }
 
-async function place<T>(
+async function writeAtomically<T>(
   path: string,
   content: string | Uint8Array,
   mode: number,
@@ -150,7 +150,7 @@ export type OperatorPaths = {
   readonly keys: string;
   readonly seatKey: string;
   readonly peerKey: string;
-  /** The public part of the keys, which is needed to create a genesis. */
+  /** The public keys, which are needed to create a genesis. */
   readonly validator: string;
   readonly genesis: string;
   /** The trust file for auditors of this network. */
@@ -208,7 +208,7 @@ async function defaultFolders<K extends 'config' | 'data' | 'log' | 'cache'>(
       throw new OperatorError({ code: 'HOME_MISSING' }, cause);
     },
   );
-  // With an empty HOME they would be relative, and secret keys would be written to the current
+  // With an empty HOME the paths would be relative, and secret keys would be written to the current
   // folder.
   if (!names.every((name) => isAbsolute(folders[name])))
     throw new OperatorError({ code: 'HOME_MISSING' });
@@ -248,7 +248,7 @@ export function readKey(paths: Pick<OperatorPaths, 'keys'>, file: string): Promi
   return readSeed(file, [paths.keys, file], 'node init');
 }
 
-/** Reads the key of an account, which may lie in any folder. @throws as {@link readKey} */
+/** Reads an account's key, which may be in any folder. @throws as {@link readKey} */
 export function readAccountKey(file: string): Promise<Uint8Array> {
   return readSeed(file, [file], `account new --key-file ${shellWord(file)}`);
 }
@@ -272,7 +272,7 @@ async function readSeed(
   return seed;
 }
 
-/** What a file has in place of a key. Never its content: that may be most of a secret. */
+/** Describes a file that is not a key. Never quotes its content, which may be most of a secret. */
 function otherContent(text: string | null): string {
   if (text === null) return 'it is no short text';
   const digits = bareDigits(text);

@@ -1,4 +1,4 @@
-/** Writes the folder of a fleet: the settings of its NATS server, of its seat and of its workers. */
+/** Writes a fleet's folder: the settings for its NATS server, its seat and its workers. */
 import { execFile } from 'node:child_process';
 import { generateKeyPairSync, randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -16,20 +16,20 @@ import { OperatorError } from './error.ts';
 import { makeFolder, writeOnce, writeSecretOnce } from './files.ts';
 
 const certificateDays = 3_650;
-/** How long `fleet add` waits for another one, in milliseconds. */
+/** How long `fleet add` waits for a concurrent `fleet add` to finish, in milliseconds. */
 const lockMs = 20_000;
 
 /** The settings that a node needs under `[fleet]`. */
 export type FleetSettings = Readonly<Record<'url' | 'credentials_file' | 'ca_file', string>>;
 
-/** What is wrong with the name of a host; null if nothing is. */
+/** Returns what is wrong with a host name, or null if it is valid. */
 export function hostFault(host: string): string | null {
   const isName = /^(?=.{1,253}$)[a-z\d]([a-z\d-]*[a-z\d])?(\.[a-z\d]([a-z\d-]*[a-z\d])?)*$/i;
   if (['0.0.0.0', '::'].includes(host)) return 'nobody can connect to this address';
   return isIP(host) !== 0 || isName.test(host) ? null : 'expected a host name or an IP address';
 }
 
-/** What is wrong with the name of a worker; null if nothing is. It is a word of subjects. */
+/** Returns what is wrong with a worker name, or null. The name is used as a token in NATS subjects. */
 export function workerNameFault(name: string): string | null {
   if (name === seatUser) return 'this is the user of the seat';
   return /^[a-z\d][a-z\d_-]{0,47}$/.test(name)
@@ -39,7 +39,10 @@ export function workerNameFault(name: string): string | null {
 
 const newPassword = (): string => randomBytes(32).toString('hex');
 
-/** @throws OperatorError `DIRECTORY_UNUSABLE` if it has a fleet already, FleetError `FLEET_OPENSSL` */
+/**
+ * @throws OperatorError `DIRECTORY_UNUSABLE` if the directory already has a fleet; FleetError
+ *   `FLEET_OPENSSL`
+ */
 export async function createFleet(
   directory: string,
   host: string,
@@ -97,13 +100,13 @@ function userLine(user: string, rest: object): string {
   return `  ${JSON.stringify({ user, ...rest })}\n`;
 }
 
-/** The server's certificate is its own authority, so no further key has to be kept safe. */
+/** The server's certificate is self-signed, so there is no separate CA key to protect. */
 async function selfSigned(keyFile: string, host: string): Promise<string> {
-  const words = ['req', '-x509', '-new', '-key', keyFile, '-days', `${certificateDays}`];
+  const args = ['req', '-x509', '-new', '-key', keyFile, '-days', `${certificateDays}`];
   const name = `subjectAltName=${isIP(host) === 0 ? 'DNS' : 'IP'}:${host}`;
   try {
     const subject = ['-subj', '/CN=Anwansi fleet', '-addext', name];
-    return (await promisify(execFile)('openssl', [...words, ...subject])).stdout;
+    return (await promisify(execFile)('openssl', [...args, ...subject])).stdout;
   } catch (cause) {
     const message =
       systemCode(cause) === 'ENOENT'
@@ -114,7 +117,7 @@ async function selfSigned(keyFile: string, host: string): Promise<string> {
 }
 
 /**
- * Gives a worker a user and a file of settings, and returns the path of that.
+  * Creates a NATS user and a settings file for a worker. Returns the path of the file.
  * @throws FleetError `FLEET_NONE`, OperatorError `DIRECTORY_UNUSABLE`
  */
 export async function addWorker(directory: string, name: string): Promise<string> {

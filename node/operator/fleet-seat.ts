@@ -1,4 +1,4 @@
-/** Connects a node to its fleet, and tells the operator how that is: findings, metrics, status. */
+/** Connects a node to its fleet, and reports on the fleet through health findings, metrics and status. */
 import { X509Certificate } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
 import type { Measure } from '../api/metrics.ts';
@@ -31,7 +31,7 @@ type FleetPlace = {
   readonly paths: Pick<OperatorPaths, 'config'>;
 };
 
-/** Does not wait for the server: a seat must vote without it. @throws OperatorError */
+/** Does not wait for the server, because a seat must vote even without it. @throws OperatorError */
 export async function startFleet(
   options: FleetPlace & { readonly executor: Executor; readonly log: Log },
 ): Promise<SeatFleet> {
@@ -61,7 +61,10 @@ export async function startFleet(
   };
 }
 
-/** Relative paths start at the folder of the node's settings. @throws OperatorError, FleetError */
+/**
+ * Relative paths are resolved against the folder of the node's settings file.
+ * @throws OperatorError, FleetError
+ */
 export async function seatLogin({ config: { fleet }, paths }: FleetPlace): Promise<FleetLogin> {
   const { url } = fleet;
   if (url === undefined) throw new FleetError('FLEET_NONE', `${paths.config} has no fleet.url`);
@@ -94,7 +97,7 @@ export function certificateFault(text: string): string | null {
   }
 }
 
-/** Asks the running node, through the server. @throws OperatorError, FleetError */
+/** Requests the fleet's status from the running node, over NATS. @throws OperatorError, FleetError */
 export async function askFleet(place: FleetPlace): Promise<FleetStatus> {
   const login = await seatLogin(place);
   const nats = await dial(login);
@@ -122,7 +125,7 @@ const gauges: readonly (readonly [string, string, (status: FleetStatus) => numbe
   ['rechecked_tasks', 'Tasks that were compared since the start.', (s) => s.tasks.rechecked],
 ];
 
-/** Warnings only: a node without its fleet still votes, and is ready. */
+/** Fleet problems are only warnings: a node without its fleet still votes and is still ready. */
 function fleetFindings(status: FleetStatus, local: boolean): readonly Finding[] {
   const { problem, cores, tasks } = status;
   const warning = { name: 'fleet', state: 'warning' } as const;

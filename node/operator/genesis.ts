@@ -1,4 +1,4 @@
-/** Makes the genesis of a network, and reads that of a node. */
+/** Creates the genesis of a network, and reads a node's genesis file. */
 
 import { basename } from 'node:path';
 import { publicSeat } from '../../protocol/account/seat.ts';
@@ -43,25 +43,25 @@ export const defaultPolicy: Policy = { tiers: ['exact'], loss: defaultLoss, adve
 export type NamedSeat = { readonly name: string; readonly seat: Seat };
 
 export type GenesisOptions = {
-  /** In the order of the seats; their possession proofs are already verified. */
+  /** The seats, in order. Their possession proofs have already been verified. */
   readonly seats: readonly NamedSeat[];
-  /** `KEY=TOKENS`, each once. */
+  /** Each is `KEY=TOKENS`. A key may appear only once. */
   readonly accounts: readonly string[];
   readonly contracts: (typeof contractNames)[number];
   readonly parameters: NetworkParameters;
   /** 32 bytes that distinguish this network from others with the same keys. */
   readonly nonce: Uint8Array;
   readonly timeMs: number;
-  /** Version of the rules; 1 if it is left out. */
+  /** Version of the rules. Defaults to 1. */
   readonly version?: number;
   /**
-   * From version 2 on: tokens for a million units of fuel in a network without open jobs. 1 if it is
-   * left out, or 0 where the contracts charge nothing.
+    * From version 2: the minimum fee, in tokens per million units of fuel, when no jobs are open.
+    * Defaults to 1, or to 0 if the contracts charge nothing.
    */
   readonly leastFee?: bigint;
-  /** The same: chain time after which validators can change; 0, or left out: they never do. */
+  /** From version 2: the chain time after which validators can change. If 0 or omitted, they never do. */
   readonly epochMs?: number;
-  /** Tokens that a newcomer has to stake at least. */
+  /** The minimum bond, in tokens, that a newcomer must stake. */
   readonly leastBond?: bigint;
   /** From version 4 on: a quorum of the seats must admit each newcomer. */
   readonly admits?: boolean;
@@ -72,8 +72,8 @@ export type GenesisOptions = {
  * Makes a genesis.
  * @throws OperatorError `GENESIS_SEATS`, `VALIDATOR_DUPLICATE`, `GENESIS_ACCOUNT`
  */
-export function makeGenesis(wish: GenesisOptions): Genesis {
-  const { seats, contracts, parameters, nonce, timeMs, version = protocolVersion } = wish;
+export function makeGenesis(options: GenesisOptions): Genesis {
+  const { seats, contracts, parameters, nonce, timeMs, version = protocolVersion } = options;
   checkDistinct(seats);
   if (seats.length < seatCountMin || seats.length > seatCountMax)
     throw new OperatorError({
@@ -82,8 +82,8 @@ export function makeGenesis(wish: GenesisOptions): Genesis {
       min: seatCountMin,
       max: seatCountMax,
     });
-  const accounts = readAccounts(wish.accounts);
-  const { epochMs = 0 } = wish;
+  const accounts = readAccounts(options.accounts);
+  const { epochMs = 0 } = options;
   const genesis: Genesis = {
     version,
     nonce,
@@ -95,18 +95,18 @@ export function makeGenesis(wish: GenesisOptions): Genesis {
     ...(!featuresOf(version).entryFees
       ? {}
       : {
-          leastFee: wish.leastFee ?? (contracts === 'none' ? 0n : defaultFee),
+          leastFee: options.leastFee ?? (contracts === 'none' ? 0n : defaultFee),
           epochMs,
-          leastBond: wish.leastBond ?? (epochMs === 0 ? 0n : safeBond(accounts, seats.length)),
+          leastBond: options.leastBond ?? (epochMs === 0 ? 0n : safeBond(accounts, seats.length)),
         }),
-    ...unusualTerms(wish),
+    ...unusualTerms(options),
   };
   // Verifies that the result can be read again before it is written.
   genesisCodec.decode(genesisCodec.encode(genesis));
   return genesis;
 }
 
-/** The least bond at which all tokens together buy no more seats than may be faulty. */
+/** The smallest bond at which all tokens together cannot buy more seats than may be faulty. */
 export function safeBond(accounts: Genesis['accounts'], seats: number): bigint {
   const all = accounts.reduce((sum, { tokens }) => sum + tokens, 0n);
   return all / BigInt(faultyMax(seats) + 1) + 1n;
@@ -117,7 +117,7 @@ export function trustOf(genesis: Genesis): string {
   return formatTrust(checkpointOf(genesis, defaultPolicy));
 }
 
-/** A key with two seats could be made to sign twice. */
+/** Refuses duplicate keys, because a key with two seats could be made to sign twice. */
 export function checkDistinct(seats: readonly NamedSeat[]): void {
   const owners = new Map<string, string>();
   for (const { name, seat } of seats)
@@ -160,13 +160,13 @@ export async function readParameters(
   file: string | null,
   version = protocolVersion,
 ): Promise<NetworkParameters> {
-  const usual = defaultParameters(version);
-  if (file === null) return usual;
+  const defaults = defaultParameters(version);
+  if (file === null) return defaults;
   const names = Object.keys(devParameters) as (keyof NetworkParameters)[];
   const tables = await readToml(file);
   if (tables === null)
     throw new OperatorError({ code: 'CONFIG_UNREADABLE', file, reason: 'there is no such file' });
-  const parameters: Record<string, number> = { ...usual };
+  const parameters: Record<string, number> = { ...defaults };
   for (const [name, value] of Object.entries(tables)) {
     if (!names.includes(name as keyof NetworkParameters))
       throw new OperatorError({
@@ -191,7 +191,7 @@ export async function readParameters(
 
 const hourMs = 3_600_000;
 
-/** Conditions that a network needs to make progress. */
+/** Checks the conditions that a network needs to make progress. */
 function checkParameters(parameters: NetworkParameters): void {
   const rising: readonly (readonly [keyof NetworkParameters, keyof NetworkParameters])[] = [
     ['stepMinMs', 'heartbeatMs'],
@@ -234,9 +234,9 @@ export async function readGenesis(file: string): Promise<Omit<GenesisFile, 'adop
 }
 
 /**
- * The genesis of a data directory, or the given one.
- * @param file - The given file; null for that of the directory.
- * @throws OperatorError `GENESIS_OTHER_NETWORK`, and those of {@link readGenesis}
+  * Returns the genesis from the given file, or else from the data directory.
+  * @param file - The given file; null to use the data directory's genesis.
+  * @throws OperatorError `GENESIS_OTHER_NETWORK`, and the errors of {@link readGenesis}
  */
 export async function genesisOf(paths: OperatorPaths, file: string | null): Promise<GenesisFile> {
   const bytes = await readBounded(paths.genesis, genesisBytesMax);
@@ -270,7 +270,7 @@ function decode(bytes: Uint8Array | 'too-long', file: string): Omit<GenesisFile,
   if (bytes === 'too-long') throw malformed(`it has more than ${genesisBytesMax} bytes`);
   let genesis: Genesis;
   try {
-    genesis = withoutEditing(bytes) ?? genesisCodec.decode(bytes);
+    genesis = decodeIgnoringEditorBytes(bytes) ?? genesisCodec.decode(bytes);
   } catch (cause) {
     throw malformed(damageOf(bytes) ?? (cause as Error).message, cause);
   }
@@ -285,8 +285,11 @@ function decode(bytes: Uint8Array | 'too-long', file: string): Omit<GenesisFile,
   return { genesis, bytes: genesisCodec.encode(genesis), network: networkId(genesis) };
 }
 
-/** The genesis between the mark and the line ends that an editor adds; its own last byte may be one. */
-function withoutEditing(bytes: Uint8Array): Genesis | null {
+/**
+ * Decodes a genesis, ignoring a byte order mark and trailing line endings added by an editor. The
+ * genesis itself may end in a line-ending byte.
+ */
+function decodeIgnoringEditorBytes(bytes: Uint8Array): Genesis | null {
   const start = hex(bytes.subarray(0, 3)) === 'efbbbf' ? 3 : 0;
   for (let added = 0; added <= lineEndBytesMax; added++) {
     const genesis = tryDecode(genesisCodec, bytes.subarray(start, bytes.length - added));
@@ -296,7 +299,7 @@ function withoutEditing(bytes: Uint8Array): Genesis | null {
   return null;
 }
 
-/** What has happened to a file that is no genesis, if that can be seen. */
+/** Explains why a file is not a valid genesis, if the cause is recognizable. */
 function damageOf(bytes: Uint8Array): string | null {
   if (bytes.length === 0) return 'it is empty';
   const digits = hex(bytes);
@@ -323,7 +326,7 @@ export function seatOf(seed: Uint8Array): Seat {
   return publicSeat(nativeKeys(seed));
 }
 
-/** A seat as the public files have it. */
+/** The fields of a seat as written in the public files. */
 export function seatFields({ publicKey, vrfPublicKey, possession }: Seat) {
   return {
     publicKey: hex(publicKey),
@@ -332,7 +335,7 @@ export function seatFields({ publicKey, vrfPublicKey, possession }: Seat) {
   };
 }
 
-/** Text of a validator file. */
+/** Formats the content of a validator file. */
 export function formatValidator({ seat, peerId }: PublicPart): string {
   return `${JSON.stringify({ schema: validatorSchema, ...seatFields(seat), peerId }, null, 2)}\n`;
 }
@@ -354,7 +357,7 @@ export async function readValidator(file: string): Promise<PublicPart> {
 }
 
 /**
- * Verifies a seat from another machine.
+  * Verifies a seat that came from another computer.
  * @throws OperatorError `VALIDATOR_POSSESSION`
  */
 export function checkSeat({ publicKey, vrfPublicKey, possession }: Seat, name: string): void {

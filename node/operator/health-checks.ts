@@ -21,7 +21,7 @@ import { reasonCode, reasonText } from './log.ts';
 /** Free disk space below which an operator is warned, and below which a node is not ready. */
 const freeBytesLow = 4 * 1024 ** 3;
 const freeBytesMin = 256 * 1024 ** 2;
-/** Milliseconds for which a failure of an object store is a finding. */
+/** How long an object store failure is reported as a finding, in milliseconds. */
 const troubleMs = 3_600_000;
 
 export type FindingParts = {
@@ -31,7 +31,7 @@ export type FindingParts = {
   readonly directory: string;
 };
 
-/** The findings, each with its cause, its consequences, and what to do. */
+/** Runs the checks. Each finding has a cause, a consequence and a remedy. */
 export async function findingsOf(parts: FindingParts): Promise<readonly Finding[]> {
   return [
     ...stoppedFinding(parts),
@@ -45,7 +45,7 @@ export async function findingsOf(parts: FindingParts): Promise<readonly Finding[
   ];
 }
 
-/** Why the node stopped; nothing while it runs. */
+/** Why the node stopped; empty while it is running. */
 function stoppedFinding({ node }: FindingParts): readonly Finding[] {
   const failure = node.failure();
   if (failure === null) return [];
@@ -85,7 +85,7 @@ async function diskFinding({ directory }: FindingParts): Promise<Finding> {
   return { name, state: 'ok', cause, consequence: 'There is room.', remedy: 'Nothing to do.' };
 }
 
-/** A warning that another process may use the key; nothing without evidence. */
+/** A warning that another process may be using the key; empty if there is no sign of that. */
 function keyFinding({ node }: FindingParts): readonly Finding[] {
   const warning = keyWarning(node, Date.now());
   if (warning === null) return [];
@@ -100,7 +100,7 @@ function keyFinding({ node }: FindingParts): readonly Finding[] {
   ];
 }
 
-/** Who is ready for other rules, and whether this node is; nothing while nobody is. */
+/** Which seats are ready for new rules, and whether this node is; empty if none is. */
 function rulesFinding({ node }: FindingParts): readonly Finding[] {
   const view = readinessOf(node);
   if (view === undefined || view.ready.length === 0) return [];
@@ -125,7 +125,7 @@ function rulesFinding({ node }: FindingParts): readonly Finding[] {
   ];
 }
 
-/** The last object that the seat could not read, for an hour. */
+/** Reports the last object that the seat could not read, for an hour after the failure. */
 function storeFinding({ node }: FindingParts): readonly Finding[] {
   const trouble = node.storeTrouble();
   if (trouble === null || Date.now() - trouble.atMs > troubleMs) return [];

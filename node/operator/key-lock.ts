@@ -1,4 +1,4 @@
-/** Locks a key on this machine, so that no second process signs with it. */
+/** Locks a key on this computer, so that no second process signs with it. */
 import { lstat } from 'node:fs/promises';
 import { type AddressInfo, connect, createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -19,7 +19,7 @@ const answerBytesMax = 4_096;
 /** Held until it is released or its process ends, even after a crash. */
 export type KeyLock = {
   readonly release: () => Promise<void>;
-  /** Why there is no lock file beside the key; null if there is one. */
+  /** Why no lock file could be created next to the key; null if there is one. */
   readonly unseen: Error | null;
 };
 
@@ -38,13 +38,12 @@ export function defaultLockMethod(): LockMethod {
 }
 
 /**
- * Locks a key for one process of this machine, whatever its data directory is.
+  * Locks a key for one process on this computer, regardless of its data directory.
  *
- * Containers have separate names and folders but may share the folder of the keys, so there is a
- * second lock in that folder. If that is impossible, as on a read-only volume, only the first one
- * is used.
+  * Containers have separate kernel names and folders but may share the key folder, so a second lock is
+  * taken in that folder. If that is impossible, as on a read-only volume, only the first lock is used.
  *
- * The lock's name is derived from the secret, so that nobody else can take it before.
+  * The lock's name is derived from the secret, so that nobody else can take the lock first.
  * @param seed - The key's secret bytes, and what it is locked for.
  * @param directory - Data directory of this process, shown to other processes that are refused.
  * @throws OperatorError `KEY_LOCKED`
@@ -52,10 +51,10 @@ export function defaultLockMethod(): LockMethod {
 export async function lockKey(
   seed: Uint8Array,
   directory: string,
-  way: LockMethod = defaultLockMethod(),
+  method: LockMethod = defaultLockMethod(),
 ): Promise<KeyLock> {
   const name = nativeSha256(concatBytes(utf8('anwansi/key-lock'), seed));
-  const first = await (way === 'name' ? lockByName(hex(name), directory) : lockByFolder(name));
+  const first = await (method === 'name' ? lockByName(hex(name), directory) : lockByFolder(name));
   try {
     const { keys } = await operatorPaths(directory);
     await makeFolder(keys);
@@ -73,7 +72,7 @@ export async function lockKey(
   }
 }
 
-/** Locked files; the garbage collector would close an unreferenced database. */
+/** Keeps locked files referenced, because the garbage collector would close an unreferenced database. */
 const lockedFiles = new Set<DatabaseSync>();
 /** SQLite's error code for a locked file, in the low byte. */
 const sqliteBusy = 5;
@@ -91,7 +90,7 @@ async function lockFile(path: string): Promise<Hold> {
   } catch (cause) {
     file.close();
     if (((cause as { errcode?: number }).errcode ?? 0) % 256 !== sqliteBusy) throw cause;
-    // The id of a process in another container could be that of a different process here.
+    // A process id from another container could refer to a different process here.
     throw new OperatorError({ code: 'KEY_LOCKED', processId: null, directory: null }, cause);
   }
   lockedFiles.add(file);
@@ -102,8 +101,7 @@ async function lockFile(path: string): Promise<Hold> {
 }
 
 /**
- * Loads SQLite without the experimental warning of Node 22, because a log must only have JSON
- * lines.
+  * Loads SQLite without Node 22's experimental warning, because the log must contain only JSON lines.
  */
 function sqlite(): typeof import('node:sqlite') {
   const { emitWarning } = process;
@@ -193,7 +191,7 @@ async function lockByFolder(name: Uint8Array): Promise<Hold> {
   }
 }
 
-/** A folder of this user, shared by all data directories. @throws `DIRECTORY_UNSAFE` */
+/** A per-user folder shared by all data directories. @throws `DIRECTORY_UNSAFE` */
 async function runtimeFolder(): Promise<string> {
   const user = process.getuid?.() ?? 0;
   const own = process.env.XDG_RUNTIME_DIR;

@@ -1,4 +1,4 @@
-/** The log of a node: JSON lines for machines, short lines on a terminal. */
+/** The log of a node: JSON lines for other programs, or short lines on a terminal. */
 import pino from 'pino';
 import { hex } from '../../protocol/brand.ts';
 import { quorum } from '../../protocol/consensus/seats.ts';
@@ -25,7 +25,8 @@ export type LogStream = {
 export type Log = Pick<pino.Logger, 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'fatal'>;
 
 /**
- * Milliseconds within which a repeated message is logged once, and number of remembered messages.
+  * The interval in which a repeated message is logged only once, in milliseconds, and how many messages
+  * are remembered.
  */
 const quietMs = 30_000;
 const rememberedMax = 1_024;
@@ -93,15 +94,15 @@ function shortLine(line: string): string {
 // Logs the events of a node: final blocks, missing peers with reasons, refusals.
 
 /** Milliseconds between two checks for missing peers. */
-const lookMs = 1_000;
-/** Milliseconds without a final block after which this is logged, and logged again. */
-const stillMs = 20_000;
-const stillAgainMs = 60_000;
+const pollMs = 1_000;
+/** Milliseconds without a final block before this is logged, and between repeats of that warning. */
+const stallMs = 20_000;
+const stallRepeatMs = 60_000;
 /** Milliseconds after which warnings about clocks or the key are repeated. */
-const againMs = 600_000;
+const repeatMs = 600_000;
 /**
- * Milliseconds after which a connected peer is no longer reported as missing, and a clock
- * difference counts.
+  * Milliseconds after which a connected peer is no longer considered missing, and for which a clock
+  * difference must persist before it is logged.
  */
 const settledMs = 5_000;
 /** Hexadecimal digits of a hash in a log line. */
@@ -110,7 +111,7 @@ const hashDigits = 16;
 /** Logs the events of a network. */
 export function networkLines(
   log: Log,
-  often: LogLimiter = seldom(),
+  limiter: LogLimiter = seldom(),
 ): (event: NetworkEvent) => void {
   const module = 'net';
   return (event) => {
@@ -124,7 +125,7 @@ export function networkLines(
         return;
       case 'stranger': {
         const { peer, reason } = event;
-        const due = often(`${peer} ${reason}`);
+        const due = limiter(`${peer} ${reason}`);
         if (due !== null) log.warn({ module, peer, reason, ...due }, 'peer refused');
         return;
       }
@@ -136,7 +137,7 @@ export function networkLines(
         return;
       case 'judged': {
         const { topic, peer, verdict, code } = event;
-        const due = often(`${topic} ${peer} ${code}`);
+        const due = limiter(`${topic} ${peer} ${code}`);
         if (due === null) return;
         const fields = { module, topic, peer, code, ...due };
         if (verdict === 'reject') log.warn(fields, 'message rejected');
@@ -144,22 +145,22 @@ export function networkLines(
         return;
       }
       case 'error': {
-        const due = often(event.error.code);
+        const due = limiter(event.error.code);
         if (due !== null) log.warn({ module, reason: event.error, ...due }, 'network error');
         return;
       }
-      default: // What is unreachable is told by looking, once per change.
+      default: // Unreachable peers are found by polling, and logged once per change.
         return;
     }
   };
 }
 
 /** Logs the notices of a replica. */
-export function noticeLines(log: Log, often: LogLimiter = seldom()): (notice: Notice) => void {
+export function noticeLines(log: Log, limiter: LogLimiter = seldom()): (notice: Notice) => void {
   const module = 'chain';
   return (notice) => {
     const { kind, ...facts } = notice;
-    const due = often(JSON.stringify(notice));
+    const due = limiter(JSON.stringify(notice));
     if (due === null) return;
     const fields = { module, ...facts, ...due };
     if (kind === 'job-refused') log.debug(fields, 'job refused');
@@ -170,17 +171,17 @@ export function noticeLines(log: Log, often: LogLimiter = seldom()): (notice: No
 
 /** Logs why a known peer is missing, once until the reason changes. */
 export function missingLines(log: Log, now: () => number = () => performance.now()) {
-  const told = new Map<string, { reason: string; seenAt: number }>();
+  const logged = new Map<string, { reason: string; seenAt: number }>();
   return (missing: readonly Unreachable[]): void => {
     const at = now();
     for (const { address, reason } of missing) {
-      const known = told.get(address);
-      told.set(address, { reason, seenAt: at });
+      const known = logged.get(address);
+      logged.set(address, { reason, seenAt: at });
       if (known?.reason !== reason)
         log.info({ module: 'net', address, reason }, 'peer is not connected');
     }
-    // Not immediately, because a peer of another network connects briefly with each dial.
-    for (const [address, { seenAt }] of told) if (at - seenAt >= settledMs) told.delete(address);
+    // Forget it only after a delay, because a peer of another network connects briefly on each dial.
+    for (const [address, { seenAt }] of logged) if (at - seenAt >= settledMs) logged.delete(address);
   };
 }
 
@@ -191,19 +192,19 @@ export function missingLines(log: Log, now: () => number = () => performance.now
 export function clockLines(log: Log, now: () => number = () => performance.now()) {
   const module = 'clock';
   let sinceMs: number | null = null;
-  let toldMs: number | null = null;
+  let loggedAtMs: number | null = null;
   return ({ aheadMs, apart, text }: ClockView): void => {
     const at = now();
     if (text === null) {
-      if (toldMs !== null) log.info({ module }, 'the clocks agree again');
+      if (loggedAtMs !== null) log.info({ module }, 'the clocks agree again');
       sinceMs = null;
-      toldMs = null;
+      loggedAtMs = null;
       return;
     }
-    // Not immediately, because after a pause of this machine the first votes are old.
+    // Warn only after a delay, because the first votes after this computer was paused are stale.
     sinceMs ??= at;
-    if (at - sinceMs < settledMs || at - (toldMs ?? -againMs) < againMs) return;
-    toldMs = at;
+    if (at - sinceMs < settledMs || at - (loggedAtMs ?? -repeatMs) < repeatMs) return;
+    loggedAtMs = at;
     const remedy = aheadMs === 0 ? {} : { remedy: clockRemedy };
     log.warn({ module, aheadMs, apart: apart.slice(0, 32), ...remedy }, text);
   };
@@ -219,13 +220,13 @@ export type ReportParts = {
 };
 
 /**
- * Logs the errors of a node: recoverable ones with a rate limit, the fatal one once, with its code.
- * `ended` is called for the fatal one, even if it happened before.
+  * Logs the errors of a node: recoverable errors with a rate limit, and the fatal error once, with its
+  * code. `ended` is called for the fatal error, even if it occurred before this call.
  */
 export function failureLines(
   { log, node, ended }: Pick<ReportParts, 'log' | 'node' | 'ended'>,
   facts: Readonly<Record<string, unknown>> = {},
-  often: LogLimiter = seldom(),
+  limiter: LogLimiter = seldom(),
 ): (event: NodeEvent) => void {
   const module = 'node';
   let over = false;
@@ -240,7 +241,7 @@ export function failureLines(
   return (event) => {
     if (event.kind !== 'failed') return;
     if (event.fatal) return fatal(event.reason);
-    const due = often(reasonText(event.reason));
+    const due = limiter(reasonText(event.reason));
     if (due === null) return;
     const code = reasonCode(event.reason);
     log.error({ module, ...facts, code, reason: event.reason, ...due }, 'something failed');
@@ -254,12 +255,12 @@ export function report({ log, node, peers, unreachable, ended }: ReportParts): (
   const clocks = clockLines(log);
   const seat = seatLines(log, node);
   const module = 'chain';
-  let keyToldAt = Number.NEGATIVE_INFINITY;
+  let keyWarnedAt = Number.NEGATIVE_INFINITY;
   let lastLineAt = Number.NEGATIVE_INFINITY;
   let lastFinalAt = performance.now();
-  let stillToldAt: number | null = null;
+  let stallWarnedAt: number | null = null;
 
-  const heard = (): readonly number[] => [...node.seatsHeardSince(Date.now() - stillMs)];
+  const heard = (): readonly number[] => [...node.seatsHeardSince(Date.now() - stallMs)];
   const failed = failureLines({ log, node, ended });
   const followed = (event: NodeEvent): void => {
     failed(event);
@@ -270,8 +271,8 @@ export function report({ log, node, peers, unreachable, ended }: ReportParts): (
     if (event.kind !== 'final') return;
     const at = performance.now();
     lastFinalAt = at;
-    if (stillToldAt !== null) log.info({ module }, 'blocks are final again');
-    stillToldAt = null;
+    if (stallWarnedAt !== null) log.info({ module }, 'blocks are final again');
+    stallWarnedAt = null;
     // At most one line per interval, however fast blocks are.
     if (at - lastLineAt < parameters.heartbeatMs * 0.75) return;
     lastLineAt = at;
@@ -281,20 +282,20 @@ export function report({ log, node, peers, unreachable, ended }: ReportParts): (
     const fields = { height, hash: hex(hash).slice(0, hashDigits), view, behindMs };
     log.info({ module, ...fields, peers: peers().length, seatsHeard: heard().length }, 'final');
   };
-  const look = (): void => {
+  const poll = (): void => {
     missing(unreachable());
     seat();
     const clock = clockOf(node, Date.now());
     clocks(clock);
     const at = performance.now();
     const key = keyWarning(node, Date.now());
-    if (key !== null && at - keyToldAt >= againMs) {
-      keyToldAt = at;
+    if (key !== null && at - keyWarnedAt >= repeatMs) {
+      keyWarnedAt = at;
       const { code, meaning, remedy } = key;
       log.warn({ module: 'key', code, view: node.unknownVote()?.view, remedy }, meaning);
     }
-    if (at - lastFinalAt < stillMs || at - (stillToldAt ?? -stillAgainMs) < stillAgainMs) return;
-    stillToldAt = at;
+    if (at - lastFinalAt < stallMs || at - (stallWarnedAt ?? -stallRepeatMs) < stallRepeatMs) return;
+    stallWarnedAt = at;
     const here = heard();
     const { seats } = node.rules;
     const needed = quorum(seats.length);
@@ -307,7 +308,7 @@ export function report({ log, node, peers, unreachable, ended }: ReportParts): (
     }
   };
   const unwatch = node.watch(followed);
-  const timer = setInterval(look, lookMs);
+  const timer = setInterval(poll, pollMs);
   return () => {
     unwatch();
     clearInterval(timer);

@@ -1,4 +1,4 @@
-/** The file by which a validator lets one account register its keys, so that neither needs the other's. */
+/** The offer file: lets one account register a validator's keys, without either sharing a secret key. */
 import { consentMessage } from '../../protocol/account/seat.ts';
 import { hex, sameBytes } from '../../protocol/brand.ts';
 import type { Seat } from '../../protocol/ledger/genesis.ts';
@@ -9,7 +9,7 @@ import { readPublicFile, seatFields } from './genesis.ts';
 
 const offerSchema = 'anwansi/offer/1';
 
-/** The public part of a validator's keys, and its signature by which an owner may register them. */
+/** A validator's public keys, and its signature that allows an owner to register them. */
 export type SeatOffer = { readonly seat: Seat; readonly consent: Uint8Array };
 
 export function formatOffer(offer: SeatOffer, owner: Uint8Array, network: Uint8Array): string {

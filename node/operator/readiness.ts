@@ -1,7 +1,8 @@
 /**
- * The operator's word that a validator is ready for other rules: a file in its data directory.
+ * The file in which an operator declares that a validator is ready for new rules.
  *
- * A file needs no running node, survives a restart, and can be written only by who owns the node.
+  * The file is in the data directory. Using a file needs no running node, survives a restart, and lets
+  * only the node's owner make the declaration.
  */
 import { hasEpochs } from '../../protocol/ledger/epochs/epoch-change.ts';
 import { isUpgrade } from '../../protocol/ledger/epochs/switch.ts';
@@ -14,11 +15,11 @@ import { OperatorError } from './error.ts';
 import { type OperatorPaths, readBounded, removeWhole, writeWhole } from './files.ts';
 import type { Log } from './log.ts';
 
-/** Milliseconds between two looks at the file. */
-const lookMs = 500;
+/** How often the file is polled, in milliseconds. */
+const pollMs = 500;
 const fileBytesMax = 64;
 
-/** @throws OperatorError unless this software can take the network of a genesis to a version */
+/** @throws OperatorError unless this software can upgrade the network of this genesis to version `to` */
 export function checkUpgrade(genesis: Genesis, to: number): void {
   const { version: from } = genesis;
   if (!hasEpochs({ genesis }))
@@ -44,11 +45,14 @@ export async function readReady({ ready: file }: OperatorPaths): Promise<number 
   throw new OperatorError({ code: 'CONFIG_UNREADABLE', file, reason });
 }
 
-/** Tells a node what the file says, and logs what happens to the rules. Returns a function that stops this. */
+/**
+ * Polls the file, passes its version to the node, and logs changes of the rules. Returns a function
+ * that stops polling.
+ */
 export function followReadiness(node: AnwansiNode, paths: OperatorPaths, log: Log): () => void {
   if (!hasEpochs(node.rules)) return () => undefined;
   const module = 'rules';
-  let told: number | null = null;
+  let reported: number | null = null;
   let version: number = node.rules.version;
   let [fault, warning]: (string | undefined)[] = [];
   let timer: NodeJS.Timeout | undefined;
@@ -56,7 +60,7 @@ export function followReadiness(node: AnwansiNode, paths: OperatorPaths, log: Lo
   const read = async (): Promise<number | null> => {
     try {
       const ready = await readReady(paths);
-      // As after going back to an earlier release. The replica would not sign it either.
+      // This can fail after a downgrade to an earlier release. The replica would not sign it either.
       if (ready !== null && ready > version) checkUpgrade(node.rules.genesis, ready);
       fault = undefined;
       return ready;
@@ -66,27 +70,27 @@ export function followReadiness(node: AnwansiNode, paths: OperatorPaths, log: Lo
       return null;
     }
   };
-  const look = async (): Promise<void> => {
+  const poll = async (): Promise<void> => {
     const ready = await read();
     if (isStopped) return;
     if (node.rules.version !== version)
       log.info({ module, version: node.rules.version }, 'the network has changed its rules');
     version = node.rules.version;
-    if (ready !== told) {
+    if (ready !== reported) {
       node.readyFor(ready);
       if (ready === null) log.info({ module }, 'no longer ready for other rules');
       else if (ready > version) log.info({ module, version: ready }, 'ready for other rules');
     }
-    told = ready;
+    reported = ready;
     const ahead = rulesWarning(node);
-    // What was heard is forgotten with each epoch, so only a new count is news.
+    // Readiness messages are forgotten with each epoch, so warn again only when the count changes.
     if (ahead !== null && ahead.meaning !== warning) {
       warning = ahead.meaning;
       log.warn({ module, code: ahead.code, remedy: ahead.remedy }, ahead.meaning);
     }
-    timer = setTimeout(look, lookMs);
+    timer = setTimeout(poll, pollMs);
   };
-  void look();
+  void poll();
   return () => {
     isStopped = true;
     clearTimeout(timer);

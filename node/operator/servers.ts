@@ -1,4 +1,4 @@
-/** Starts the servers beside a node: its HTTP API, then its metrics. */
+/** Starts the servers that run alongside a node: first its HTTP API, then its metrics. */
 import { readFileSync } from 'node:fs';
 import { createApi, readTokenFile } from '../api/app.ts';
 import { type ApiEvent, boundedLog } from '../api/dependencies.ts';
@@ -26,7 +26,7 @@ const apiServer: ServerStart = async (parts) => {
   const token = file === null ? null : await readTokenFile(file);
   const peers = (): readonly Peer[] => peersOf(network);
   // Rate-limited, so that refused requests cannot fill the log.
-  const tell = boundedLog((event) => logAnswer(log, event));
+  const logEvent = boundedLog((event) => logAnswer(log, event));
   const disk = {
     name: 'anwansi_disk_free_bytes',
     help: 'Free space on the disk of the data directory.',
@@ -54,7 +54,7 @@ const apiServer: ServerStart = async (parts) => {
     allowedHosts: isLoopback(host) ? allowedNames : [host, ...allowedNames],
     log: (event) => {
       metrics.heard(event);
-      tell(event);
+      logEvent(event);
     },
   });
   const { address, stop } = await startApi({
@@ -62,7 +62,7 @@ const apiServer: ServerStart = async (parts) => {
     host,
     port,
     allowRemote,
-    log: tell,
+    log: logEvent,
   });
   return { name: 'api', address, stop };
 };

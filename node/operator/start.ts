@@ -1,23 +1,24 @@
 /**
  * Runs a node as a process: starts its parts in order, and stops them in reverse.
  *
- * The *data directory* (`files.ts`) has everything that a node keeps: settings, keys, genesis and
- * database. A node is started as follows:
+  * The *data directory* (`files.ts`) contains everything that a node stores: settings, keys, genesis
+  * and database. A node is started as follows:
  *
  * 1. `config.ts` resolves the settings: flags, environment, config.toml, defaults.
  * 2. `genesis.ts` finds the genesis, which identifies the network.
- * 3. The key decides the *role*. A key that holds a seat makes the node a validator, and is locked
- *    (`key-lock.ts`): two processes with the same key could sign conflicting votes. Otherwise the
- *    node is an observer, which follows the chain and signs nothing. Where seats change, any key can
- *    get one while the node runs: then it is locked as well, and votes as soon as it has a seat.
+  * 3. The key determines the *role*. A key that holds a seat makes the node a validator, and is locked
+  *    (`key-lock.ts`), because two processes with the same key could sign conflicting votes. Otherwise
+  *    the node is an observer, which follows the chain and signs nothing. If seats can change, any key
+  *    can get a seat while the node runs, so the key is locked too and the node votes as soon as it has
+  *    a seat.
  * 4. The sandbox, the network and the node itself start (`runtime/node.ts`).
  * 5. The *servers* start: the HTTP API and the metrics (`servers.ts`).
  *
- * Everything is closed in reverse order, each part within a time limit, also if a later part fails to
- * start.
+  * Everything is closed in reverse order, each part within a time limit. The same happens if a later
+  * part fails to start.
  *
  * - `log.ts` writes the log. `health-checks.ts` has the health checks.
- * - `readiness.ts` tells the node when its operator is ready for other rules.
+  * - `readiness.ts` notifies the node when its operator is ready for new rules.
  * - `dev.ts` runs a development network: in this process, or with one process per seat.
  * - `files.ts` writes files that survive a power failure, and protects keys from other users.
  */
@@ -54,8 +55,9 @@ import { keepTrustRenewed } from './trust-renewal.ts';
 export const stopMsMax = 20_000;
 
 /**
- * `any`: a validator if the key holds a seat, else an observer. `validator`: refuses to start
- * with a key that neither has a seat nor waits for one. `observer`: needs no key, and gets no seat.
+  * `any`: a validator if the key holds a seat, otherwise an observer. `validator`: refuses to start
+  * with a key that neither has a seat nor is waiting for one. `observer`: needs no key, and gets no
+  * seat.
  */
 export type Role = 'any' | 'validator' | 'observer';
 
@@ -86,7 +88,7 @@ export type ServerStart = (parts: ServerParts) => Promise<RunningServer>;
 export type ValidatorOptions = {
   readonly paths: OperatorPaths;
   readonly config: Config;
-  /** The genesis file from the command line; null for that of the data directory. */
+  /** The genesis file from the command line; null to use the data directory's genesis. */
   readonly genesisFile: string | null;
   readonly role: Role;
   readonly log: Log;
@@ -104,7 +106,7 @@ export type Validator = {
   readonly stop: () => Promise<void>;
 };
 
-/** Starts a node. If a part fails, those started before are closed. @throws ProtocolError */
+/** Starts a node. If a part fails, the parts already started are closed. @throws ProtocolError */
 export async function startValidator(options: ValidatorOptions): Promise<Validator> {
   const opened = nothingOpened();
   try {
@@ -123,7 +125,7 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
   const privateKeySeed = await readKey(paths, paths.peerKey);
   const blobs = blobDirectoryOf(paths.data);
   for (const folder of [paths.data, blobs, paths.scratch]) await makeFolder(folder);
-  // A folder of its own: until the store is open, another process may use this directory.
+  // Use a unique folder: until the store is open, another process may be using this directory.
   const scratch = await mkdtemp(join(paths.scratch, 'run-'));
   opened.add('the scratch folder', () => rm(scratch, { recursive: true, force: true }));
   const stores = await allowedStores(config.stores ?? [], paths.data);
@@ -135,8 +137,8 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
       ? null
       : await (await import('./fleet-seat.ts')).startFleet({ config, paths, executor, log });
   opened.add('the fleet', () => fleet?.close());
-  const wish = { ...config.network, network: genesis.network, privateKeySeed };
-  const direct = await createLibp2pNetwork({ ...wish, log: networkLines(log) });
+  const networkOptions = { ...config.network, network: genesis.network, privateKeySeed };
+  const direct = await createLibp2pNetwork({ ...networkOptions, log: networkLines(log) });
   const relayed = withRelays(direct);
   const network = { ...direct, known: () => withRoutes(direct.known(), relayed.peers()) };
   const node = await startNode({
@@ -184,7 +186,7 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
   return { node, network, genesis, servers, failed, stop };
 }
 
-/** Says of each peer that is not connected whether requests reach it all the same. */
+/** Notes, for each peer that is not connected, whether requests still reach it through a relay. */
 function withRoutes(known: readonly KnownPeer[], asked: readonly string[]): readonly KnownPeer[] {
   const reached = new Set<string | null>(asked.map(targetOf));
   return known.map((peer) =>
@@ -214,7 +216,7 @@ async function seatHolder(
   const seed = await readKey(paths, paths.seatKey);
   const keys = nativeKeys(seed);
   const seat = seatIndex(genesis, keys.publicKey);
-  // Where seats change, only a stored chain can tell of a seat that the genesis lacks.
+  // If seats can change, only a stored chain can show a seat that is not in the genesis.
   if (seat === null && (!hasEpochs({ genesis }) || (role === 'validator' && !adopted))) {
     lacksSeat({ role, log }, keys, network);
     return observer;

@@ -1,4 +1,4 @@
-/** Keeps the trust file of a data directory at the epoch that its node has verified. */
+/** Keeps a data directory's trust file up to date with the latest epoch that its node has verified. */
 import { readFile } from 'node:fs/promises';
 import { sameBytes } from '../../protocol/brand.ts';
 import { stateKeys } from '../../protocol/ledger/state.ts';
@@ -11,7 +11,7 @@ import { isMissing } from '../system-error.ts';
 import { writeWhole } from './files.ts';
 import type { Log } from './log.ts';
 
-/** Renews the file once in each epoch and keeps its policy. Returns a function that stops this. */
+/** Renews the file once per epoch, keeping its policy. Returns a function that stops the renewal. */
 export function keepTrustRenewed(node: AnwansiNode, file: string, log: Log): () => Promise<void> {
   let known = 0;
   let writing: Promise<void> | null = null;
