@@ -93,7 +93,7 @@ function* stepAll(cid: Uint8Array, round: RoundInput, limits: PageLimits, tally:
 }
 
 /**
- * Each call gets extra fuel beyond that of its messages, which would otherwise go unpaid.
+ * Enforces a part's fuel allowance. Without it, nobody would pay for the extra fuel of each call.
  * @see spec/protocol/table.md Z19
  */
 function checkFuel({ fuel, length, allowed }: PartTally): void {
