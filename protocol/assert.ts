@@ -26,7 +26,7 @@ export function observeMarks(next: ((line: string) => void) | null): void {
   observer = next;
 }
 
-/** Marks a line of spec/ that refuses something, and returns the code of that refusal. */
+/** Marks a line of spec/ that rejects something, and returns the code of that rejection. */
 export function code<Code extends string>(line: string, name: Code): Code {
   mark(line);
   return name;

@@ -4,7 +4,7 @@ declare const name: unique symbol;
 /** A branded `T`: created only by its constructor, usable as a plain `T`. */
 export type Brand<T, Name extends string> = T & { readonly [name]: Name };
 
-/** Lower-case hexadecimal text of bytes: the form in which bytes key a map. */
+/** Bytes as a lowercase hexadecimal string, the form in which bytes are used as map keys. */
 export type Hex = Brand<string, 'Hex'>;
 
 const digits = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
@@ -16,7 +16,7 @@ export function hex(bytes: Uint8Array): Hex {
   return text as Hex;
 }
 
-/** Reads what {@link hex} wrote. Returns null for anything else. */
+/** Parses the output of {@link hex}. Returns null for anything else. */
 export function unhex(text: string): Uint8Array | null {
   if (text.length % 2 !== 0 || !/^[0-9a-f]*$/.test(text)) return null;
   const bytes = new Uint8Array(text.length / 2);
@@ -25,7 +25,7 @@ export function unhex(text: string): Uint8Array | null {
   return bytes;
 }
 
-/** A few bytes as a key of a Map, a character for each: several times as quick as {@link hex}. */
+/** Short bytes as a Map key, one character per byte. Several times faster than {@link hex}. */
 export function byteText(bytes: Uint8Array): string {
   return bytes.length > 4_096
     ? byteText(bytes.subarray(0, 4_096)) + byteText(bytes.subarray(4_096))
@@ -51,7 +51,7 @@ export function concatBytes(...parts: readonly Uint8Array[]): Uint8Array {
   return joinBytes(parts);
 }
 
-/** The same, for more parts than a call takes as arguments. */
+/** Joins byte strings, even if there are too many to pass as arguments. */
 export function joinBytes(parts: readonly Uint8Array[]): Uint8Array {
   let length = 0;
   for (const part of parts) length += part.length;
@@ -65,10 +65,10 @@ export function joinBytes(parts: readonly Uint8Array[]): Uint8Array {
 }
 
 const encoder = new TextEncoder();
-/** Tags and keys are short ASCII, for which a call of the encoder costs more than a loop. */
+/** Tags and keys are short ASCII strings, for which calling the encoder costs more than a loop. */
 const shortTextLengthMax = 64;
 
-/** UTF-8 bytes of a text. */
+/** UTF-8 bytes of a string. */
 export function utf8(text: string): Uint8Array {
   if (text.length > shortTextLengthMax) return encoder.encode(text);
   const bytes = new Uint8Array(text.length);

@@ -21,7 +21,7 @@ export abstract class ProtocolError<D extends ErrorDetail = ErrorDetail> extends
 /**
  * The verdict on a peer's message: relay it, ignore it, or reject it and penalize the sender.
  *
- * Only messages that are invalid in any case are rejected; those that may be early, late or already
+ * Only messages that are invalid in every state are rejected; those that may be early, late or already
  * known are ignored.
  */
 export type Verdict =

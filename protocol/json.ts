@@ -1,57 +1,57 @@
-/** Reads JSON alike in every process. */
+/** Parses JSON identically in every process. */
 
 /**
- * As `JSON.parse`. That of Node 24 can take a name with an escape for another that the process has
- * seen: after `{"a\\":1}` it reads `{"a\n":1}` as the same. A node that was restarted would come to
- * another state than its peers.
+ * Like `JSON.parse`. In Node 24, that function can mistake a key that contains an escape for another key
+ * that the process has seen: after `{"a\\":1}`, it parses `{"a\n":1}` as the same object. A restarted
+ * node would then reach a different state than its peers.
  * @throws SyntaxError
  */
 export function parseJson(text: string): unknown {
   const value = JSON.parse(text);
   if (!text.includes('\\')) return value;
-  const places = namePlaces(text);
-  const names = places.map(([start, end]) => text.slice(start, end));
+  const spans = nameSpans(text);
+  const names = spans.map(([start, end]) => text.slice(start, end));
   if (!names.some((name) => name.includes('\\'))) return value;
-  const pieces = places.map(([start], at) => `${text.slice(places[at - 1]?.[1], start)}"n${at}"`);
-  const numbered = JSON.parse(pieces.join('') + text.slice(places.at(-1)![1]));
+  const pieces = spans.map(([start], at) => `${text.slice(spans[at - 1]?.[1], start)}"n${at}"`);
+  const numbered = JSON.parse(pieces.join('') + text.slice(spans.at(-1)![1]));
   return withNames(
     numbered,
     names.map((name) => JSON.parse(name)),
   );
 }
 
-/** Where the names of fields begin and end in valid JSON. */
-function namePlaces(text: string): readonly (readonly [number, number])[] {
-  const places: [number, number][] = [];
+/** The start and end offsets of the object keys in valid JSON. */
+function nameSpans(text: string): readonly (readonly [number, number])[] {
+  const spans: [number, number][] = [];
   const colon = /\s*:/y;
   for (let quote = text.indexOf('"'); quote >= 0; ) {
     const end = textEnd(text, quote);
     colon.lastIndex = end;
-    if (colon.test(text)) places.push([quote, end]);
+    if (colon.test(text)) spans.push([quote, end]);
     quote = text.indexOf('"', end);
   }
-  return places;
+  return spans;
 }
 
-/** Where the text that begins at a quote ends: behind its closing quote. */
+/** The offset just after the closing quote of the string that starts at `quote`. */
 export function textEnd(json: string, quote: number): number {
   let at = quote + 1;
   while (at < json.length && json[at] !== '"') at += json[at] === '\\' ? 2 : 1;
   return at + 1;
 }
 
-/** Without recursion: nobody has checked the depth yet. */
+/** Restores the keys without recursion, because the nesting depth has not been checked yet. */
 function withNames(numbered: unknown, names: readonly string[]): unknown {
   const top = [numbered];
   const open: object[] = [top];
   for (let holder = open.pop(); holder !== undefined; holder = open.pop())
-    for (const [place, part] of Object.entries(holder)) {
+    for (const [key, part] of Object.entries(holder)) {
       if (typeof part !== 'object' || part === null) continue;
       const named = ([name, one]: [string, unknown]) => [names[Number(name.slice(1))], one];
       const value = Array.isArray(part)
         ? part
         : Object.fromEntries(Object.entries(part).map(named));
-      Object.defineProperty(holder, place, { value });
+      Object.defineProperty(holder, key, { value });
       open.push(value);
     }
   return top[0];

@@ -27,7 +27,8 @@ export function recent<V>(countMax: number): Recent<V> {
       values.delete(key);
       values.set(key, value);
       if (values.size <= countMax) return;
-      // To find the first key, the engine passes all that were deleted: so a large cache drops several.
+      // To find the first key, the engine scans past all deleted ones, so a large cache evicts several
+      // at once.
       for (const stalest of values.keys()) {
         if (values.size <= countMax - (countMax >> 8)) break;
         values.delete(stalest);

@@ -7,7 +7,9 @@ export const protocolVersion = 1;
 /** Versions of the rewriter and of the cost table by which programs are metered. */
 export const rewriterVersion = 1;
 export const costTableVersion = 1;
-/** From rules 4 on: the version of jobs that pay for their combines, and the rewriter that they can name. */
+/**
+ * From rules 4 on: the version of jobs that pay for their combines, and the rewriter that they can use.
+ */
 export const paidJobVersion = 2;
 export const largeRewriterVersion = 2;
 
@@ -18,10 +20,10 @@ export const signatureBytes = 64;
 export const vrfProofBytes = 80;
 export const cidBytes = 36;
 
-/** Seats of an epoch. */
+/** Minimum and maximum number of seats in an epoch. */
 export const seatCountMin = 4;
 export const seatCountMax = 4_096;
-/** An epoch has some blocks, so that whoever is silent in it is noticed. */
+/** An epoch must span several blocks, so that a seat that is silent in it is noticed. */
 export const epochMsMin = 3_000;
 /** Largest view, height, epoch, and chain time in milliseconds since 1970. */
 export const viewMax = 2 ** 48;
@@ -29,7 +31,7 @@ export const heightMax = 2 ** 48;
 export const epochMax = 2 ** 32;
 export const timeMsMax = 2 ** 48;
 
-/** Items and subtasks of a job, and bytes of its parameters. */
+/** Maximum items and subtasks of a job, and maximum bytes of its parameters. */
 export const itemCountMax = 1_048_576;
 export const subtaskCountMax = 65_536;
 export const parameterBytesMax = 32_768;
@@ -40,66 +42,64 @@ export const waveCountMax = 64;
 export const slowItemMsMax = 10_000;
 /** How far ahead the deadline of a job or a transaction may be, in milliseconds. */
 export const jobLifeMsMax = 60_000;
-/** Maximum encoded fuel: of all items of a job. */
+/** Maximum fuel that can be encoded, which bounds the total of all items of a job. */
 export const fuelMax = 2n ** 63n - 1n;
-/** Maximum fuel limits: of an item, a combine or the rendering; and of a whole fold. */
+/** Maximum fuel limits: for one call (an item, a combine or the rendering), and for a whole fold. */
 export const fuelCallMax = 2n ** 36n;
 export const fuelFoldMax = 2n ** 40n;
 /**
- * Maximum time of a unit of fuel, in picoseconds. Products of subnormal numbers take up to 35,000 on a
- * busy Xeon of 2 GHz.
+ * Maximum time per unit of fuel, in picoseconds. Multiplying subnormal numbers takes up to 35,000 on a
+ * busy 2 GHz Xeon.
  */
 export const guardPicosecondsPerFuel = 60_000n;
-/**
- * Milliseconds that a call may take in addition to those of its fuel, before the machine gives up.
- */
+/** Milliseconds that a call may take on top of the time for its fuel, before the host gives up. */
 export const guardBaseMs = 5_000;
-/** Fuel that a seat is paid for each byte of a program for rewriter 2, which it has to compile. */
+/** Fuel that a seat is paid per byte of a rewriter 2 program, because the seat has to compile it. */
 export const programByteFuel = 64n;
-/** Lanes of one job, from rules 4 on: one block draws them all, and one record holds them. */
+/** Maximum lanes of a job, from rules 4 on: one block draws them all, and one record holds them. */
 export const jobLaneCountMax = 256;
 /** Maximum number of spare seats of a lane. */
 export const spareCountMax = 16;
-/** Negated powers of ten of the loss a submitter may pick. */
+/** The range of e in the loss 10^-e that a submitter may choose. */
 export const lossExponentMin = 1;
 export const lossExponentMax = 15;
 
-/** Bytes of one program, of one for rewriter 2, of one item, one value. */
+/** Maximum bytes of a program, a rewriter 2 program, an item, and a value. */
 export const programBytesMax = 4 * 1024 * 1024;
 export const largeProgramBytesMax = 32 * 1024 * 1024;
 export const itemBytesMax = 16 * 1024 * 1024;
 export const valueBytesMax = 16 * 1024 * 1024;
-/** Bytes within which text is cut into items, where a line ends. */
+/** Target size in bytes when text is split into items; the split is at a line end. */
 export const itemBytesTarget = 1024 * 1024;
-/** Bytes of one raw block of a blob, and of one blob. */
+/** Bytes of one raw block of a blob, and maximum bytes of a blob. */
 export const blobBlockBytes = 256 * 1024;
 export const blobBytesMax = 1024 * 1024 * 1024;
-/** Bytes of a blob that may travel and be stored together with others. */
+/** Maximum bytes of a blob that may be sent and stored in a batch with others. */
 export const smallBlobBytesMax = 16 * 1024;
-/** Bytes of a value that a reveal carries inside. */
+/** Maximum bytes of a value that a reveal carries inline. */
 export const inlineValueBytesMax = 1_024;
-/** Bytes of a value that the ledger itself reads, and of a transaction from version 3 on. */
+/** Maximum bytes of a value that the ledger itself reads, and of a transaction from version 3 on. */
 export const ledgerValueBytesMax = 49_152;
-/** Bytes of the values that a receipt carries inline. */
+/** Maximum bytes of the values that a receipt carries inline. */
 export const receiptValueBytesMax = 256 * 1024 * 1024;
 
-/** Bytes of one gossip message; larger data is sent on request. */
+/** Maximum bytes of a gossip message; larger data is sent on request. */
 export const gossipBytesMax = 65_536;
-/** Items of one block, and bytes of one block's body. */
+/** Maximum items of a block, and maximum bytes of its body. */
 export const blockItemCountMax = 4_096;
 export const blockBytesMax = 4 * 1024 * 1024;
 /** Items that a seat of a later wave must open. */
 export const openedItemCount = 4;
 /** Jobs that one block may order. */
 export const blockJobCountMax = 64;
-/** Transactions that one block may order: a seat checks and applies so many in some 20 ms. */
+/** Transactions that one block may order: a seat checks and applies this many in about 20 ms. */
 export const blockTransactionCountMax = 64;
 /**
- * Nonces that run out in one second of chain time, if a transaction is to add another: the next block
- * removes them all at once, which takes some 50 ms.
+ * Maximum nonces that expire in the same second of chain time; a transaction cannot add one beyond this.
+ * The next block removes them all at once, which takes about 50 ms.
  */
 export const secondNonceCountMax = 1_024;
-/** Actions of one transaction. */
+/** Maximum actions of a transaction. */
 export const actionCountMax = 16;
 /** Jobs that may be open at once. */
 export const openJobCountMax = 4_096;

@@ -52,8 +52,8 @@ export function larger(a: Ratio, b: Ratio): Ratio {
 }
 
 /**
- * Reads a decimal text such as `0.001`, `1e-9` or `2.5e-3` exactly.
- * Returns null for anything else, a sign included.
+ * Reads a decimal string such as `0.001`, `1e-9` or `2.5e-3` exactly. Returns null for anything else,
+ * including a signed number.
  */
 export function parseDecimal(text: string): Ratio | null {
   const match = /^(\d{1,40})(?:\.(\d{1,40}))?(?:[eE]([+-]?\d{1,3}))?$/.exec(text.trim());

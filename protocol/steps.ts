@@ -1,14 +1,14 @@
 /** Long computations as generators, so that a host can do other work between their steps. */
 /**
- * Work that stops after every few thousand hashes, some milliseconds each. A host that has nothing
- * else to do runs it with {@link atOnce}; one that has goes on with `next` when it likes.
+ * Work that yields after every few thousand hashes, which take a few milliseconds. A host with nothing
+ * else to do runs it with {@link atOnce}; a busy host calls `next` whenever it is ready.
  */
 export type Resumable<T> = Generator<void, T>;
 
-/** Hashes, or steps of like cost, of one stretch. */
+/** The number of hashes, or steps of similar cost, between two yields. */
 export const stretchHashCount = 4_096;
 
-/** Runs work to its end. */
+/** Runs work to completion. */
 export function atOnce<T>(work: Resumable<T>): T {
   for (;;) {
     const { done, value } = work.next();

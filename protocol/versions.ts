@@ -1,11 +1,13 @@
-/** What each version of the rules has. Other code asks for a feature, never for a number. */
+/**
+ * The features of each version of the rules. Other code checks for a feature, never for a version number.
+ */
 
 export type RulesFeatures = {
   /** Lanes hide their claims until one is accepted; without it, seats reveal them. */
   readonly hiddenLanes: boolean;
-  /** A job chooses its tier and spare seats, and its record keeps both. */
+  /** A job chooses its tier and spare seats, and its record stores both. */
   readonly tiers: boolean;
-  /** A job offers at least a fee that rises with the load, and pays to be ordered. */
+  /** A job must offer a minimum fee that rises with the load, and pays to be ordered. */
   readonly entryFees: boolean;
   /** Accounts sign transactions. */
   readonly transactions: boolean;
@@ -15,15 +17,18 @@ export type RulesFeatures = {
   readonly shortWindows: boolean;
   /** Machines, with the long transactions, values and state keys that they need. */
   readonly machines: boolean;
-  /** Headers name their version, and jobs keep it. A running network can change to such rules. */
+  /** Headers state their version, and jobs keep it. A running network can switch to such rules. */
   readonly namedRules: boolean;
-  /** All waves of a lane walk one order, so that nobody gains by choosing when a wave is drawn. */
+  /** All waves of a lane follow the same order, so that nobody gains by choosing when a wave is drawn. */
   readonly fixedOrder: boolean;
   /** Work has a weight, which bounds a block and prices a transaction. */
   readonly weights: boolean;
-  /** Jobs of version 2, which pay for their combines and can name rewriter 2. */
+  /** Jobs of version 2, which pay for their combines and can use rewriter 2. */
   readonly paidCombines: boolean;
-  /** More counts as evidence, lapsed views silence nobody, and seats can have to admit newcomers. */
+  /**
+   * More offenses count as evidence, lapsed views do not make a seat count as silent, and new seats can
+   * require admission by the current ones.
+   */
   readonly guardedSeats: boolean;
   /** The turns of machines share lanes; inboxes are longer, and machines can be deleted. */
   readonly sharedLanes: boolean;
@@ -74,9 +79,9 @@ const versions = new Map([
   [4, four],
 ]);
 
-/** Versions that a genesis may name. Users can reach each of them, so none ever changes. */
+/** Versions that a genesis may specify. Users can run each of them, so none of them ever changes. */
 export const rulesVersions: readonly number[] = [...versions.keys()];
-/** The version for new networks. */
+/** The default version for new networks. */
 export const usualRules = 4;
 
 /** The highest version that this program knows. */
@@ -89,7 +94,7 @@ export function isKnownVersion(version: number): boolean {
   return rulesVersions.includes(version);
 }
 
-/** The version of the rules by which a block was made. */
+/** The version of the rules under which a block was built. */
 export function versionAt(
   header: { readonly version?: number },
   genesis: { readonly version: number },
@@ -97,12 +102,14 @@ export function versionAt(
   return header.version ?? genesis.version;
 }
 
-/** The field by which a header names its version, if it has one. */
+/** The field in which a header states its version, if the header has one. */
 export function versionField(version: number): { readonly version?: number } {
   return featuresOf(version).namedRules ? { version } : {};
 }
 
-/** An unknown version is read like the latest, so that it is refused by its number, not its fields. */
+/**
+ * An unknown version is parsed like the latest, so that it is rejected for its number, not its fields.
+ */
 export function featuresOf(version: number): RulesFeatures {
   return versions.get(version) ?? versions.get(latestRules())!;
 }

@@ -5,7 +5,7 @@ import { stream } from '../crypto/stream.ts';
 import { itemCountMax } from '../params.ts';
 import { atOnce, type Resumable, stretchHashCount } from '../steps.ts';
 
-/** What identifies the noise of one seat on one subtask. All of it is public once the beacon is. */
+/** What identifies the noise of one seat on one subtask. All of it is public once the beacon is known. */
 export type NoiseQuestion = {
   /** Beacon R that drew the seat. */
   readonly beacon: Uint8Array;
@@ -24,15 +24,15 @@ export function noiseSeed({ beacon, job, subtask, wave, seat }: NoiseQuestion): 
   return hash('noise', beacon, job, subtask, wave, seat);
 }
 
-/** The entry of a plan that combines the two values on top; all others map the item they name. */
+/** The plan entry that combines the top two values on the stack. Any other entry maps that item. */
 export const combineEntry = -1;
 
 /**
- * How a seat maps and folds `count` items: a postfix plan over places `0..count - 1`.
+ * How a seat maps and folds `count` items: a postfix plan over positions `0..count - 1`.
  *
- * The order is a shuffle, the bracket a binary tree whose every node splits its items at a place
- * all of which are equally likely. The larger part is done first, so that `floor(log2 count) + 1`
- * values at most are held at once, whatever the seed.
+ * The order is a shuffle. The bracketing is a binary tree in which every node splits its items at a
+ * uniformly random point. The larger part is evaluated first, so that at most `floor(log2 count) + 1`
+ * values are held at once, whatever the seed.
  *
  * @param seed - 32 bytes, from {@link noiseSeed}.
  * @param count - Items of the subtask, 1 to itemCountMax.
@@ -46,8 +46,8 @@ export function foldPlan(seed: Uint8Array, count: number): readonly number[] {
 /** The same plan, computed incrementally. */
 export function* foldPlanStretches(seed: Uint8Array, count: number): Resumable<Int32Array> {
   assert(Number.isSafeInteger(count) && count >= 1 && count <= itemCountMax, 'a subtask has items');
-  const chance = stream(seed);
-  const order = yield* chance.shuffledStretches(count);
+  const random = stream(seed);
+  const order = yield* random.shuffledStretches(count);
   mark('N2');
   const plan = new Int32Array(2 * count - 1);
   // Sizes of the parts that are not planned yet; 0 stands for the combine that joins two of them.
@@ -58,7 +58,7 @@ export function* foldPlanStretches(seed: Uint8Array, count: number): Resumable<I
     if (size === 0) plan[at++] = combineEntry;
     else if (size === 1) plan[at++] = order[next++]!;
     else {
-      const part = 1 + chance.below(size - 1);
+      const part = 1 + random.below(size - 1);
       const larger = Math.max(part, size - part);
       pending.push(0, size - larger, larger);
       continue;

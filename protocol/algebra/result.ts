@@ -7,7 +7,7 @@ import type { Digest } from '../crypto/hash.ts';
 import { listRoot } from '../merkle/list.ts';
 import { digestBytes, itemCountMax, subtaskCountMax } from '../params.ts';
 
-/** Why a program failed on an item. Seats agree on it: part of the result, not of the machine. */
+/** Why a program failed on an item. Seats agree on it: it is part of the result, not of the host. */
 export const itemFailureClasses = ['trap', 'bad-value', 'out-of-fuel', 'too-deep'] as const;
 export type ItemFailureClass = (typeof itemFailureClasses)[number];
 export type FailureClass = ItemFailureClass | 'combine-failed';
@@ -27,7 +27,7 @@ export type SubtaskResult =
 
 /** One leaf of laneRoot. */
 export type LaneLeaf = {
-  /** Number of the subtask in the job; in the last leaf of a failed fold, the lanes g. */
+  /** The subtask's number in the job. In the last leaf of a failed fold, the number of lanes g. */
   readonly subtask: number;
   readonly result: SubtaskResult;
 };
@@ -40,9 +40,9 @@ const resultShape = union({
 
 const wireShape = struct({ subtask: uint(subtaskCountMax), result: resultShape });
 
-/** A leaf as it stands under laneRoot and in a receipt. */
+/** A leaf as it is encoded under laneRoot and in a receipt. */
 export const laneLeafShape: Shape<LaneLeaf> = {
-  write: ({ subtask, result }) => wireShape.write({ subtask, result: told(result) }),
+  write: ({ subtask, result }) => wireShape.write({ subtask, result: toWire(result) }),
   read: (wire, at) => {
     const { subtask, result } = wireShape.read(wire, at);
     switch (result.kind) {
@@ -56,7 +56,7 @@ export const laneLeafShape: Shape<LaneLeaf> = {
   },
 };
 
-function told(result: SubtaskResult) {
+function toWire(result: SubtaskResult) {
   if (result.ok) return { kind: 'ok', valueHash: result.valueHash } as const;
   if (result.class === 'combine-failed') return { kind: 'combine-failed' } as const;
   return { kind: 'failed', class: result.class, item: result.item } as const;
@@ -76,8 +76,8 @@ export function subtaskLeaf(leaf: LaneLeaf): Uint8Array {
 }
 
 /**
- * The leaf that ends laneRoot where the fold of the subtasks' values failed.
- * @param lanes - Lanes g of the job.
+ * The last leaf of laneRoot if the fold of the subtasks' values failed.
+ * @param lanes - The job's number of lanes, g.
  * @see spec/protocol/algebra.md N10
  */
 export function laneFoldFailure(lanes: number): LaneLeaf {

@@ -40,7 +40,7 @@ function workLeafHasher(works: readonly SubtaskWork[]): LeafHasher {
 }
 
 /**
- * The encoding of an opening. It has no salts, because they follow from the salt key of the reveal.
+ * The encoding of an opening. It has no salts, because they are derived from the salt key of the reveal.
  */
 export const openingShape = struct({
   subtask: uint(subtaskCountMax - 1),
@@ -49,7 +49,7 @@ export const openingShape = struct({
   outcome: oneOf(itemOutcomes),
   /** SHA-256 of the item's value; null unless the outcome is `ok`. */
   valueHash: nullable(fixedBytes(digestBytes)),
-  /** Leaves of tree A, its root, and the item's path in it. */
+  /** The number of leaves in tree A, its root, and the item's path in it. */
   committed: uint(itemCountMax, 1),
   rootA: fixedBytes(digestBytes),
   itemPath: listProofShape,
@@ -64,8 +64,8 @@ export const openingShape = struct({
 export type Opening = ShapeOf<typeof openingShape>;
 
 /**
- * Opens the picked item, or the lowest failing one if the picked one is above it, because the seat
- * did not commit to that. Hashes some 64 leaves of each tree again, never all.
+ * Opens the picked item, or the lowest failing one if the picked one is above it, because the seat did
+ * not commit to the items above it. Rehashes about 64 leaves of each tree, never the whole tree.
  * @see spec/protocol/algebra.md N19, N20
  */
 export function openItem(
@@ -77,19 +77,19 @@ export function openItem(
   const work = works[at];
   assert(work !== undefined && item >= work.first, 'an opened item is of the lane');
   const { first, committed, treeA, rootA, rootB } = work;
-  const place = Math.min(item - first, committed - 1);
-  const opened = itemOf(work, place);
+  const position = Math.min(item - first, committed - 1);
+  const opened = itemOf(work, position);
   const picked = item - first < committed;
   assert(picked || !opened.ok, 'an opened item is of its subtask');
   mark(picked ? 'N19' : 'N20');
   return {
     subtask,
-    item: first + place,
+    item: first + position,
     outcome: opened.ok ? 'ok' : opened.class,
     valueHash: opened.ok ? opened.valueHash : null,
     committed,
     rootA,
-    itemPath: treeProof(treeA, place, itemLeafHasher(work)),
+    itemPath: treeProof(treeA, position, itemLeafHasher(work)),
     rootB,
     subtaskValueHash: work.result.ok ? work.result.valueHash : null,
     workPath: treeProof(workTree, at, workLeafHasher(works)),
@@ -107,7 +107,7 @@ export type SubtaskSize = {
  * Whether an opening proves the picked item of the transcript under `workRoot`. Never throws for a
  * value of this shape. It proves that the seat committed to the item, not that the result is right.
  *
- * @param sizes - All subtasks of the lane in rising order: from the job, never from the seat.
+ * @param sizes - All subtasks of the lane in ascending order, derived from the job, never from the seat.
  * @see spec/protocol/algebra.md N21 to N25
  */
 export function verifyOpening(
@@ -142,7 +142,7 @@ export function verifyOpening(
   return true;
 }
 
-/** It opens the picked item, or a failed item below it, in a tree of a possible size. */
+/** Whether the opening is for the picked item, or a failed item below it, in a tree of a valid size. */
 function answers(
   { subtask, item, outcome, committed }: Opening,
   pick: { readonly subtask: number; readonly item: number },
@@ -154,14 +154,14 @@ function answers(
   return item === pick.item || outcome !== 'ok';
 }
 
-/** Its fields are consistent with each other. */
+/** Whether the fields of an opening are consistent with each other. */
 function coherent(opening: Opening, { first, end }: SubtaskSize): boolean {
   const { item, outcome, valueHash, committed, rootA, rootB, subtaskValueHash } = opening;
   const digests = [valueHash, rootA, rootB, subtaskValueHash];
   if (digests.some((digest) => digest !== null && digest.length !== digestBytes)) return false;
   if (!itemOutcomes.includes(outcome) || (valueHash !== null) !== (outcome === 'ok')) return false;
   if ((rootB === null) !== (subtaskValueHash === null)) return false;
-  // Tree A is whole, or ends in the failed item; a subtask has a value only if no item failed.
+  // Tree A is complete, or ends at the failed item; a subtask has a value only if no item failed.
   const whole = committed === end - first;
   const last = item - first === committed - 1;
   if (outcome !== 'ok') return last && rootB === null;

@@ -1,19 +1,20 @@
 /**
  * The commitment of a seat to its work on one subtask, as two Merkle trees.
  *
- * A program maps items to values and combines values. Combining is commutative and associative, so
- * a subtask may be computed in any order. Each seat uses an order and a bracketing of its own
- * (`execution-order.ts`): seats that copy from each other, or programs that break the promise, are exposed.
+ * A program maps items to values and combines values. Combining is commutative and associative, so a
+ * subtask may be computed in any order. Each seat uses an order and a bracketing of its own
+ * (`execution-order.ts`): seats that copy from each other, or programs that break these laws, are
+ * exposed.
  *
  * - *Tree A* has one salted leaf for each item: its outcome and the hash of its value.
  * - *Tree B* follows the bracketing: the hash of every intermediate value.
  * - *workRoot* is the root over all subtasks of a lane (`transcript.ts`). A seat commits to it
  *   before anybody reveals a result, and can later open single items of it.
- * - *laneRoot* (`result.ts`) is the root over the results alone. It has no salt and no order in it,
- *   so honest seats have the same one.
+ * - *laneRoot* (`result.ts`) is the root over the results alone. It depends on neither salts nor order,
+ *   so all honest seats compute the same root.
  *
- * Long hashing comes as generators (`…Stretches`), which a node runs between other work. The rules
- * are in spec/protocol/algebra.md.
+ * Long hash computations are generators (`…Stretches`), which a node interleaves with other work. The
+ * rules are in spec/protocol/algebra.md.
  */
 import { assert, mark } from '../assert.ts';
 import { type Frame, hashFrame } from '../crypto/frame.ts';
@@ -25,14 +26,14 @@ import { type Resumable, stretchHashCount } from '../steps.ts';
 import { combineEntry, itemSalt } from './execution-order.ts';
 import type { ItemFailureClass, ItemResult, SubtaskResult } from './result.ts';
 
-/** How a subtask was executed, packed: it may have 2^20 items. */
+/** How a subtask was executed, in packed form because it may have 2^20 items. */
 export type PackedTrace = {
   readonly subtask: number;
   readonly first: number;
   readonly plan: readonly number[] | Int32Array;
-  /** Per place 0 where the item was not run, else 1 + its outcome's place in `itemOutcomes`. */
+  /** For each item: 0 if it was not run, otherwise 1 + the index of its outcome in `itemOutcomes`. */
   readonly states: Uint8Array;
-  /** 32 bytes for each place; undefined where the item has no value. */
+  /** 32 bytes for each item; unspecified if the item has no value. */
   readonly hashes: Uint8Array;
   /** 32 bytes for each combine; null if anything failed. */
   readonly folds: Uint8Array | null;
@@ -42,7 +43,7 @@ export type PackedTrace = {
 export type SubtaskWork = {
   readonly subtask: number;
   readonly first: number;
-  /** Items that tree A holds: all, or those up to the lowest failing one. */
+  /** The number of items in tree A: all of them, or those up to the lowest failing one. */
   readonly committed: number;
   /** As in {@link PackedTrace}. */
   readonly states: Uint8Array;
@@ -58,7 +59,7 @@ export type SubtaskWork = {
 /** The name of an item's outcome in tree A. */
 export type ItemOutcome = 'ok' | ItemFailureClass;
 
-/** The codes of outcomes in tree A are their places here. Never reuse one for another meaning. */
+/** An outcome's code in tree A is its index here. Never reuse a code for another meaning. */
 export const itemOutcomes = ['ok', 'trap', 'bad-value', 'out-of-fuel', 'too-deep'] as const;
 
 /** Hashed in place of a missing digest; no digest is this short. */
@@ -86,7 +87,7 @@ export function itemLeaf(saltKey: Uint8Array, leaf: ItemLeaf): Digest {
 
 /**
  * The data of a subtask's leaf under workRoot.
- * @param work - `committed` counts the leaves of tree A, which its root alone does not fix.
+ * @param work - `committed` counts the leaves of tree A, which its root alone does not determine.
  * @see spec/protocol/algebra.md N17
  */
 export function workLeaf(work: {
@@ -130,11 +131,11 @@ export function* subtaskWorkStretches(
   };
 }
 
-/** The outcome of an item, by its place. */
-export function itemOf({ states, hashes }: SubtaskWork, place: number): ItemResult {
-  const outcome = itemOutcomes[states[place]! - 1]!;
+/** The outcome of an item, by its position in the subtask. */
+export function itemOf({ states, hashes }: SubtaskWork, position: number): ItemResult {
+  const outcome = itemOutcomes[states[position]! - 1]!;
   if (outcome !== 'ok') return { ok: false, class: outcome };
-  return { ok: true, valueHash: hashes.slice(place * digestBytes, (place + 1) * digestBytes) };
+  return { ok: true, valueHash: hashes.slice(position * digestBytes, (position + 1) * digestBytes) };
 }
 
 /** Computes the leaf hashes of tree A on demand. */
@@ -147,11 +148,11 @@ export function itemLeafHasher(
   salt.putInteger(1, subtask);
   const leaf: Frame = hashFrame('tree-a', [digestBytes, 8, 8, digestBytes]);
   leaf.putInteger(2, 0);
-  return (place, target, at) => {
-    const item = first + place;
-    const outcome = itemOutcomes[states[place]! - 1]!;
+  return (position, target, at) => {
+    const item = first + position;
+    const outcome = itemOutcomes[states[position]! - 1]!;
     if (outcome !== 'ok') {
-      // At most one leaf of a tree: the last.
+      // This applies to at most one leaf of a tree, the last one.
       const data = itemLeaf(saltKey, { subtask, item, outcome, valueHash: null });
       target.set(leafHash(data), at);
       return;
@@ -161,19 +162,19 @@ export function itemLeafHasher(
     salt.putInteger(2, item);
     leaf.put(0, salt.hash());
     leaf.putInteger(1, item);
-    leaf.put(3, hashes, place * digestBytes);
+    leaf.put(3, hashes, position * digestBytes);
     target.set(leafHash(leaf.hash()), at);
   };
 }
 
-/** Items up to the lowest failing one: those that every seat maps, whatever its order. */
+/** The number of items up to the lowest failing one. Every seat maps these, whatever its order. */
 function committedCount({ states }: PackedTrace): number {
   assert(states.length > 0, 'a subtask has items');
-  for (let place = 0; place < states.length; place++) {
-    assert(states[place] !== 0, 'every item below the lowest failing one was mapped');
-    if (states[place] === 1) continue;
+  for (let position = 0; position < states.length; position++) {
+    assert(states[position] !== 0, 'every item below the lowest failing one was mapped');
+    if (states[position] === 1) continue;
     mark('N14');
-    return place + 1;
+    return position + 1;
   }
   mark('N13');
   return states.length;
@@ -189,7 +190,7 @@ function resultOf(trace: PackedTrace, committed: number): SubtaskResult {
 }
 
 /**
- * The root of tree B: the evaluation itself, in the seat's order and bracket.
+ * The root of tree B: the evaluation itself, in the seat's order and bracketing.
  * @see spec/protocol/algebra.md N15, N16
  */
 function* evaluationRoot({ plan, first, states, hashes, folds }: PackedTrace): Resumable<Digest> {

@@ -1,10 +1,10 @@
 /**
  * Canonical encoding within limits: deterministic CBOR (dag-cbor).
  *
- * Everything that is signed, hashed, sent or stored goes through a *codec*. A codec is made of a
- * *shape* (`schema.ts`), which describes a type with its bounds, and of a maximum length.
+ * Everything that is signed, hashed, sent or stored goes through a *codec*. A codec consists of a
+ * *shape* (`schema.ts`), which describes a type with its bounds, and a maximum length.
  *
- * - Each value has exactly one encoding. Other bytes for the same value are refused.
+ * - Each value has exactly one encoding. Other bytes for the same value are rejected.
  * - Fields are written as arrays in a fixed order, without names.
  * - Lengths and counts are checked before anything is built from the bytes.
  * - `decode` throws a `CodecError` for bad bytes, `tryDecode` returns null.
@@ -18,20 +18,20 @@ import { CodecError } from './error.ts';
 import { readPlain, viewPlain, writePlain } from './plain.ts';
 import type { Shape, Wire } from './schema.ts';
 
-/** The one encoding of a type. `encode(decode(bytes))` gives back the same bytes. */
+/** The canonical encoding of a type. `encode(decode(bytes))` gives back the same bytes. */
 export type Codec<T> = {
   readonly name: string;
   readonly bytesMax: number;
-  /** @throws {@link CodecError} when a field is outside its limits: a bug of ours. */
+  /** @throws {@link CodecError} when a field is outside its limits, which is a bug in our code. */
   readonly encode: (value: T) => Uint8Array;
   /** @throws {@link CodecError} for bytes that are too long, malformed, or not canonical. */
   readonly decode: (bytes: Uint8Array) => T;
 };
 
-/** Items of an encoding where a codec says nothing else: some milliseconds of work. */
+/** Default maximum number of CBOR items in an encoding: a few milliseconds of work. */
 const headsMaxDefault = 65_536;
 
-/** The rules of dag-cbor. Its links are never used, and reading them would cost a page 4 kB. */
+/** The rules of dag-cbor. We never use its links, and supporting them would add 4 kB to a web page. */
 const strictly = {
   strict: true,
   allowIndefinite: false,
@@ -48,10 +48,10 @@ export type CodecOf<C> = C extends Codec<infer T> ? T : never;
 /**
  * A codec of at most `bytesMax` bytes for one shape.
  *
- * Decoding is total: any byte string gives a value or a {@link CodecError}. The library alone
- * accepts several encodings of one value, so what was read is written again and compared.
+ * Decoding is total: any byte string gives a value or a {@link CodecError}. The library alone accepts
+ * several encodings of one value, so the decoded value is re-encoded and compared with the input.
  *
- * @param headsMax - Items that an encoding may have, lists and their entries counted.
+ * @param headsMax - Maximum number of CBOR items in an encoding, counting both lists and their entries.
  */
 export function codec<T>(
   name: string,
@@ -63,8 +63,8 @@ export function codec<T>(
 }
 
 /**
- * For records that never leave this machine: it reads a text that begins with U+FEFF. The library
- * drops that character, so {@link codec} refuses such bytes, and all nodes must agree on that.
+ * A codec for records that never leave this computer. It can read a string that starts with U+FEFF. The
+ * library drops that character, so {@link codec} rejects such bytes, and all nodes must agree on that.
  */
 export function localCodec<T>(name: string, bytesMax: number, shape: Shape<T>): Codec<T> {
   const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
@@ -118,7 +118,7 @@ function isWrittenAs<T>(shape: Shape<T>, value: T, bytes: Uint8Array): boolean {
   try {
     return sameBytes(viewPlain(shape.write(value)), bytes);
   } catch (error) {
-    // A text that began with U+FEFF twice still begins with it.
+    // A string that started with two U+FEFF characters still starts with one after decoding.
     if (error instanceof CodecError) return false;
     throw error;
   }
@@ -143,7 +143,7 @@ function shaped<T>(shape: Shape<T>, wire: Wire, name: string): T {
   }
 }
 
-/** Decodes, or returns null where {@link Codec.decode} would throw for the sender's fault. */
+/** Like {@link Codec.decode}, but returns null instead of throwing for invalid bytes. */
 export function tryDecode<T>({ decode }: Codec<T>, bytes: Uint8Array): T | null {
   try {
     return decode(bytes);
@@ -156,9 +156,9 @@ export function tryDecode<T>({ decode }: Codec<T>, bytes: Uint8Array): T | null 
 // Count the items of an encoding before anything is built from it.
 
 /**
- * Whether bytes hold at most `headsMax` CBOR items, as far as their heads tell. It allocates
- * nothing: eight megabytes of empty lists would else become eight million objects before any
- * shape is looked at. What is malformed passes here and is refused by the decoder.
+ * Whether the bytes contain at most `headsMax` CBOR items, judging by the item heads. It allocates
+ * nothing; without this check, eight megabytes of empty lists would become eight million objects before
+ * any shape is checked. Malformed input passes here and is rejected by the decoder.
  */
 export function headsWithin(bytes: Uint8Array, headsMax: number): boolean {
   let heads = 0;
@@ -175,7 +175,7 @@ export function headsWithin(bytes: Uint8Array, headsMax: number): boolean {
       for (let i = 0; i < width; i++) argument = argument * 256 + (bytes[at + i] ?? 0);
       at += width;
     } else if (short > 27) return true;
-    // Only the contents of byte strings and texts are no heads.
+    // Skip the contents of byte strings and text strings; everything else is a head.
     if (major === 2 || major === 3) at += argument;
   }
   return true;

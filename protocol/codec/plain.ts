@@ -1,7 +1,7 @@
 /**
- * Writes and reads the items that shapes use, without the object that the library makes of each.
+ * Fast CBOR encoding and decoding of the items that shapes use, without the library's per-item objects.
  *
- * Bytes that are unusual or wrong are left to the library, which also words the error.
+ * Unusual or invalid bytes are left to the library, which also produces the error message.
  */
 import { utf8 } from '../brand.ts';
 import { CodecError } from './error.ts';
@@ -17,7 +17,7 @@ const falseByte = 0xf4;
 const trueByte = 0xf5;
 const nullByte = 0xf6;
 
-/** Each `put` returns where it has ended. An array ignores what is written beyond its end. */
+/** Each `put` function returns its end offset. A typed array ignores writes past its end. */
 function putHead(out: Uint8Array, at: number, major: number, value: number): number {
   const size =
     value < 24 ? value : value < 2 ** 8 ? 24 : value < 2 ** 16 ? 25 : value < 2 ** 32 ? 26 : 27;
@@ -56,7 +56,10 @@ function put(out: Uint8Array, at: number, wire: Wire): number {
   return at + 1;
 }
 
-/** Bytes that hold until the next call. @throws CodecError for what no shape writes, such as a fraction */
+/**
+ * Encodes into bytes that are only valid until the next call.
+ * @throws CodecError for a value that no shape produces, such as a fraction
+ */
 export function viewPlain(wire: Wire): Uint8Array {
   const length = put(scratch, 0, wire);
   if (length <= scratch.length) return scratch.subarray(0, length);
@@ -110,9 +113,9 @@ function take(reading: Reading, depth: number): Wire | undefined {
   return decoder.decode(bytes.subarray(start, reading.at));
 }
 
-/** The item of which these bytes are the canonical encoding. Its texts are ASCII. */
+/** Decodes a canonical item whose strings are all ASCII; undefined for any other bytes. */
 export function readPlain(given: Uint8Array): Wire | undefined {
-  // The slices of a Buffer would share its memory.
+  // Use a plain Uint8Array, because slices of a Buffer would share its memory.
   const bytes = new Uint8Array(given.buffer, given.byteOffset, given.length);
   const reading = { bytes, at: 0 };
   const wire = take(reading, 0);

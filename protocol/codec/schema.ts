@@ -1,12 +1,12 @@
 /** Shapes: descriptions of the types that can be encoded, each with its bounds. */
 import { CodecError } from './error.ts';
 
-/** The dag-cbor values that we use: integers, texts, bytes, booleans, null, and arrays of them. */
+/** The dag-cbor values that we use: integers, strings, bytes, booleans, null, and arrays of them. */
 export type Wire = number | bigint | string | boolean | null | Uint8Array | readonly Wire[];
 
-/** How one type is encoded and decoded. `read` refuses anything that `write` would not produce. */
+/** How one type is encoded and decoded. `read` rejects anything that `write` would not produce. */
 export type Shape<T> = {
-  // Methods, so that a shape of a struct is also a shape of something unknown.
+  // These are methods, so that the shape of a struct is assignable to `Shape<unknown>`.
   write(value: T): Wire;
   read(wire: Wire, at: string): T;
 };
@@ -35,7 +35,7 @@ export function uint(max: number, min = 0): Shape<number> {
   };
 }
 
-/** An integer in `min..max` that may pass 2^53; written like every other CBOR integer. */
+/** An integer in `min..max` that may exceed 2^53; written like every other CBOR integer. */
 export function bigUint(max: bigint, min = 0n): Shape<bigint> {
   const range = (value: bigint, at: string): never => {
     throw new CodecError({
@@ -74,7 +74,7 @@ export function bytesUpTo(max: number, min = 0): Shape<Uint8Array> {
   };
 }
 
-/** As {@link markedText}, but it does not write a leading U+FEFF, which no other node would accept. */
+/** Like {@link markedText}, but refuses to write a leading U+FEFF, which no other node would accept. */
 export function text(max: number): Shape<string> {
   const { write, read } = markedText(max);
   return {
@@ -86,7 +86,10 @@ export function text(max: number): Shape<string> {
   };
 }
 
-/** Text of at most `max` UTF-16 units, without lone surrogates. Only a `localCodec` reads a leading U+FEFF. */
+/**
+ * A string of at most `max` UTF-16 units, without lone surrogates. Only a `localCodec` reads a leading
+ * U+FEFF.
+ */
 export function markedText(max: number): Shape<string> {
   const check = (value: string, at: string): string => {
     if (value.length > max)
@@ -105,12 +108,12 @@ export const bool: Shape<boolean> = {
   read: (wire, at) => (typeof wire === 'boolean' ? wire : refuse(at, 'true or false')),
 };
 
-/** One of a few words, written as its place in the list. */
+/** One of a fixed list of strings, encoded as its index in the list. */
 export function oneOf<const W extends string>(words: readonly W[]): Shape<W> {
   return {
     write: (value) => {
-      const place = words.indexOf(value);
-      return place < 0 ? refuse('', `one of ${words.join(', ')}`) : place;
+      const index = words.indexOf(value);
+      return index < 0 ? refuse('', `one of ${words.join(', ')}`) : index;
     },
     read: (wire, at) =>
       (typeof wire === 'number' ? words[wire] : undefined) ??
@@ -167,8 +170,8 @@ export function struct<T extends Record<string, unknown>>(
 }
 
 /**
- * A struct to which later rules have added fields: they are all there, or none of them is, and then
- * the bytes are those of the struct before.
+ * A struct to which later rules have added fields. Either all added fields are present or none is, in
+ * which case the encoding equals that of the original struct.
  */
 export function extended<T extends Record<string, unknown>, M extends Record<string, unknown>>(
   fields: Fields<T>,
@@ -190,7 +193,7 @@ export function extended<T extends Record<string, unknown>, M extends Record<str
 
 type Fields<T> = { readonly [K in keyof T]: Shape<T[K]> };
 
-/** As {@link extended}, twice: the last fields come only with those before them. */
+/** Like {@link extended}, applied twice: the `last` fields are only present together with `more`. */
 export function extendedTwice<
   T extends Record<string, unknown>,
   M extends Record<string, unknown>,
@@ -216,7 +219,7 @@ type Union<V extends Variants> = {
   [K in keyof V & string]: { readonly kind: K } & ShapeOf<V[K]>;
 }[keyof V & string];
 
-/** One of several structs; `kind` says which, and is written as its place in the list. */
+/** One of several structs. `kind` selects the variant and is encoded as its index in the list. */
 export function union<const V extends Variants>(variants: V): Shape<Union<V>> {
   const kinds = Object.keys(variants) as (keyof V & string)[];
   return {
@@ -226,8 +229,8 @@ export function union<const V extends Variants>(variants: V): Shape<Union<V>> {
     },
     read: (wire, at) => {
       if (!Array.isArray(wire) || wire.length !== 2) refuse(at, 'a kind and its fields');
-      const [place, fields] = wire as [Wire, Wire];
-      const kind = typeof place === 'number' ? kinds[place] : undefined;
+      const [index, fields] = wire as [Wire, Wire];
+      const kind = typeof index === 'number' ? kinds[index] : undefined;
       if (kind === undefined) return refuse(at, `one of ${kinds.join(', ')}`);
       const shape = variants[kind] as Shape<object>;
       return { kind, ...shape.read(fields, `${at}.${kind}`) } as unknown as Union<V>;

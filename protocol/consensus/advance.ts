@@ -1,4 +1,4 @@
-/** What follows from a vote or certificate: enters views, finalizes blocks, casts votes. */
+/** Acts on a vote or certificate: enters views, finalizes blocks and casts votes. */
 import { mark, unreachable } from '../assert.ts';
 import { hex } from '../brand.ts';
 import type { Digest } from '../crypto/hash.ts';
@@ -36,7 +36,7 @@ export function follow(draft: EngineDraft, line: Line): void {
   draft.lines.push(line);
 }
 
-/** Counts a verified vote for which there is room; a quorum makes a certificate. */
+/** Counts a verified vote that the tally has room for. A quorum of votes forms a certificate. */
 export function countVote(draft: EngineDraft, vote: Vote): void {
   remember(draft, vote);
   const { tally } = recordOf(draft.state, vote.view);
@@ -45,7 +45,7 @@ export function countVote(draft: EngineDraft, vote: Vote): void {
   if (certificate !== null) adopt(draft, certificate);
 }
 
-/** Adopts a verified certificate of other seats, and the votes in it. */
+/** Adopts a verified certificate received from other seats, and the votes in it. */
 export function takeCertificate(draft: EngineDraft, certificate: Certificate): void {
   for (const vote of votesOf(certificate))
     if (room(recordOf(draft.state, vote.view).tally, vote)) remember(draft, vote);

@@ -47,15 +47,15 @@ export function surveyed(state: EngineState): EngineState {
   return barren === state.barren ? state : { ...state, barren };
 }
 
-/** The state after a view before the current one may have got a block to build on. */
+/** Updates `barren` after an earlier view may have gained a block to build on. */
 export function bearing(state: EngineState, view: number): EngineState {
   if (view < state.barren || view >= state.view) return state;
   return { ...state, barren: view + 1 };
 }
 
 /**
- * The state after entering the view after a certificate's; it keeps what is known about earlier
- * views.
+ * The state after entering the view that follows a certificate's view. It keeps what is known about
+ * earlier views.
  */
 export function entered(state: EngineState, certificate: Certificate, now: number): EngineState {
   const { kind, view } = certificate;
@@ -80,7 +80,7 @@ export function parentOf(state: EngineState): BlockRef | null {
 /** Maximum number of Skip certificates that a leader gets with its parent: the nearest ones. */
 const skipCountMax = 1_024;
 
-/** The certificates that a proposal of the current view on a parent rests on. */
+/** The certificates that justify a proposal on a parent in the current view. */
 export function supportOf(
   state: EngineState,
   { id, view: parentView }: BlockRef,

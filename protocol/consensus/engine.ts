@@ -2,17 +2,17 @@
  * BFT consensus over opaque blocks: Simplex, with Skip votes in place of dummy blocks.
  *
  * - A *view* is one attempt at a block, with one leader. Views are numbered from 1.
- * - Seats vote *Notar* for a block, *Skip* when the time of the view is up, and *Final* once the
- *   block has a Notar certificate.
+ * - Seats vote *Notar* for a block, *Skip* when the view times out, and *Final* once the block has a
+ *   Notar certificate.
  * - A *certificate* is the signatures of a quorum, floor(2n/3) + 1 of n seats, on one vote.
  * - A block with a Final certificate is final, and so are its ancestors.
  *
- * The engine is a pure function: `step(state, input, rules)` returns the new state and the effects.
- * The host gives it the time, announces blocks, and says which are valid. It must make a vote
- * durable before the vote leaves the machine.
+ * The engine is a pure function: `step(state, input, rules)` returns the new state and the effects. The
+ * host gives it the time, announces blocks, and reports which are valid. It must make a vote durable
+ * before the vote leaves the machine.
  *
- * An input goes through `validate.ts` (validation), `tally.ts` (counting) and `advance.ts` (what
- * follows). `sign-vote.ts` signs all votes and asserts the safety rules: at most one Notar vote in a
+ * An input goes through `validate.ts` (validation), `tally.ts` (counting) and `advance.ts` (state
+ * changes). `sign-vote.ts` signs all votes and asserts the safety rules: at most one Notar vote in a
  * view, never both Final and Skip, and no block that skips an open view.
  *
  * The rules and the safety argument are in spec/protocol/consensus.md.
@@ -63,7 +63,7 @@ export type Boot = {
   readonly finalCertificate: Certificate | null;
   /** Our own vote log: every vote we ever made durable for a view after the root's. */
   readonly signed: readonly Vote[];
-  /** Every certificate that we relayed for a view from the root's on. */
+  /** Every certificate that we relayed for the view of the root or a later view. */
   readonly certificates: readonly Certificate[];
   /** Headers of blocks after the root; each is validated again by an input. */
   readonly blocks: readonly BlockRef[];

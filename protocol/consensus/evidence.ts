@@ -5,9 +5,9 @@ import { type CheckRules, type Vote, voteMessage, wellFormed } from './message.t
 /**
  * Whether two votes conflict, so that no honest seat signs both.
  *
- * Two Notar votes for two blocks of a view, two Final votes for two, Final beside Skip. A Notar
- * vote for one block and a Final vote for another do not exclude each other: a seat may see the
- * other block notarized.
+ * Within one view, these conflict: Notar votes for two different blocks, Final votes for two different
+ * blocks, and a Final vote with a Skip vote. A Notar vote for one block and a Final vote for another do
+ * not conflict, because a seat may see the other block notarized.
  */
 export function exclude(a: Vote, b: Vote): boolean {
   if (a.seat !== b.seat || a.epoch !== b.epoch || a.view !== b.view) return false;
@@ -23,7 +23,7 @@ export type EquivocationError =
   | 'EQUIVOCATION_COMPATIBLE'
   | 'EQUIVOCATION_SIGNATURE';
 
-/** Why two votes are no valid evidence against their seat; null if they are. */
+/** Why two votes are not valid evidence against their seat; null if they are. */
 export function checkEquivocation(
   { first, second }: Equivocation,
   { network, epoch, seats, verify }: CheckRules,

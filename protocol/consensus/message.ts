@@ -65,7 +65,7 @@ const signatureShape = fixedBytes(signatureBytes);
 const quorumMin = quorum(seatCountMin);
 const quorumMax = quorum(seatCountMax);
 
-/** Bytes of one encoded vote, and of what a certificate holds beside its seats. */
+/** Maximum bytes of one encoded vote, and of a certificate without its seats and signatures. */
 const voteBytesMax = 160;
 /** Bytes of one seat and its signature in a certificate: 3 and 66. */
 const signedSeatBytes = 69;
@@ -93,8 +93,8 @@ const domains: Readonly<Record<VoteKind, SignatureDomain>> = {
 };
 
 /**
- * The body of a vote, as 56 bytes: epoch, view and seat (8 bytes each, big-endian) and the block.
- * The seat is in it because one key may hold several; the kind is in the signature's domain.
+ * The body of a vote, as 56 bytes: epoch, view and seat (8 bytes each, big-endian) and the block. The
+ * seat is included because one key may hold several seats; the kind is in the signature's domain.
  */
 export function voteBody({ epoch, view, block }: Omit<Subject, 'kind'>, seat: number): Uint8Array {
   return concatBytes(uint64(epoch), uint64(view), uint64(seat), block);
@@ -121,14 +121,14 @@ export function certificateId(certificate: Certificate): Digest {
   return id;
 }
 
-/** Whether two votes or certificates say the same thing. */
+/** Whether two votes or certificates have the same subject. */
 export function sameSubject(a: Subject, b: Subject): boolean {
   return (
     a.kind === b.kind && a.epoch === b.epoch && a.view === b.view && sameBytes(a.block, b.block)
   );
 }
 
-/** Whether a subject names a block exactly when its kind has one, in a view open to votes. */
+/** Whether a subject's view is in the valid range, and it names a block unless it is a Skip. */
 export function wellFormed({ kind, view, block }: Subject): boolean {
   const range = Number.isSafeInteger(view) && view > 0 && view <= viewMax;
   return range && (kind === 'skip') === sameBytes(block, zeroDigest);
@@ -140,7 +140,7 @@ export type CheckRules = {
   readonly epoch: number;
   /** Seats of the epoch. */
   readonly seats: number;
-  /** Whether `signature` is the seat's over `message`. */
+  /** Whether `signature` is the seat's signature of `message`. */
   readonly verify: (seat: number, message: Uint8Array, signature: Uint8Array) => boolean;
 };
 

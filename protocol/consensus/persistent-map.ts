@@ -1,23 +1,23 @@
-/** A persistent map: older versions stay as they were, and changing the latest copies nothing. */
+/** A persistent map: older versions never change, and updating the latest version copies nothing. */
 /** The difference between an earlier version and the next one: one entry. */
 type Difference<K, V> = {
   readonly next: Versions<K, V>;
   readonly key: K;
-  /** Undefined where it has nothing. */
+  /** Undefined if the earlier version does not have the key. */
   readonly value: V | undefined;
 };
 
 /**
- * One version of a map; it never changes. All versions of one line share one table, which belongs
- * to the version that was read or made last; the others know in which one entry they differ from
- * the next. So a state that is replaced ten thousand times is not copied ten thousand times, and
- * one that nobody refers to any more takes no room.
+ * One immutable version of a map. All related versions share one table, which belongs to the version
+ * that was read or created last. Each of the others stores the one entry in which it differs from the
+ * next. So a state that is replaced ten thousand times is not copied ten thousand times, and a version
+ * that is no longer referenced takes no memory.
  */
 export class Versions<K, V> {
   #table: Map<K, V> | null;
   #difference: Difference<K, V> | null = null;
 
-  /** The first version of a line. The table is its own from now on. */
+  /** Creates a first version, which takes ownership of the table. */
   constructor(table: Map<K, V> = new Map()) {
     this.#table = table;
   }
@@ -34,7 +34,7 @@ export class Versions<K, V> {
     return this.#whole().has(key);
   }
 
-  /** The current entries; versions made from this one meanwhile do not affect them. */
+  /** A snapshot of the entries; versions that are later derived from this one do not affect it. */
   entries(): readonly (readonly [K, V])[] {
     return [...this.#whole()];
   }

@@ -3,7 +3,7 @@ import { assert, mark } from '../assert.ts';
 import { compareBytes, hex } from '../brand.ts';
 import { type Digest, hash } from '../crypto/hash.ts';
 
-/** The most faulty seats under which `n` seats stay safe and live: floor((n - 1) / 3). */
+/** The maximum number of faulty seats with which `n` seats stay safe and live: floor((n - 1) / 3). */
 export function faultyMax(n: number): number {
   return Math.floor((n - 1) / 3);
 }
@@ -13,7 +13,7 @@ export function quorum(n: number): number {
   return Math.floor((2 * n) / 3) + 1;
 }
 
-/** What decides who leads: the network, the epoch's beacon seed, the view, the count of seats. */
+/** The inputs of leader selection: the network, the epoch's beacon seed, the view and the seat count. */
 export type LeaderQuestion = {
   readonly network: Digest;
   readonly leaderSeed: Digest;
@@ -31,8 +31,8 @@ let remembered: { readonly key: string; readonly order: readonly number[] } = {
 /**
  * The seat that leads a view.
  *
- * Views are cut into rounds of `seats`, so that each seat leads once a round; each round has its
- * own permutation.
+ * Views are grouped into rounds of `seats`, so that each seat leads once a round; each round has its own
+ * permutation.
  * @see spec/protocol/consensus.md C1
  */
 export function leaderOf({ network, leaderSeed, epoch, view, seats }: LeaderQuestion): number {

@@ -1,4 +1,4 @@
-/** Signs votes: the only place that does, and it asserts the safety rules I1 to I4. */
+/** The only place that signs votes; it asserts the safety rules I1 to I4. */
 import { assert } from '../assert.ts';
 import { type Hex, hex, sameBytes } from '../brand.ts';
 import { follows } from './chain.ts';
@@ -31,7 +31,10 @@ export function signVote(state: EngineState, subject: Subject, rules: EngineRule
   };
 }
 
-/** Rule I3: the leader's, validated, on a notarized or final parent across skipped views only. */
+/**
+ * Rule I3: the block is the leader's, is validated, and has a notarized or final parent with only
+ * skipped views in between.
+ */
 export function mayNotarize(
   state: EngineState,
   view: number,
@@ -44,7 +47,7 @@ export function mayNotarize(
   return ref.view === view && ref.proposer === leaderOf(view) && follows(state, ref);
 }
 
-/** Rule I4: a Notar certificate for this very block. */
+/** Rule I4: there is a Notar certificate for exactly this block. */
 function notarized(state: EngineState, { view, block }: Subject): boolean {
   const notar = certificateOf(state, 'notar', view);
   return notar !== null && sameBytes(notar.block, block);

@@ -6,12 +6,12 @@ import type { Versions } from './persistent-map.ts';
 import { emptyTally, type Tally } from './tally.ts';
 
 /**
- * Maximum number of unrequested blocks that are kept of one view; more than one proves that its
+ * Maximum number of unrequested blocks that are kept per view; more than one proves that the view's
  * leader is faulty.
  */
 export const blocksKeptMax = 2;
 
-/** Views ahead of the current one whose votes and blocks are kept, by count of seats. */
+/** How many views ahead of the current one votes and blocks are kept, for a given number of seats. */
 export function windowViews(seats: number): number {
   return 4 * seats + 64;
 }
@@ -40,7 +40,7 @@ export type EngineInput = { readonly now: number } & (
   | { readonly kind: 'busy'; readonly busy: boolean }
   /** The leader of the current view is probably down. */
   | { readonly kind: 'absent' }
-  /** There is work, but no block is needed before a time. */
+  /** There is work, but no block is needed before `until`. */
   | { readonly kind: 'deferred'; readonly until: number }
   | { readonly kind: 'proposed'; readonly block: BlockRef }
   | { readonly kind: 'tick' }
@@ -59,7 +59,7 @@ export type EngineEffect =
       readonly kind: 'lead';
       readonly view: number;
       readonly parent: BlockRef;
-      /** Notar for the parent, else Final for it; null if the parent is the first root. */
+      /** The parent's Notar certificate, or else its Final certificate; null for the first root. */
       readonly notar: Certificate | null;
       readonly skips: readonly Certificate[];
     }
@@ -99,26 +99,26 @@ export type OwnVotes = Readonly<Record<VoteKind, Vote | null>>;
 export type EngineState = {
   readonly view: number;
   readonly enteredAt: number;
-  /** What let us into the view. */
+  /** The certificate that let us enter the view. */
   readonly entry: Certificate | null;
-  /** Since when there is work waiting. */
+  /** The time since which work has been waiting. */
   readonly busySince: number | null;
-  /** The last view whose leader was said to be absent. */
+  /** The last view whose leader was reported absent. */
   readonly absentView: number | null;
-  /** Until when the leader was last said to wait rightly. */
+  /** The time until which the leader may legitimately wait, as last reported by the host. */
   readonly deferredUntil: number;
   /** The last final block; its header may still be unseen. */
   readonly root: { readonly id: Hex; readonly view: number };
   readonly finalCertificate: Certificate | null;
-  /** When everything is sent again, unless a block becomes final before. */
+  /** When everything is sent again, unless a block becomes final first. */
   readonly repeatAt: number;
   readonly views: Versions<number, ViewRecord>;
   readonly blocks: Versions<Hex, KnownBlock>;
   readonly own: Versions<number, OwnVotes>;
   /**
-   * From this view up to the one before the current, every view is certified Skip and none has a
-   * block to build on: a search for one starts below. This is a cache, so that a long outage is not
-   * walked through at every input.
+   * From this view up to the one before the current, every view is certified Skip and none has a block
+   * to build on: a search for a parent starts below this view. This is a cache, so that a long outage is
+   * not walked through at every input.
    */
   readonly barren: number;
   /** The view that we last reported as ours to lead, and its parent. */

@@ -36,7 +36,7 @@ export const emptyTally: Tally = {
   accused: new Set(),
 };
 
-/** Whether this very vote, with this signature, has been counted: then it has been verified. */
+/** Whether this exact vote and signature have been counted, which means that they were verified. */
 export function counted({ votes }: Tally, vote: Vote): boolean {
   const kept = votes[vote.kind].get(vote.seat) ?? [];
   return kept.some(

@@ -3,7 +3,9 @@ import { parentOf } from './chain.ts';
 import { faultyMax } from './seats.ts';
 import { type EngineRules, type EngineState, ownVotes } from './state.ts';
 
-/** An absent leader gets one of so many parts of the timeout: it may just have come back. */
+/**
+ * The timeout of an absent leader is divided by this. It is not zero: the leader may have just returned.
+ */
 const absentTimeoutParts = 8;
 
 /**
@@ -19,9 +21,9 @@ export function viewTimeout({ view, root }: EngineState, rules: EngineRules): nu
 }
 
 /**
- * When the timeout of the current view starts: from entry while there is work; without work from
- * when its leader is expected to propose, which is a heartbeat after the parent's time unless its
- * block was deferred further. At most two heartbeats are added.
+ * When the timeout of the current view starts. If there is work, it starts on entering the view.
+ * Otherwise it starts when the leader is expected to propose, which is a heartbeat after the parent's
+ * time unless the block was deferred further. The start is delayed by at most two heartbeats.
  */
 export function timerStart(state: EngineState, { heartbeatMs }: EngineRules): number {
   const { enteredAt, busySince } = state;

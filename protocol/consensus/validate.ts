@@ -59,7 +59,7 @@ function refuseCertificate({ state, rules }: EngineDraft, certificate: Certifica
   return error === null ? null : 'C2';
 }
 
-/** A header whose proposer's signature the caller has verified. */
+/** Handles a header. The caller has verified its proposer's signature. */
 export function onAnnounced(draft: EngineDraft, block: BlockRef): void {
   const refusal = refuseBlock(draft, block);
   follow(draft, refusal ?? 'C18');
@@ -88,7 +88,7 @@ export function onValidated(draft: EngineDraft, id: Hex): void {
   draft.state = withBlock(bearing(draft.state, known.ref.view), { ...known, validated: true });
 }
 
-/** Our own block for a view that we lead. */
+/** Handles our own block for a view that we lead. */
 export function onProposed(draft: EngineDraft, block: BlockRef): void {
   const { state, rules } = draft;
   const { id, view } = block;

@@ -1,4 +1,4 @@
-/** All domain tags: no hash and no signature has two meanings. */
+/** All domain tags, which ensure that no hash or signature can have two meanings. */
 import { utf8 } from '../brand.ts';
 
 /** Purposes for which bytes are hashed. */
@@ -71,10 +71,10 @@ export type SignatureDomain =
   | 'entries';
 
 /**
- * The bytes of a tag: `anwansi/1/`, its name, and a zero byte as its end.
+ * The bytes of a tag: `anwansi/1/`, its name, and a terminating zero byte.
  *
- * The end is a byte and not the character `\0`: a script may carry that character raw, and a page
- * reads U+FFFD in its place, which would change every digest.
+ * The terminator is added as a byte, not as the character `\0`: a script may contain that character
+ * unescaped, and a web page would read it as U+FFFD, which would change every digest.
  */
 export function tagBytes(name: string): Uint8Array {
   const text = utf8(`anwansi/1/${name}`);

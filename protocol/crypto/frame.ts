@@ -14,7 +14,7 @@ export type Frame = {
 };
 
 /**
- * A message of parts with fixed lengths, all zero at first.
+ * A message whose parts have fixed lengths and are initially all zero.
  * @param partBytes - Bytes of each part; an integer has 8.
  * @see spec/protocol/crypto.md K1
  */
@@ -23,23 +23,23 @@ export function hashFrame(domain: HashDomain, partBytes: readonly number[]): Fra
   const length = partBytes.reduce((sum, bytes) => sum + 4 + bytes, head.length);
   const message = new Uint8Array(length);
   message.set(head);
-  const places: number[] = [];
+  const offsets: number[] = [];
   let at = head.length;
   for (const bytes of partBytes) {
     writeUint32(message, at, bytes);
-    places.push(at + 4);
+    offsets.push(at + 4);
     at += 4 + bytes;
   }
   return {
     put: (part, bytes, from = 0) => {
-      const place = places[part]!;
+      const offset = offsets[part]!;
       const count = partBytes[part]!;
       assert(bytes.length - from >= count, 'a part has its length');
-      for (let i = 0; i < count; i++) message[place + i] = bytes[from + i]!;
+      for (let i = 0; i < count; i++) message[offset + i] = bytes[from + i]!;
     },
     putInteger: (part, value) => {
       assert(partBytes[part] === 8, 'an integer has 8 bytes');
-      writeUint64(message, places[part]!, value);
+      writeUint64(message, offsets[part]!, value);
     },
     hash: () => sha256(message),
   };

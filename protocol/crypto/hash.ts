@@ -13,7 +13,8 @@ export type HashFunction = (bytes: Uint8Array) => Uint8Array;
 let backend: HashFunction = portable;
 
 /**
- * Installs a faster SHA-256. It must give the same results; one that fails a known test is refused.
+ * Installs a faster SHA-256. It must give the same results; one that fails a known-answer test is
+ * rejected.
  */
 export function installSha256(next: HashFunction): void {
   assert(
@@ -33,10 +34,10 @@ export function hmacSha256(key: Uint8Array, bytes: Uint8Array): Digest {
   return hmac(portable, key, bytes) as Digest;
 }
 
-/** Parts of a hash: bytes, texts, and integers below 2^53. */
+/** Parts of a hash: bytes, strings, and integers below 2^53. */
 export type HashPart = Uint8Array | string | number;
 
-/** Holds short inputs while they are hashed: a new buffer costs more than their hash. */
+/** A reusable buffer for short inputs: allocating a new one costs more than hashing them. */
 const scratch = new Uint8Array(1_024);
 
 const prefixes = new Map<HashDomain, Uint8Array>();
@@ -53,7 +54,7 @@ export function domainPrefix(domain: HashDomain): Uint8Array {
 
 /**
  * SHA-256 of several parts under a domain tag. Each part is prefixed with its length (4 bytes,
- * big-endian), so that the division is unambiguous; integers are 8 bytes, big-endian.
+ * big-endian), so that the boundaries are unambiguous; integers are 8 bytes, big-endian.
  * @see spec/protocol/crypto.md K1
  */
 export function hash(domain: HashDomain, ...parts: readonly HashPart[]): Digest {

@@ -25,9 +25,9 @@ const decodedKeyCountMax = 4 * seatCountMax;
  * fast.
  */
 const tabledKeyCountMax = 128;
-/** Number of uses from which such a table is worth building. */
+/** Number of uses after which such a table is worth building. */
 const tableAfterUseCount = 8;
-/** Bits of a window of such a table. */
+/** The window size of such a table, in bits. */
 const tableWindowBits = 5;
 
 type Decoded = { readonly point: EdwardsPoint; useCount: number };
@@ -47,7 +47,7 @@ export function decodePoint(bytes: Uint8Array): EdwardsPoint | null {
   }
 }
 
-/** The point of a key that may sign or prove, or null. Decoded keys are remembered. */
+/** The point of a key that may sign or prove, or null. Decoded keys are cached. */
 export function keyPoint(publicKey: Uint8Array): EdwardsPoint | null {
   if (publicKey.length !== publicKeyBytes) {
     mark('K4');
@@ -104,10 +104,12 @@ export function scalarBytes(scalar: bigint): Uint8Array {
   return Curve.Fn.toBytes(scalar);
 }
 
-/** What an RFC 8032 secret key expands to (section 5.1.5). Every field but the key is secret. */
+/**
+ * What an RFC 8032 secret key expands to (section 5.1.5). Every field except the public key is secret.
+ */
 export type ExpandedKey = {
   readonly scalar: bigint;
-  /** 32 bytes that make nonces. */
+  /** 32 bytes from which nonces are derived. */
   readonly prefix: Uint8Array;
   /** 32 bytes. */
   readonly publicKey: Uint8Array;

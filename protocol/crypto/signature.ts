@@ -1,9 +1,10 @@
 /**
  * Ed25519 signatures, by purpose, with one verification rule on every host.
  *
- * - A *domain* (`domain.ts`) is the purpose of a hash or a signature: a signed vote cannot be taken
- *   for a signed job, nor one of another network.
- * - A seat has one *seed* of 32 bytes. Its signing key, its VRF key and its salt key come from it.
+ * - A *domain* (`domain.ts`) is the purpose of a hash or a signature: a signed vote cannot be mistaken
+ *   for a signed job, or for a vote on another network.
+ * - A seat has one *seed* of 32 bytes. Its signing key, its VRF key and its salt key are derived from
+ *   it.
  * - A *suite* (`suite.ts`) is the cryptography that a host injects. `portableSuite` below is plain
  *   JavaScript and runs anywhere; a node uses the native library (`node/crypto.ts`).
  *
@@ -11,8 +12,8 @@
  * exact: keys are canonical and of prime order, S is below the group order, R is compared byte for
  * byte, and no cofactor is multiplied in.
  *
- * Beside it are the VRF of the random beacon (`vrf.ts`), hashes with domain separation (`hash.ts`)
- * and random integers from a seed (`stream.ts`). The rules are in spec/protocol/crypto.md.
+ * This folder also has the VRF of the random beacon (`vrf.ts`), hashes with domain separation
+ * (`hash.ts`) and random integers from a seed (`stream.ts`). The rules are in spec/protocol/crypto.md.
  */
 import { assert, mark } from '../assert.ts';
 import { concatBytes, sameBytes } from '../brand.ts';
@@ -31,14 +32,14 @@ import {
 import type { CryptoSuite, SeatKeys } from './suite.ts';
 import { vrfProver, vrfVerify } from './vrf.ts';
 
-/** Bytes of the secret from which all keys of a seat come. */
+/** Bytes of the secret from which all keys of a seat are derived. */
 export const seedBytes = 32;
 /** Bytes of R, the first half of a signature; S is the second. */
 const halfBytes = 32;
 
 /**
- * What is signed in place of `body`: it names the protocol, the purpose and the network (the
- * 32-byte genesis hash), and is longer than 32 bytes whatever the body is.
+ * The message that is signed instead of `body`. It identifies the protocol, the purpose and the network
+ * (the 32-byte genesis hash), and is longer than 32 bytes whatever the body is.
  * @see spec/protocol/crypto.md K3
  */
 export function signedMessage(
@@ -57,10 +58,10 @@ export function validPublicKey(publicKey: Uint8Array): boolean {
 }
 
 /**
- * Whether `signature` (R, S; 64 bytes) is `publicKey`'s over `message`.
+ * Whether `signature` (R, S; 64 bytes) is `publicKey`'s signature of `message`.
  *
- * Without a cofactor, and R is compared as bytes and not decoded, as in native libraries: a
- * signature is valid on all hosts or on none.
+ * As in native libraries, the check is cofactorless, and R is compared as bytes without decoding it. So
+ * a signature is valid on all hosts or on none.
  * @see spec/protocol/crypto.md K4 to K8
  */
 export function verifySignature(
@@ -77,7 +78,7 @@ export function verifySignature(
   }
   const r = signature.subarray(0, halfBytes);
   const k = hashToScalar(r, publicKey, message);
-  // A key's table makes the second product as quick as the first; all three inputs are public.
+  // A key's table makes the second product as fast as the first; all three inputs are public.
   const expected = Curve.BASE.multiplyUnsafe(s).subtract(key.multiplyUnsafe(k));
   if (!sameBytes(expected.toBytes(), r)) {
     mark('K7');

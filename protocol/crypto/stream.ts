@@ -4,7 +4,7 @@ import { digestBytes, itemCountMax } from '../params.ts';
 import { atOnce, type Resumable, stretchHashCount } from '../steps.ts';
 import { sha256 } from './hash.ts';
 
-/** Values that one word of a stream can have. */
+/** The number of values that one word of a stream can take. */
 const wordCount = 2 ** 32;
 /** Bytes of a word. */
 const wordBytes = 4;

@@ -5,7 +5,7 @@ import type { SignatureDomain } from './domain.ts';
 export type CryptoSuite = {
   /** Whether a key may be registered: canonical, of prime order, not the identity. */
   readonly validKey: (publicKey: Uint8Array) => boolean;
-  /** Whether `signature` is `publicKey`'s over `message` (already domain-separated). */
+  /** Whether `signature` is `publicKey`'s signature of `message` (already domain-separated). */
   readonly verify: (publicKey: Uint8Array, message: Uint8Array, signature: Uint8Array) => boolean;
   /** The 64-byte VRF output that `proof` proves for `input`, or null if the proof is invalid. */
   readonly vrfVerify: (
@@ -24,7 +24,7 @@ export type SeatKeys = {
     readonly proof: Uint8Array;
     readonly output: Uint8Array;
   };
-  /** HMAC-SHA-256 under a secret of the seat's own, for salts. */
+  /** HMAC-SHA-256 under one of the seat's secrets, for salts. */
   readonly keyedHash: (bytes: Uint8Array) => Uint8Array;
 };
 

@@ -72,7 +72,7 @@ export function vrfProve(secretKey: Uint8Array, alpha: Uint8Array): VrfProof {
  *
  * The output is unique for a key and an input; the proof is not, so nothing may be derived from a
  * proof.
- * @see spec/protocol/crypto.md K10 to K14, after RFC 9381 section 5.3.
+ * @see spec/protocol/crypto.md K10 to K14, following RFC 9381 section 5.3.
  */
 export function vrfVerify(
   publicKey: Uint8Array,

@@ -3,10 +3,10 @@
  *
  * - A *step* is one call of a program: its value and fuel, or the class of its failure.
  * - A *plan* (`../algebra/execution-order.ts`) is the order and bracketing in which one seat works.
- * - A *fold* combines the values of subtasks to the value of a lane or a job.
+ * - A *fold* combines the values of subtasks into the value of a lane or a job.
  *
- * The host makes the calls, in whatever sandbox it has; this folder decides which calls there are and
- * what their outcomes mean. `fuel.ts` has what a call costs before it runs.
+ * The host makes the calls, in whatever sandbox it has; this folder decides which calls are made and
+ * what their outcomes mean. `fuel.ts` defines what a call costs before it runs.
  *
  * The rules are in spec/protocol/execution.md.
  */
@@ -33,7 +33,7 @@ export type Folded<T extends Step> =
   | Value
   | (Exclude<T, { readonly ok: true }> & { readonly limit: bigint });
 
-/** The possible states of a place, by number: not run, done, or why it failed. */
+/** The possible states of an item, by index: not run, done, or why it failed. */
 export const placeStates = [
   'skipped',
   'ok',
@@ -44,13 +44,13 @@ export const placeStates = [
 ] as const;
 
 /**
- * The outcome of a subtask, in packed form, because it may have 2^20 items. @see SubtaskOutcome in
- * node/ports.ts
+ * The outcome of a subtask, in packed form because it may have 2^20 items.
+ * @see SubtaskOutcome in node/ports.ts
  */
 export type Evaluation = {
-  /** One of {@link placeStates} for each place; `skipped` only above the lowest failing one. */
+  /** One of {@link placeStates} for each item; `skipped` only above the lowest failing one. */
   readonly states: Uint8Array;
-  /** SHA-256 of each item's value, 32 bytes for each place; zero if there is none. */
+  /** SHA-256 of each item's value, 32 bytes for each item; zero if there is none. */
   readonly hashes: Uint8Array;
   /** SHA-256 of the value of each combine of the plan, in order; null if anything failed. */
   readonly folds: Uint8Array | null;
@@ -63,19 +63,19 @@ export type Evaluation = {
 };
 
 export type EvaluationSteps = {
-  /** Maps the item at a place. */
-  readonly map: (place: number) => Step;
+  /** Maps the item at a position. */
+  readonly map: (position: number) => Step;
   /** Combines two values, neither of them empty. */
   readonly combine: (a: Uint8Array, b: Uint8Array) => Step;
   readonly sha256: (bytes: Uint8Array) => Uint8Array;
 };
 
-/** The entry of a plan that combines the two values on top. */
+/** The plan entry that combines the top two values on the stack. */
 export const combineEntry = -1;
 
 /**
- * Whether a plan maps each of `itemCount` places once and folds them into one value. An invalid
- * plan is a bug of the caller.
+ * Whether a plan maps each of `itemCount` items once and folds them into one value. An invalid plan is a
+ * bug of the caller.
  */
 export function isPlan(plan: ArrayLike<number>, itemCount: number): boolean {
   if (itemCount < 1 || plan.length !== 2 * itemCount - 1) return false;
@@ -110,9 +110,10 @@ export function combineValues<T extends Step>(
 }
 
 /**
- * Folds values from left to right. Each combine has the limit of a combine, and at most what is
- * left of the fold's limit. The returned fuel is the sum of all combines, so that a fold can be
- * interrupted and continued: with its value in front of the rest, and with the remaining fuel.
+ * Folds values from left to right. Each combine gets the per-combine limit or the remainder of the
+ * fold's limit, whichever is smaller. The returned fuel is the sum of all combines, so that a fold can
+ * be interrupted and resumed: put its value in front of the remaining values, and pass the remaining
+ * fuel.
  * @see spec/protocol/execution.md X70, X98
  */
 export function foldValues<T extends Step>(
@@ -144,10 +145,10 @@ export function combineLimit({ combine, fold }: FoldFuel): bigint {
 /**
  * Evaluates a postfix plan over `itemCount` items.
  *
- * An item that fails stops the folding but not the mapping: all places below the lowest failing one
- * are still mapped, so that the lowest failing item does not depend on the order of the plan. A
- * combine that fails only stops the folding: an item may still fail, and takes precedence.
- * @param fuelItem - The limit of each item, which a failing one is charged.
+ * An item that fails stops the folding but not the mapping: all items below the lowest failing one are
+ * still mapped, so that the lowest failing item does not depend on the order of the plan. A combine that
+ * fails only stops the folding: an item may still fail, and takes precedence.
+ * @param fuelItem - The fuel limit of each item; a failing item is charged all of it.
  * @see spec/protocol/execution.md X29 to X32, X71, X72
  */
 export function evaluatePlan(
@@ -205,9 +206,9 @@ export function evaluatePlan(
 /** @see spec/protocol/execution.md X71, X72 */
 function chargedFuel(fuels: BigUint64Array, lowestFailed: number): bigint {
   let sum = 0n;
-  for (let place = 0; place < Math.min(fuels.length, lowestFailed + 1); place++) {
-    mark(place < lowestFailed ? 'X71' : 'X72');
-    sum += fuels[place]!;
+  for (let position = 0; position < Math.min(fuels.length, lowestFailed + 1); position++) {
+    mark(position < lowestFailed ? 'X71' : 'X72');
+    sum += fuels[position]!;
   }
   return sum;
 }

@@ -36,14 +36,16 @@ export function fuelAtStart(limit: bigint, argumentBytes: number, setupFuel: num
   return null;
 }
 
-/** A large program takes seconds to rewrite and compile, so a guard adds the fuel that its bytes pay. */
+/**
+ * A large program takes seconds to rewrite and compile, so the timeout adds the fuel paid for its bytes.
+ */
 export function openingFuel(programBytes: number): bigint {
   return programBytes > programBytesMax ? BigInt(programBytes) * programByteFuel : 0n;
 }
 
 /**
- * Milliseconds after which a machine gives up on a call: the maximum time that its fuel takes on
- * the reference machine. A timeout says nothing about the program.
+ * Milliseconds after which a host gives up on a call: the maximum time that its fuel takes on the
+ * reference machine. A timeout says nothing about the program.
  * @see spec/protocol/execution.md X74
  */
 export function wallGuardMs(fuel: bigint): number {
@@ -54,14 +56,14 @@ export function wallGuardMs(fuel: bigint): number {
 }
 
 /**
- * Unpaid fuel that a seat gives to any lane: the most of one call. Released clients choose their
+ * Unpaid fuel that a seat allows any lane: the maximum fuel of one call. Released clients choose their
  * subtasks as if combines were free, and the values of an honest job can be large.
  */
 const unpaidFuelMin = fuelCallMax;
 const unpaidFactor = 8n;
 
 /**
- * The fuel that a seat gives to combines that nobody pays for, beside so much that is paid.
+ * The fuel that a seat allows for unpaid combines, given the amount of fuel that is paid.
  * @see spec/protocol/four.md F45
  */
 export function unpaidFuelMax(paid: bigint): bigint {

@@ -50,7 +50,7 @@ assert(Number.isInteger(blobBlockCountMax), 'the longest blob is whole blocks');
 
 const manifestVersion = 1;
 
-/** The blocks of a blob that is longer than one, in order: all full but the last. */
+/** The blocks of a multi-block blob, in order. All but the last are full. */
 export type BlobManifest = {
   readonly version: number;
   /** Bytes of the blob. */
@@ -69,7 +69,7 @@ const manifestShape: Shape<BlobManifest> = {
   read: (wire, at) => whole(fields.read(wire, at), at),
 };
 
-/** The one encoding of a manifest; decoding refuses one whose blocks do not make up its size. */
+/** The canonical encoding of a manifest. Decoding rejects one whose blocks do not match its size. */
 export const manifestCodec = codec('blob manifest', manifestBytesMax, manifestShape);
 
 /**
@@ -186,7 +186,7 @@ function draftManifest({ size, blocks }: BlobDraft): BlobManifest | null {
   return blocks.length < 2 ? null : { version: manifestVersion, size, blocks: blocks.map(rawCid) };
 }
 
-/** Refuses a manifest whose blocks are not raw ids, or not as many as its size needs. */
+/** Rejects a manifest whose blocks are not raw ids, or whose block count does not match its size. */
 function whole(manifest: BlobManifest, at: string): BlobManifest {
   const { size, blocks } = manifest;
   const raw = blocks.every((block) => isCid(block) && cidCodec(block) === rawCodec);

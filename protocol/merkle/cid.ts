@@ -62,12 +62,12 @@ export function cidDigest(cid: Cid): Uint8Array {
   return cid.subarray(4);
 }
 
-/** Characters of a content id's text: `b`, and a base32 digit for each 5 of its 288 bits. */
+/** Length of a content id as a string: `b`, plus one base32 digit for every 5 of its 288 bits. */
 export const cidTextLength = 59;
 
 const alphabet = 'abcdefghijklmnopqrstuvwxyz234567';
 
-/** Text of a content id: `b`, then base32 (RFC 4648, lower case, without padding). */
+/** Formats a content id: `b`, then base32 (RFC 4648, lower case, without padding). */
 export function formatCid(cid: Cid): string {
   let text = 'b';
   let bits = 0;
@@ -81,7 +81,8 @@ export function formatCid(cid: Cid): string {
 }
 
 /**
- * Reads what {@link formatCid} wrote. Returns null for anything else: one id has one text.
+ * Parses the output of {@link formatCid}. Returns null for anything else, so each id has exactly one
+ * string form.
  * @see spec/protocol/merkle.md M24
  */
 export function parseCid(text: string): Cid | null {

@@ -1,4 +1,4 @@
-/** Lists that are addressed by their Merkle root, and the encoding in which they travel. */
+/** Lists that are addressed by their Merkle root, and their wire encoding. */
 import { assert, mark } from '../assert.ts';
 import { hex, sameBytes } from '../brand.ts';
 import { codec } from '../codec/codec.ts';
@@ -11,14 +11,14 @@ import { type Cid, cidCodec, cidDigest, isCid, listCid, listCodec } from './cid.
 import { leafHash, listRoot } from './list.ts';
 import { listTreeStretches } from './tree.ts';
 
-/** Entries of a list, bytes of one, and bytes of the list as it travels. */
+/** Limits of a list: number of entries, bytes per entry, and total encoded bytes. */
 export const listEntryCountMax = itemCountMax + 1;
 export const listEntryBytesMax = 1_024;
 export const listBlobBytesMax = 40 * 1024 * 1024;
 
 assert(itemCountMax * (cidBytes + 2) + 16 <= listBlobBytesMax, 'a list holds the ids of all items');
 
-/** The one encoding of a list: its entries in order. {@link readListStretches} reads the same. */
+/** The canonical encoding of a list: its entries in order. {@link readListStretches} reads it too. */
 export const listBlobCodec = codec(
   'list',
   listBlobBytesMax,
@@ -26,7 +26,7 @@ export const listBlobCodec = codec(
   listEntryCountMax + 1,
 );
 
-/** Number of lists in the cache of verified ones. */
+/** Size of the cache of verified lists. */
 const checkedCountMax = 1_024;
 
 /**
@@ -56,7 +56,7 @@ export function* listBlobStretches(entries: readonly Uint8Array[]): Resumable<Li
   for (const entry of entries) length += headBytes(entry.length) + entry.length;
   const sized = entries.every((entry) => entry.length <= listEntryBytesMax);
   if (!sized || entries.length > listEntryCountMax || length > listBlobBytesMax)
-    return { cid: listCid(listRoot([])), bytes: listBlobCodec.encode(entries) }; // It throws.
+    return { cid: listCid(listRoot([])), bytes: listBlobCodec.encode(entries) }; // This throws.
   yield;
   const bytes = new Uint8Array(length);
   let at = writeHead(bytes, 0, arrayMajor, entries.length);
@@ -150,12 +150,12 @@ function* entryEnds(bytes: Uint8Array): Resumable<Uint32Array | null> {
 const arrayMajor = 4;
 const bytesMajor = 2;
 
-/** Bytes of the head of an array or a byte string: CBOR's shortest. */
+/** Length of the shortest CBOR head for an array or a byte string. */
 function headBytes(argument: number): number {
   return argument < 24 ? 1 : argument < 256 ? 2 : argument < 65_536 ? 3 : 5;
 }
 
-/** Bytes of an entry that has `total` with its head. */
+/** Length of an entry's content, given its `total` length including the head. */
 function contentBytes(total: number): number {
   return total <= 24 ? total - 1 : total <= 257 ? total - 2 : total - 3;
 }

@@ -1,17 +1,17 @@
 /**
- * Merkle lists after RFC 9162: one root for a list, and proofs of its leaves.
+ * Merkle lists according to RFC 9162: one root for a list, and proofs of its leaves.
  *
- * This folder has three things that are named by a hash:
+ * This folder has three structures that are identified by a hash:
  *
- * - *lists* (this file): items of a block, header history, results of a lane. A root does not fix
- *   the size of its list, so the size must be authenticated beside it.
+ * - *lists* (this file): items of a block, header history, results of a lane. A root does not fix the
+ *   size of its list, so the size must be authenticated separately.
  * - the *state map* (`map.ts`): accounts, jobs and lanes by key, as a sparse Merkle tree. Its root
- *   depends on the content alone; `proof.ts` proves that a key has a value, or none.
- * - *blobs* (`blob.ts`): programs, inputs and results by content id (`cid.ts`). Long blobs are cut
+ *   depends on the content alone; `proof.ts` proves that a key has a value, or is absent.
+ * - *blobs* (`blob.ts`): programs, inputs and results by content id (`cid.ts`). Long blobs are split
  *   into blocks, each of which is verified as it arrives.
  *
- * No check here throws on hostile input: it answers yes or no. `tree.ts` keeps a list in memory for
- * many proofs, `list-blob.ts` encodes a list so that it can travel under its own root.
+ * No check here throws on hostile input: it returns true or false. `tree.ts` keeps a list in memory for
+ * many proofs, `list-blob.ts` encodes a list so that it can be transferred with its root as its id.
  *
  * The rules are in spec/protocol/merkle.md.
  */
@@ -27,7 +27,7 @@ export const listProofDigestCountMax = 54;
 /** The encoding of an inclusion proof. */
 export const listProofShape = list(fixedBytes(digestBytes), listProofDigestCountMax);
 
-/** The claim that `leaf` (data, not its hash) stands at `index` of the list under `root`. */
+/** The claim that `leaf` (data, not its hash) is at `index` of the list under `root`. */
 export type InclusionClaim = {
   readonly root: Uint8Array;
   /**
@@ -54,7 +54,7 @@ export function listNodeHash(left: Uint8Array, right: Uint8Array): Digest {
 }
 
 /**
- * Root of a list of data; SHA-256 of nothing for the empty list.
+ * Root of a list of data; for the empty list, the SHA-256 of no bytes.
  * @see spec/protocol/merkle.md M1, M2; RFC 9162, 2.1.1
  */
 export function listRoot(leaves: readonly Uint8Array[]): Digest {
@@ -173,7 +173,7 @@ function parents(level: readonly Digest[]): Digest[] {
   return above;
 }
 
-// No bit operators: they would cut sizes at 2^32.
+// No bit operators: they would truncate sizes to 32 bits.
 const odd = (n: number): boolean => n % 2 === 1;
 const half = (n: number): number => (n - (n % 2)) / 2;
 const count = (n: number): boolean => Number.isSafeInteger(n) && n >= 0;

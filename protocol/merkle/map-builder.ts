@@ -1,4 +1,4 @@
-/** Builds a large state map from its entries, without sorting them and without versions between. */
+/** Builds a large state map from its entries, without sorting them and without intermediate versions. */
 import { assert } from '../assert.ts';
 import { mapPath, type StateMap } from './map.ts';
 import {
@@ -10,13 +10,13 @@ import {
   pathBytes,
 } from './map-node.ts';
 
-/** First bits of a path that choose a leaf's bin: of a million, a bin fits the processor's cache. */
+/** Leading path bits that select a leaf's bin. With a million leaves, one bin fits in the CPU cache. */
 const binBits = 12;
 
 export type MapBuilder = {
-  /** Each key once, in any order. The bytes are copied. */
+  /** Adds an entry. Each key must be added only once, in any order. The bytes are copied. */
   readonly add: (key: Uint8Array, value: Uint8Array) => void;
-  /** The map that `mapUpdate` makes of the same entries. */
+  /** Returns the same map that `mapUpdate` would build from these entries. */
   readonly finish: () => StateMap;
 };
 
@@ -27,7 +27,7 @@ export function mapBuilder(): MapBuilder {
     const leaves = bins[bin];
     if (leaves === undefined) return null;
     const top = subtree(leaves, 0, leaves.length, depth);
-    // Now its nodes are in the cache.
+    // Hash the subtree now, while its nodes are in the CPU cache.
     nodeHash(top);
     return top;
   };
@@ -56,7 +56,7 @@ function subtree(leaves: MapLeaf[], from: number, to: number, depth: number): Ma
   return innerNode(left, subtree(leaves, middle, to, depth + 1), to - from);
 }
 
-/** A single leaf moves up. */
+/** Joins two subtrees; a single leaf moves up. */
 function joined(left: MapNode | null, right: MapNode | null): MapNode | null {
   const size = sizeOf(left) + sizeOf(right);
   return size < 2 ? (left ?? right) : innerNode(left, right, size);

@@ -1,17 +1,17 @@
-/** The nodes of the state map and their hashes, which are computed a level of the tree at a time. */
+/** The nodes of the state map and their hashes, which are computed one tree level at a time. */
 import { assert, mark } from '../assert.ts';
 import { sameBytes, utf8 } from '../brand.ts';
 import { type Digest, sha256, zeroDigest } from '../crypto/hash.ts';
 
-/** A hash as eight words in its node: an array of its own would be twice as large as the node. */
+/** A hash stored as eight words in its node: a separate array would be twice as large as the node. */
 type HashWords = Record<`h${0 | 1 | 2 | 3 | 4 | 5 | 6 | 7}`, number> & { isHashed: boolean };
 
 export type MapLeaf = HashWords & {
   readonly kind: 'leaf';
-  /** Path, key and a short value, a character for each byte: an array has 200 bytes around its own. */
+  /** Path, key and a short value, one character per byte. An array would add 200 bytes of overhead. */
   readonly packed: string;
   readonly valueAt: number;
-  /** A long value, or a short one that was asked for by its key. */
+  /** A long value, or a short one that has been looked up by its key. */
   value: Uint8Array | null;
 };
 
@@ -20,19 +20,22 @@ export type MapInner = HashWords & {
   readonly kind: 'inner';
   readonly left: MapNode | null;
   readonly right: MapNode | null;
-  /** Leaves below. */
+  /** The number of leaves below this node. */
   readonly size: number;
-  /** A child that had its hash when this was made. In a large map, asking it would be a cache miss. */
+  /**
+   * A child that was already hashed when this node was created. In a large map, checking the child
+   * itself would be a cache miss.
+   */
   readonly hashedChild: 'left' | 'right' | null;
 };
 
-/** Its hash is computed on first use. */
+/** A node's hash is computed on first use. */
 export type MapNode = MapLeaf | MapInner;
 
 export const pathBytes = 32;
 const packedValueBytesMax = 128;
 
-/** It has copies of the bytes. */
+/** Creates a leaf, copying the bytes. */
 export function leafNode(path: Digest, key: Uint8Array, bytes: Uint8Array): MapLeaf {
   const value = bytes.length > packedValueBytesMax ? new Uint8Array(bytes) : null;
   const packed = value === null ? pack(path, key, bytes) : pack(path, key);
@@ -93,9 +96,9 @@ const oneByOne: PairHasher = (pairs, digests) => {
 };
 let hashPairs = oneByOne;
 
-/** Replaces how many pairs are hashed, by a faster way to the same bytes; without one, by `sha256`. */
+/** Installs a faster batch hasher, which must give the same results. The default uses `sha256`. */
 export function installPairHasher(next: PairHasher = oneByOne): void {
-  // Libraries have other code for 16, 8, 4, 2 and 1 at once.
+  // Libraries have separate code paths for batches of 16, 8, 4, 2 and 1; 31 exercises all of them.
   const count = 31;
   const sample = Uint8Array.from({ length: 64 * count }, (_, at) => at % 251);
   const found = new Uint8Array(32 * count);
@@ -130,11 +133,11 @@ function pairHash(left: Uint8Array, right: Uint8Array): Digest {
   return sha256(pair);
 }
 
-/** Nodes that are hashed in one call; their 24 KiB stay in the processor's first cache. */
+/** The number of nodes that are hashed in one call; their 24 KiB fit in the CPU's L1 cache. */
 const groupCount = 256;
 const pairs = new Uint8Array(64 * groupCount);
 const digests = new Uint8Array(32 * groupCount);
-// Words only go back into bytes on the same host, so its byte order does not matter.
+// Words are only converted back to bytes on the same host, so its byte order does not matter.
 const pairWords = new Int32Array(pairs.buffer);
 const digestWords = new Int32Array(digests.buffer);
 
@@ -166,19 +169,19 @@ function hashBelow(top: MapNode): void {
   };
   gather(top, 0);
   mark('M15');
-  hashEach(leaves, (leaf, place) => {
-    for (let at = 0; at < pathBytes; at++) pairs[64 * place + at] = leaf.packed.charCodeAt(at);
-    pairs.set(sha256(leafValue(leaf)), 64 * place + 32);
+  hashEach(leaves, (leaf, index) => {
+    for (let at = 0; at < pathBytes; at++) pairs[64 * index + at] = leaf.packed.charCodeAt(at);
+    pairs.set(sha256(leafValue(leaf)), 64 * index + 32);
   });
-  hashEach(leaves, (leaf, place) => {
-    putHash(leaf, 16 * place);
-    pairs.set(leafTag, 64 * place + 32);
+  hashEach(leaves, (leaf, index) => {
+    putHash(leaf, 16 * index);
+    pairs.set(leafTag, 64 * index + 32);
   });
   for (const level of levels.reverse()) {
     mark('M16');
-    hashEach(level, ({ left, right }, place) => {
-      putHash(left, 16 * place);
-      putHash(right, 16 * place + 8);
+    hashEach(level, ({ left, right }, index) => {
+      putHash(left, 16 * index);
+      putHash(right, 16 * index + 8);
     });
   }
 }
@@ -186,13 +189,13 @@ function hashBelow(top: MapNode): void {
 /** Gives each node the hash of the pair that `put` writes for it. */
 function hashEach<T extends MapNode>(
   nodes: readonly T[],
-  put: (node: T, place: number) => void,
+  put: (node: T, index: number) => void,
 ): void {
   for (let first = 0; first < nodes.length; first += groupCount) {
     const count = Math.min(groupCount, nodes.length - first);
-    for (let place = 0; place < count; place++) put(nodes[first + place]!, place);
+    for (let index = 0; index < count; index++) put(nodes[first + index]!, index);
     hashPairs(pairs.subarray(0, 64 * count), digests.subarray(0, 32 * count));
-    for (let place = 0; place < count; place++) takeHash(nodes[first + place]!, 8 * place);
+    for (let index = 0; index < count; index++) takeHash(nodes[first + index]!, 8 * index);
   }
 }
 

@@ -51,7 +51,7 @@ export function mapPath(key: Uint8Array): Digest {
   return hash('state-key', key);
 }
 
-/** Blocks read and write the same few keys again and again. Forgetting all at once costs least. */
+/** A cache of paths, since blocks keep using the same few keys. Clearing it all at once is cheapest. */
 const paths = new Map<string, Digest>();
 const pathCountMax = 16_384;
 
@@ -77,7 +77,7 @@ export function mapGet(map: StateMap, key: Uint8Array): Uint8Array | null {
 }
 
 /**
- * The map after a batch of changes; where a key comes twice, the later change counts.
+ * The map after a batch of changes; if a key appears twice, the later change wins.
  *
  * A batch without changes returns the same map. Only the paths of the keys are hashed here: of `n`
  * keys, `k` changes leave about k (log2(n/k) + 2) nodes for {@link mapRoot}.
@@ -94,7 +94,7 @@ export function mapRoot(map: StateMap): Digest {
   return nodeHash(map.top);
 }
 
-/** Keys of the map. */
+/** The number of keys in the map. */
 export function mapSize({ top }: StateMap): number {
   return leafCount(top);
 }
@@ -105,7 +105,7 @@ export function* mapEntries({ top }: StateMap): Generator<MapEntry, void, undefi
 }
 
 /**
- * The changes that make `before` into `after`, in rising order of path. Shared nodes are skipped:
+ * The changes that turn `before` into `after`, in ascending order of path. Shared nodes are skipped:
  * after a batch of `k` changes of `n` keys it costs about k log2(n) steps.
  */
 export function mapChanges(before: StateMap, after: StateMap): readonly MapChange[] {
@@ -121,7 +121,7 @@ export function mapChanges(before: StateMap, after: StateMap): readonly MapChang
   return changes;
 }
 
-/** One pass over two runs of leaves, both in rising order of path. */
+/** One pass over two runs of leaves, both in ascending order of path. */
 function leafChanges(
   old: readonly MapLeaf[],
   next: readonly MapLeaf[],
@@ -154,7 +154,7 @@ export function turnsRight(path: Uint8Array, depth: number): boolean {
   return ((path[depth >> 3]! >> (7 - (depth & 7))) & 1) === 1;
 }
 
-/** What begins with a path: a leaf, or a path alone, which deletes. */
+/** An update that starts with a path: a leaf to store, or a bare path to delete. */
 type Turn = MapLeaf | { readonly kind: 'delete'; readonly packed: string };
 
 function comparePaths({ packed: a }: Turn, { packed: b }: Turn): number {
@@ -200,7 +200,7 @@ function update(
     const right = update(node.right, turns, middle, to, depth + 1);
     return left === node.left && right === node.right ? node : join(left, right);
   }
-  // The half that stays is not read, not even for a comparison.
+  // The unchanged half is not read, not even for a comparison.
   const isRight = middle === from;
   const old = isRight ? node.right : node.left;
   const next = update(old, turns, from, to, depth + 1);
@@ -255,9 +255,7 @@ function grow(leaves: readonly MapLeaf[], from: number, to: number, depth: numbe
   return join(grow(leaves, from, middle, depth + 1), grow(leaves, middle, to, depth + 1));
 }
 
-/**
- * A subtree of two halves; a single leaf moves up, so that its place depends on the content alone.
- */
+/** A subtree of two halves; a single leaf moves up, so that its position depends on the content alone. */
 function join(left: MapNode | null, right: MapNode | null): MapNode | null {
   if (left === null || right === null) {
     const only = left ?? right;
@@ -269,7 +267,7 @@ function join(left: MapNode | null, right: MapNode | null): MapNode | null {
   return innerNode(left, right, leafCount(left) + leafCount(right));
 }
 
-/** The first place in `from..to` whose path turns right; all to the left of it turn left. */
+/** The first index in `from..to` whose path turns right; all earlier paths turn left. */
 function firstRight(sorted: readonly Turn[], from: number, to: number, depth: number): number {
   let low = from;
   let high = to;

@@ -1,4 +1,4 @@
-/** Proofs that a state map has a value under a key, or none. */
+/** Proofs that a state map has a value under a key, or that the key is absent. */
 import { mark } from '../assert.ts';
 import { sameBytes } from '../brand.ts';
 import { bytesUpTo, fixedBytes, list, nullable, type ShapeOf, struct } from '../codec/schema.ts';
@@ -15,16 +15,16 @@ import {
 } from './map.ts';
 import { isLeafAt, leafPath, leafValue } from './map-node.ts';
 
-/** Turns that a path can take: the bits of a digest. */
+/** Maximum number of turns in a path: the number of bits in a digest. */
 export const mapDepthMax = 256;
 
 /**
  * The encoding of a proof.
  *
- * `bitmap` has a bit for each turn from the root, most significant first: 1 where the sibling
- * turned away from is not empty. Its last one-bit is the last turn, and it ends in the byte of that
- * bit. `siblings` are those that are not empty, from the root down. `other` is the leaf that stands
- * where the key's would stand, in a proof of absence.
+ * `bitmap` has a bit for each turn from the root, most significant first: 1 if the sibling at that turn
+ * is not empty. The last set bit marks the last turn, and the bitmap ends with the byte that contains
+ * it. `siblings` lists the non-empty siblings, from the root down. In a proof of absence, `other` is the
+ * leaf that occupies the position where the key's leaf would be.
  */
 export const mapProofShape = struct({
   bitmap: bytesUpTo(mapDepthMax / 8),
@@ -52,15 +52,15 @@ export function proveKey(map: StateMap, key: Uint8Array): MapProof {
     }
     node = right ? node.right : node.left;
   }
-  const stranger = node !== null && !isLeafAt(node, path) ? node : null;
-  const other = stranger && { path: leafPath(stranger), valueHash: sha256(leafValue(stranger)) };
+  const otherLeaf = node !== null && !isLeafAt(node, path) ? node : null;
+  const other = otherLeaf && { path: leafPath(otherLeaf), valueHash: sha256(leafValue(otherLeaf)) };
   return { bitmap: Uint8Array.from(bitmap), siblings, other };
 }
 
 /**
- * Whether the map under `root` holds exactly `value` under `key`; null asks whether it holds
- * nothing. Never throws. Exactly one proof is valid for a given map and key, so that no byte of it
- * can be changed.
+ * Whether the map under `root` holds exactly `value` under `key`; a null value checks that the key is
+ * absent. Never throws. Exactly one proof is valid for a given map and key, so that no byte of it can be
+ * changed.
  * @see spec/protocol/merkle.md M17 to M22
  */
 export function verifyMapProof(

@@ -1,4 +1,4 @@
-/** The file that proves what a machine would answer: a message, a program, and state proofs. */
+/** The format of a proof of what a machine would answer: a message, a program, and state proofs. */
 import { type Codec, codec } from '../codec/codec.ts';
 import { bytesUpTo, list, type ShapeOf, struct, text, uint } from '../codec/schema.ts';
 import { messageShape } from '../machine/value.ts';
@@ -18,7 +18,7 @@ const answerProofShape = struct({
   proofs: list(bytesUpTo(bytesMax), 512, 2),
 });
 
-/** It holds no answer: its reader runs the step. @see spec/protocol/machine.md */
+/** The proof does not contain the answer: the reader runs the step. @see spec/protocol/machine.md */
 export type AnswerProof = ShapeOf<typeof answerProofShape>;
 export const answerProofCodec: Codec<AnswerProof> = codec(
   'answer proof',
@@ -26,7 +26,7 @@ export const answerProofCodec: Codec<AnswerProof> = codec(
   answerProofShape,
 );
 
-/** Whether a file begins like one, of any version. */
+/** Whether a file starts like an answer proof of any version. */
 export function isAnswerProof(bytes: Uint8Array): boolean {
   return frontVersion(bytes, answerProofMagic) !== null;
 }

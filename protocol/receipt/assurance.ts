@@ -28,7 +28,7 @@ export type Assurance = {
   readonly perLane: number;
   readonly lanes: number;
   readonly lanesMax: number;
-  /** Views that may have been skipped to draw again, s; views between the anchor and block h. */
+  /** Views that may have been skipped to force a redraw, s; views between the anchor and block h. */
   readonly skippedViews: number;
   readonly anchorViews: number;
   /** The loss that the submitter signed. */
@@ -37,21 +37,23 @@ export type Assurance = {
   readonly bound: Ratio | null;
   readonly condition: string | null;
   /**
-   * Blocks after which an author who colludes with K seats, and may wait for a draw that suits them,
-   * can expect one wrong result; null if `condition` applies instead, or with `isRedrawn`.
+   * The expected number of blocks until an author gets one wrong result, if the author colludes with K
+   * seats and can wait for a favorable draw. Null if `condition` applies instead, or with `isRedrawn`.
    */
   readonly patientBlocks: bigint | null;
-  /** The same for f adversarial seats; null if even then a wrong value needs more. */
+  /**
+   * The bound for f adversarial seats; null if f seats are still too few to get a wrong value accepted.
+   */
   readonly boundAtFaulty: Ratio | null;
   /** Per lane, the seats that voted for the accepted claim, and waves drawn. */
   readonly validators: readonly number[];
   readonly waves: readonly number[];
   /**
-   * A lane has no more than K votes, some from a wave whose time liars could choose. Its bound is
-   * that of its first draw alone, and can be above the loss.
+   * True if a lane has at most K votes, some of them from a wave whose timing an adversary could choose.
+   * That lane's bound is based on its first draw alone, and can exceed the loss.
    */
   readonly isRedrawn: boolean;
-  /** Of a bundle: the jobs whose losses and bounds are added here. */
+  /** For a bundle, the number of jobs whose losses and bounds are summed here. */
   readonly segments?: number;
 };
 
@@ -71,7 +73,7 @@ export function assuranceOf(
   const isRedrawn = lanes.some((lane) => isTimed(lane) && voters(lane).length <= adversarial);
   const worst = (bad: number): Ratio =>
     lanes.reduce((most, state, lane) => {
-      // One of so many voters is honest.
+      // With this many voters, at least one is honest.
       if (fixedOrder && voters(state).length > bad) return most;
       if (isTimed(state)) return larger(most, firstWaveBound(state, plan, bad));
       const rules = hidesClaims(record)
@@ -111,8 +113,9 @@ function voters({ seats }: Pick<AuditedLane, 'seats'>): readonly number[] {
 }
 
 /**
- * The bound of a hidden lane with later waves. Liars who hold back their commits choose the beacons
- * of those among as many as they have time for; only the first draw is beyond their reach.
+ * The bound of a hidden lane with later waves. By withholding commits, adversarial seats can choose the
+ * beacons of those waves from as many candidates as time allows. Only the first draw is out of their
+ * control.
  * @see spec/protocol/receipt.md V81
  */
 function firstWaveBound(
@@ -130,8 +133,9 @@ function firstWaveBound(
 }
 
 /**
- * Whoever leads two views in a row knows the draw before he fills the first block, and can put a job
- * there or wait. Each such pair is one draw; it comes once in (n / K)^2 blocks.
+ * An adversary who leads two consecutive views knows the draw before filling the first block, and can
+ * either include a job or wait. Each such pair of views is one draw, and occurs once in (n / K)^2
+ * blocks.
  * @see spec/protocol/sampling.md S25
  */
 function patientBlocks(
@@ -141,7 +145,7 @@ function patientBlocks(
   hasOneOrder: boolean,
 ): bigint {
   mark('S25');
-  // The bound pays for several draws already: here each is counted by itself.
+  // The bound already accounts for several draws, whereas here each draw is counted separately.
   const paid = lanes.map((lane) => drawBudget(drawnViews(lane, { hasOneOrder })));
   const draws = paid.reduce((least, one) => (one < least ? one : least));
   const numerator = BigInt(seats) ** 2n * bound.denominator * draws;
@@ -153,7 +157,7 @@ function conditionOf(tier: Job['tier'], adversarial: number, seats: number): str
   return `more than ${adversarial} of ${seats} collude`;
 }
 
-/** The bound of an accepted lane. A lane that was opened again needs more than K distinct seats. */
+/** The bound of an accepted lane. A reopened lane needs more than K distinct seats. */
 function acceptedBound(lane: Pick<AuditedLane, 'waves'>, rules: LaneRules, bad: number): Ratio {
   if (isReopened(lane)) return bad > rules.adversarial ? one : zero;
   return acceptedRisk({ ...rules, skippedViews: drawnViews(lane, rules) }, bad);
@@ -163,7 +167,7 @@ function waitingAttackText({ patientBlocks: blocks }: Assurance): string {
   return blocks === null ? '' : `an author among them who may wait needs about ${blocks} blocks; `;
 }
 
-/** How sure a result is, in one sentence for people who know no term of the protocol. */
+/** Describes the assurance of a result in one sentence, for readers who do not know the protocol. */
 export function plainAssurance(assurance: Assurance): string {
   const { segments = 1 } = assurance;
   const folded = ` It is folded from ${segments} jobs, so it holds only if the program's result does not depend on the order of its items.`;
@@ -194,7 +198,7 @@ function plainBound(assurance: Assurance): string {
 /** The assurance with all its figures. */
 export function assuranceSentence(assurance: Assurance): string {
   const { seats, adversarial, perLane, skippedViews, bound, condition, boundAtFaulty } = assurance;
-  const worth =
+  const summary =
     bound === null ? `wrong only if ${condition}` : `wrong with at most ${formatRatio(bound)}`;
   const atFaulty =
     assurance.faulty === adversarial
@@ -203,7 +207,7 @@ export function assuranceSentence(assurance: Assurance): string {
         ? `; also if ${assurance.faulty} collude`
         : `; with at most ${formatRatio(boundAtFaulty)} if ${assurance.faulty} collude`;
   return (
-    `${worth}; n ${seats}, K ${adversarial}, l ${perLane}, s ${skippedViews}${atFaulty}; ` +
+    `${summary}; n ${seats}, K ${adversarial}, l ${perLane}, s ${skippedViews}${atFaulty}; ` +
     `loss ${formatRatio(assurance.loss)} was signed; ${waitingAttackText(assurance)}` +
     `seats a lane: ${assurance.validators.join(' ')}`
   );
@@ -214,9 +218,9 @@ export function assuranceSentence(assurance: Assurance): string {
  * @see spec/protocol/receipt.md V39, V40
  */
 export function checkPolicy(assurance: Assurance, policy: Policy): CheckOutcome<true> {
-  const worth = assuranceSentence(assurance);
+  const summary = assuranceSentence(assurance);
   const least = policyAdversarial(policy, assurance.seats);
-  // Whoever accepts jobs without checks asks for no assurance.
+  // A reader who accepts unchecked jobs requires no assurance from them.
   const isUnchecked = assurance.tier === 'none';
   const loss = larger(assurance.loss, assurance.bound ?? zero);
   const weaker = [
@@ -235,10 +239,10 @@ export function checkPolicy(assurance: Assurance, policy: Policy): CheckOutcome<
     mark('V39');
     return untold(
       'AUDIT_POLICY',
-      `valid, but weaker than your policy: ${weaker.join(', ')}; ${worth}`,
+      `valid, but weaker than your policy: ${weaker.join(', ')}; ${summary}`,
       true,
     );
   }
   mark('V40');
-  return holds(worth, true);
+  return holds(summary, true);
 }

@@ -1,8 +1,8 @@
 /**
- * The audit of a receipt: recomputes everything offline and says verified, refuted or cannot tell.
+ * The audit of a receipt: recomputes everything offline and returns verified, refuted or cannot tell.
  *
- * A *receipt* is one file that proves the result of a job to whoever trusts its network. Apart from
- * what a quorum of the seats signed, nothing in it is believed. The checks, in order:
+ * A *receipt* is one file that proves the result of a job to anyone who trusts its network. Nothing in
+ * it is trusted except what a quorum of the seats signed. The checks, in order:
  *
  * 1. network, finality, record, history: the job's record is in the state of a final block
  *    (`finality.ts`), signed by the seats of the genesis or by later ones (`handover.ts`).
@@ -12,9 +12,9 @@
  *    (`question.ts`).
  * 5. assurance: the error bound satisfies the reader's policy (`assurance.ts`, `trust.ts`).
  *
- * The last step runs the program: `auditReceipt` returns the work (values to fold and render), the
- * host does it in its sandbox, and `concludeAudit` gives the verdict. A reader can also have
- * subtasks executed again (`reexecution.ts`).
+ * The last step runs the program: `auditReceipt` returns the work (values to fold and render), the host
+ * does it in its sandbox, and `concludeAudit` gives the verdict. A reader can also have subtasks
+ * re-executed (`reexecution.ts`).
  *
  * `issue.ts` makes receipts from what a node has stored, `receipt.ts` is their format. Proofs of
  * single state entries have the same parts: `state-proof.ts`, `state-audit.ts`.
@@ -76,24 +76,24 @@ import type { Signers } from './signers.ts';
 import type { Trust } from './trust.ts';
 
 export type AuditOptions = {
-  /** Signature checks; {@link portableSuite} where nothing faster is at hand. */
+  /** Verifies signatures; use {@link portableSuite} if nothing faster is available. */
   readonly suite?: CryptoSuite;
   /** The reader's clock, `Date.now()`. Without it, a header from the future goes unnoticed. */
   readonly nowMs?: number;
-  /** Subtasks that the reader wants to execute again. */
+  /** Subtasks that the reader wants to re-execute. */
   readonly reexecute?: ReexecutionWish;
   /** The reader's copies of the input and the program. The job must have been run on these. */
   readonly input?: InputCopy | undefined;
-  /** It also supplies a program above 4 MiB, which a receipt only names. */
+  /** Also supplies a program above 4 MiB, which a receipt references but does not contain. */
   readonly program?: Uint8Array | undefined;
-  /** Supplies such a program, without saying that it is the one that the reader expects. */
+  /** Supplies such a program, without asserting that it is the one the reader expects. */
   readonly supplied?: Uint8Array | undefined;
 };
 
 /** The remaining work for a sandbox: fold the values from left to right, then render. */
 export type FoldWork = {
   readonly program: Uint8Array;
-  /** The rewriter that has to admit it; any, if this is absent. */
+  /** The rewriter that must admit the program; any rewriter if absent. */
   readonly rewriter?: number;
   readonly parameters: Uint8Array;
   /** Values of the lanes, in lane order. */
@@ -109,11 +109,11 @@ export type JobFailure =
 
 /** The result of an audit before anything is executed. */
 export type Audit = {
-  /** In the order of {@link checks}; those of `fold` and `reexecution` come with the conclusion. */
+  /** In the order of {@link checks}. The conclusion adds the `fold` and `reexecution` findings. */
   readonly findings: readonly Finding[];
   /** The conclusion if nothing is executed. */
   readonly verdict: AuditVerdict;
-  /** The content of the file, whether proved or not; see the findings. With a program that was supplied. */
+  /** The content of the file, whether proved or not (see the findings), plus any supplied program. */
   readonly receipt: Receipt | null;
   readonly jobId: Digest | null;
   readonly job: Job | null;
@@ -144,21 +144,21 @@ export type FoldOutcome =
       /** The fuel limit of the combine or rendering that failed. */
       readonly limit: bigint;
     }
-  /** This machine could not run it, or was not asked to. */
+  /** This computer could not run it, or was not asked to. */
   | { readonly kind: 'not-run'; readonly because: string };
 
 /** The outcomes of the reader's own executions. */
 export type AuditOutcome = {
   readonly fold: FoldOutcome;
-  /** One for each task of the plan, in order; null if this machine could not run it. */
+  /** One for each task of the plan, in order; null if this computer could not run the task. */
   readonly reexecution?: readonly (ReexecutedSubtask | null)[];
 };
 
-/** The end of an audit. */
+/** The final result of an audit. */
 export type Conclusion = {
   readonly findings: readonly Finding[];
   readonly verdict: AuditVerdict;
-  /** Code of the finding that decided; null when verified. */
+  /** The code of the deciding finding; null if verified. */
   readonly code: string | null;
   /** The rendered bytes of a verified job; null if it failed or cannot be rendered. */
   readonly result: Uint8Array | null;
@@ -171,7 +171,7 @@ export const nothingRun: AuditOutcome = {
 };
 
 /**
- * Audits the bytes of a receipt. Any bytes give an audit.
+ * Audits the bytes of a receipt. Returns an audit for any input, even a malformed one.
  * @param trust - Null if the reader has none; then nothing can be verified.
  * @see spec/protocol/receipt.md V4 to V44
  */
@@ -181,16 +181,16 @@ export function auditReceipt(
   options: AuditOptions = {},
 ): Audit {
   const findings: Finding[] = [];
-  const tell = <T>(check: Check, ruling: CheckOutcome<T>, lane: number | null = null): T | null => {
+  const report = <T>(check: Check, ruling: CheckOutcome<T>, lane: number | null = null): T | null => {
     findings.push(findingOf(check, ruling, lane));
     return ruling.value;
   };
-  const evidence = gatherEvidence(bytes, trust, options, tell);
+  const evidence = gatherEvidence(bytes, trust, options, report);
   const { receipt, proved, job, signers, question } = evidence;
   const sound =
     evidence.lanes === null || trust === null
       ? null
-      : concludeLanes(evidence.lanes, trust, options, tell);
+      : concludeLanes(evidence.lanes, trust, options, report);
   fillSkipped(findings);
   const known = {
     receipt,
@@ -232,28 +232,28 @@ function gatherEvidence(
   bytes: Uint8Array,
   trust: Trust | null,
   { suite = portableSuite, nowMs, ...copies }: AuditOptions,
-  tell: Tell,
+  report: Tell,
 ): Evidence {
-  const receipt = tell('receipt', readReceipt(bytes));
+  const receipt = report('receipt', readReceipt(bytes));
   const unread = { receipt, proved: null, job: null, question: null, lanes: null };
   if (receipt === null) return { ...unread, signers: null };
-  const start = tell('network', checkNetwork(receipt, trust, suite));
-  const finality = start && tell('finality', checkFinality(receipt, start, trust, nowMs));
+  const start = report('network', checkNetwork(receipt, trust, suite));
+  const finality = start && report('finality', checkFinality(receipt, start, trust, nowMs));
   const nothing: Evidence = { ...unread, signers: finality?.signers ?? null };
-  const proved = finality && tell('record', checkRecord(receipt, finality.final));
+  const proved = finality && report('record', checkRecord(receipt, finality.final));
   if (start === null || proved === null) return nothing;
   const { sets } = finality!;
-  const headerAt = tell('history', checkHistory(receipt, start, sets, proved));
+  const headerAt = report('history', checkHistory(receipt, start, sets, proved));
   if (headerAt === null) return { ...nothing, proved };
   const network = networkOfJob(start, sets, headerAt(proved.record.includedHeight));
-  const job = tell('job', checkJob(receipt, network, proved, headerAt));
-  const plan = job && tell('draw', checkDraw(receipt, network, proved, headerAt));
+  const job = report('job', checkJob(receipt, network, proved, headerAt));
+  const plan = job && report('draw', checkDraw(receipt, network, proved, headerAt));
   if (plan === null) return { ...nothing, proved, job };
-  const lanes = checkLanes({ receipt, network, proved, headerAt, job: job!, plan }, tell);
-  const program = tell('program', checkProgram(receipt, job!, copies));
+  const lanes = checkLanes({ receipt, network, proved, headerAt, job: job!, plan }, report);
+  const program = report('program', checkProgram(receipt, job!, copies));
   const sound = lanes !== null && program !== null;
   const { timeMs } = headerAt(proved.ended);
-  const question = program && questionOf(job!, program, timeMs, copies, tell);
+  const question = program && questionOf(job!, program, timeMs, copies, report);
   const whole = program === null ? receipt : { ...receipt, program };
   return {
     ...nothing,
@@ -279,21 +279,21 @@ function readReceipt(bytes: Uint8Array): CheckOutcome<Receipt> {
 /** @see spec/protocol/receipt.md V48 */
 function checkLanes(
   { receipt, network, proved, headerAt, job, plan }: Omit<SoundReceipt, 'lanes'>,
-  tell: Tell,
+  report: Tell,
 ): readonly AuditedLane[] | null {
   if (receipt.lanes.length !== plan.lanes) {
     mark('V58');
     const because = `the record has ${plan.lanes} lanes, the receipt ${receipt.lanes.length}`;
-    return tell('lane', fails('AUDIT_LANES', because));
+    return report('lane', fails('AUDIT_LANES', because));
   }
   if (!network.known) {
     mark('V48');
     // A forged network could have lanes that take forever to check.
-    return tell('lane', skips('AUDIT_NO_TRUST', 'not looked at in a network that is not known'));
+    return report('lane', skips('AUDIT_NO_TRUST', 'not looked at in a network that is not known'));
   }
   const question = { network, proved, headerAt, job, orderOf: permutations(network, headerAt) };
   const lanes = receipt.lanes.map((carried, lane) =>
-    tell('lane', checkLane(lane, carried, question), lane),
+    report('lane', checkLane(lane, carried, question), lane),
   );
   const sound = lanes.filter((lane) => lane !== null);
   return sound.length === lanes.length ? sound : null;
@@ -330,11 +330,11 @@ function concludeLanes(
   sound: SoundReceipt,
   trust: Trust,
   { reexecute }: AuditOptions,
-  tell: Tell,
+  report: Tell,
 ): Pick<Audit, 'assurance' | 'lanes' | 'work' | 'failure' | 'reexecution'> {
   const { receipt, network, proved, headerAt, job, lanes } = sound;
   const assurance = assuranceOf(network, proved, job, headerAt, lanes);
-  tell('policy', checkPolicy(assurance, trust.policy));
+  report('policy', checkPolicy(assurance, trust.policy));
   const failure = failureOf(job, lanes);
   const values = lanes.flatMap(({ value }) => (value === null ? [] : [value]));
   const fuel = { ...foldFuelOf(job), render: job.fuelRender };
@@ -364,10 +364,10 @@ function failureOf({ subtasks }: Job, lanes: readonly AuditedLane[]): JobFailure
 
 /** Adds a finding for each check that was not reached. */
 function fillSkipped(findings: Finding[]): void {
-  const told = new Set(findings.map(({ check }) => check));
+  const reported = new Set(findings.map(({ check }) => check));
   const cause = findings.findLast(({ check, status }) => status !== 'ok' && !/^same-/.test(check));
   for (const check of checks)
-    if (!told.has(check) && check !== 'fold' && check !== 'reexecution')
+    if (!reported.has(check) && check !== 'fold' && check !== 'reexecution')
       findings.push(
         findingOf(check, skips('AUDIT_NOT_REACHED', `rests on the check "${cause?.check}"`)),
       );
@@ -414,7 +414,7 @@ function checkFold({ failure }: Audit, fold: FoldOutcome): CheckOutcome<true> {
   }
 }
 
-/** A failure as a sentence without its full stop. */
+/** A failure as a sentence without a final period. */
 export function failureSentence(failure: JobFailure): string {
   if (failure.subtask === null)
     return `the job failed: combine-failed in the fold of lane ${failure.lane}`;

@@ -1,4 +1,4 @@
-/** A bundle: the receipts of several jobs that ran one program, each on a segment of the items. */
+/** A bundle: the receipts of several jobs that ran the same program, each on one segment of the items. */
 
 import { mark } from '../assert.ts';
 import { compareBytes, hex, joinBytes, sameBytes } from '../brand.ts';
@@ -29,7 +29,7 @@ import type { Trust } from './trust.ts';
 
 const bundleMagic = 'anwansi-bundle';
 const bundleVersion = 1;
-/** Each job signs a hundredth of the loss of the whole. */
+/** Each job signs one hundredth of the total loss. */
 export const segmentCountMax = 100;
 export const segmentLossDigits = 2;
 export const bundleBytesMax = 512 * 1024 * 1024;
@@ -37,7 +37,7 @@ export const bundleBytesMax = 512 * 1024 * 1024;
 const bundleShape = struct({
   magic: text(bundleMagic.length),
   version: uint(2 ** 32),
-  /** Once for all: in the receipts it is empty. */
+  /** Stored once for all segments; the `program` field of each receipt is empty. */
   program: bytesUpTo(programBytesMax),
   segments: list(
     struct({ receipt: bytesUpTo(receiptBytesMax), cids: bytesUpTo(itemCountMax * cidBytes) }),
@@ -59,8 +59,8 @@ export function isBundle(bytes: Uint8Array): boolean {
 }
 
 /**
- * @param segments - Of one program.
- * @throws CodecError if they are too many or too large.
+ * @param segments - Segments whose jobs all ran the same program.
+ * @throws CodecError if the segments are too many or too large.
  */
 export function encodeBundle(segments: readonly Segment[]): Uint8Array {
   return bundleCodec.encode({
@@ -74,7 +74,7 @@ export function encodeBundle(segments: readonly Segment[]): Uint8Array {
   });
 }
 
-/** The segments of any bytes, not yet audited. @see spec/protocol/receipt.md V90 */
+/** Reads the segments from untrusted bytes, without auditing them. @see spec/protocol/receipt.md V90 */
 export function readBundle(
   bytes: Uint8Array,
 ): CheckOutcome<{ readonly program: Uint8Array; readonly segments: readonly Segment[] }> {
@@ -104,8 +104,9 @@ export function readBundle(
 }
 
 /**
- * What a receipt or a bundle says that it ran, unproved; null for other bytes.
- * @param files - Among them may be a program that it only names. If not, `lacking` is its content id.
+ * The job that a receipt or a bundle claims to have run, unverified; null for other bytes.
+ * @param files - Candidates for a program that the receipt only references. If none of them matches,
+ *   `lacking` is the program's content id.
  */
 export function claimedJob(bytes: Uint8Array, files: readonly (Uint8Array | undefined)[] = []) {
   const segments = isBundle(bytes) ? readBundle(bytes).value?.segments : undefined;
@@ -124,11 +125,11 @@ export function claimedJob(bytes: Uint8Array, files: readonly (Uint8Array | unde
   };
 }
 
-/** The audit of a receipt or of a bundle, whichever the bytes are. */
+/** Audits a receipt or a bundle, depending on the format of the bytes. */
 export const auditJobs: typeof auditReceipt = (bytes, trust, options) =>
   (isBundle(bytes) ? auditBundle : auditReceipt)(bytes, trust, options);
 
-/** The findings of a segment's audit, and whether it has a value for exactly its items. */
+/** Audits a segment, and also checks that its job produced a value for exactly the listed items. */
 export function auditSegment(
   { receipt, cids }: Segment,
   trust: Trust | null,
@@ -149,8 +150,8 @@ export function auditSegment(
 }
 
 /**
- * Audits a bundle as if it were the receipt of one job over all its items; `concludeAudit` ends it.
- * What is of one job alone, such as the record, is that of the segment that ended last.
+ * Audits a bundle as if it were the receipt of one job over all its items; `concludeAudit` completes the
+ * audit. Fields that describe a single job, such as the record, come from the segment that ended last.
  * @see spec/protocol/receipt.md V90 to V95
  */
 export function auditBundle(
@@ -159,7 +160,7 @@ export function auditBundle(
   { input, program, reexecute: _, ...options }: AuditOptions = {},
 ): Audit {
   const findings: Finding[] = [];
-  const tell = <T>(check: Check, ruling: CheckOutcome<T>): T | null => {
+  const report = <T>(check: Check, ruling: CheckOutcome<T>): T | null => {
     findings.push(findingOf(check, ruling));
     return ruling.value;
   };
@@ -178,7 +179,7 @@ export function auditBundle(
     failure: null,
     reexecution: null,
   });
-  const segments = tell('receipt', readBundle(bytes))?.segments;
+  const segments = report('receipt', readBundle(bytes))?.segments;
   if (segments === undefined) return unproved();
   const audits: Audit[] = [];
   for (const [at, segment] of segments.entries()) {
@@ -195,7 +196,7 @@ export function auditBundle(
   const first = audits[0]!;
   mark('V92');
   if (audits.some(({ job }) => !sameBytes(job!.parameters, first.job!.parameters))) {
-    tell('job', fails('AUDIT_SEGMENT', 'the jobs of the segments have different parameters'));
+    report('job', fails('AUDIT_SEGMENT', 'the jobs of the segments have different parameters'));
     return unproved();
   }
   mark('V95');
@@ -203,7 +204,7 @@ export function auditBundle(
   const repeated = ids.findIndex((id, at) => ids.indexOf(id) < at);
   if (repeated >= 0) {
     const places = `segments ${ids.indexOf(ids[repeated]!) + 1} and ${repeated + 1}`;
-    tell(
+    report(
       'job',
       fails('AUDIT_DUPLICATE_PART', `${places} are the same job, which would count twice`),
     );
@@ -211,19 +212,19 @@ export function auditBundle(
   }
   const cids = segments.flatMap((one) => one.cids).sort(compareBytes);
   const assurance = jointAssurance(audits.map((one) => one.assurance!));
-  tell('policy', checkPolicy(assurance, trust!.policy));
+  report('policy', checkPolicy(assurance, trust!.policy));
   const last = audits.reduce((a, b) => (b.question!.timeMs > a.question!.timeMs ? b : a));
   const question: Question = {
     ...first.question!,
     input: {
       items: cids.length,
       root: hex(listRoot(cids)),
-      comparison: input === undefined ? null : tell('same-input', compareItems(cids, input)),
+      comparison: input === undefined ? null : report('same-input', compareItems(cids, input)),
       notes: (input && 'cids' in input && input.notes) || [],
     },
     timeMs: last.question!.timeMs,
   };
-  // No job's limits were chosen for the fold of all.
+  // Use the maximum limits, because no single job's limits were chosen for folding all segments.
   const fuel = { combine: fuelCallMax, fold: fuelFoldMax, render: fuelCallMax };
   const work = { ...first.work!, values: audits.flatMap((one) => one.work!.values), fuel };
   const { verdict } = verdictOf([...findings, untold('AUDIT_FOLD_NOT_RUN', '')]);
@@ -255,7 +256,7 @@ function compareItems(
     : other('the segments have other items than the input that was given');
 }
 
-/** The result is wrong only if one of its segments is: bounds add up, and the weakest terms hold. */
+/** The result is wrong only if a segment is wrong, so the bounds add up and the weakest terms apply. */
 export function jointAssurance(parts: readonly Assurance[]): Assurance {
   mark('V94');
   const sum = (ratios: readonly (Ratio | null)[]): Ratio | null =>
@@ -267,7 +268,7 @@ export function jointAssurance(parts: readonly Assurance[]): Assurance {
     parts.find(({ tier }) => tier === 'none') ??
     parts.reduce((a, b) => (b.adversarial < a.adversarial ? b : a));
   const bound = sum(parts.map((one) => one.bound));
-  const patience = parts.flatMap(({ patientBlocks }) => patientBlocks ?? []);
+  const blockCounts = parts.flatMap(({ patientBlocks }) => patientBlocks ?? []);
   const isRedrawn = parts.some((one) => one.isRedrawn);
   return {
     ...weakest,
@@ -277,7 +278,7 @@ export function jointAssurance(parts: readonly Assurance[]): Assurance {
     condition: bound === null ? weakest.condition : null,
     boundAtFaulty: sum(parts.map((one) => one.boundAtFaulty)),
     patientBlocks:
-      isRedrawn || patience.length === 0 ? null : patience.reduce((a, b) => (b < a ? b : a)),
+      isRedrawn || blockCounts.length === 0 ? null : blockCounts.reduce((a, b) => (b < a ? b : a)),
     lanes: parts.reduce((count, { lanes }) => count + lanes, 0),
     validators: parts.flatMap((one) => one.validators),
     waves: parts.flatMap((one) => one.waves),

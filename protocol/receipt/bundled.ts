@@ -1,4 +1,6 @@
-/** The example programs of every release, by their content ids. A new build adds a row; none leaves. */
+/**
+ * The example programs of every release, by content id. A new build adds a row; rows are never removed.
+ */
 export const bundledPrograms: ReadonlyMap<string, string> = new Map([
   ['bafkreiepyrorycqvpuhwzfxakwvjg56ajmo53kcpcofb7qst4ubtrizasi', 'matmul 1.0.0'],
   ['bafkreicwfpcdwvcb7euud7rrsues4fojrhpsy3wtrcom3mv3roewxkhj5q', 'matmul 2.0.0'],

@@ -1,17 +1,17 @@
 /**
- * Tells headers that no chain can have reached yet.
+ * Detects headers that no chain can have reached yet.
  *
- * Votes for such a header conflict with no others, so a quorum risks no bond by signing one.
+ * Votes for such a header conflict with no other votes, so a quorum risks no bond by signing one.
  */
 import { mark } from '../assert.ts';
 import type { Genesis } from '../ledger/genesis.ts';
 import type { Header } from '../ledger/header.ts';
 
-/** How far the clock of a reader may be behind those of the seats. */
+/** How far a reader's clock may lag behind the clocks of the seats. */
 export const readerSlackMs = 5 * 60_000;
 
 /**
- * Why no chain from this genesis has such a header, by any clock; null if one can.
+ * Why no chain from this genesis can have this header, regardless of the clock; null if it can.
  * @see spec/protocol/receipt.md V79
  */
 export function whyImpossible(
@@ -30,7 +30,7 @@ export function whyImpossible(
 }
 
 /**
- * Whether a chain time lies ahead of the reader's clock; false for a reader without one.
+ * Whether a chain time is ahead of the reader's clock; false if the reader has no clock.
  * @see spec/protocol/receipt.md V80
  */
 export function isFuture(timeMs: number, { parameters }: Genesis, nowMs?: number): boolean {

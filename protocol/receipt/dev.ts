@@ -1,4 +1,4 @@
-/** The keys of development networks, which are public: what they sign proves nothing. */
+/** The keys of development networks. They are public, so their signatures prove nothing. */
 
 import { assert, mark } from '../assert.ts';
 import { type Digest, hash } from '../crypto/hash.ts';
@@ -9,12 +9,12 @@ import { defaultParameters, type Genesis, type Seat } from '../ledger/genesis.ts
 import { protocolVersion, seatCountMin } from '../params.ts';
 import { featuresOf } from '../versions.ts';
 
-/** Seats that a development network has at most, and its funded accounts with their tokens. */
+/** The maximum seats of a development network, its number of funded accounts, and their balance. */
 export const devSeatCountMax = 31;
 export const devAccountCount = 10;
 export const devAccountTokens = 1_000_000_000_000n;
 export const devEpochMs = 60_000;
-/** From version 2 on: tokens for a million units of fuel, and how seats change. */
+/** From version 2 on: the fee per million units of fuel, and the parameters of seat changes. */
 const laterRules = { leastFee: 1n, epochMs: devEpochMs, leastBond: 1_000n };
 
 /** The seed of a dev seat's keys. @see spec/protocol/receipt.md V1 */
@@ -31,7 +31,7 @@ export function devAccountSeed(index: number): Digest {
 const keys = new Map<number, SeatKeys>();
 const seats = new Map<number, Seat>();
 
-/** The keys of a dev seat, in plain JavaScript; remembered, since they never change. */
+/** The keys of a dev seat, in plain JavaScript; cached, since they never change. */
 export function devSeatKeys(index: number): SeatKeys {
   const known = keys.get(index) ?? portableKeys(devSeatSeed(index));
   keys.set(index, known);
@@ -62,13 +62,13 @@ export function devAccount(index: number): SeatKeys {
   return portableKeys(devAccountSeed(index));
 }
 
-/** What distinguishes development networks. */
+/** The parameters that differ between development networks. */
 export type DevNetwork = {
   readonly seats: number;
   /** 32 bytes, fresh for each network. */
   readonly nonce: Uint8Array;
   readonly timeMs: number;
-  /** Version of the rules; 1 if it is left out. */
+  /** Version of the rules; defaults to 1. */
   readonly version?: number;
 };
 

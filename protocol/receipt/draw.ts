@@ -48,7 +48,7 @@ export function checkJob(
   if (block.timeMs > job.includeByMs || !lifeFits(job.includeByMs, anchor.timeMs))
     return wrong('AUDIT_JOB_TIME', `the job could not be ordered at the time of height ${h}`);
   const { tier, spare, rules, beacon, fuelCombine, fuelFold, fuelProgram, ...common } = record;
-  const told: JobRecord = {
+  const expectedRecord: JobRecord = {
     ...common,
     ...recordedTerms(job, version),
     escrow: 0n,
@@ -57,7 +57,7 @@ export function checkJob(
     anchorHeight: anchor.height,
     ...(featuresOf(version).fixedOrder ? { beacon: headerAt(h + 1).beacon } : {}),
   };
-  if (!sameBytes(recordCodec.encode(told), receipt.record)) {
+  if (!sameBytes(recordCodec.encode(expectedRecord), receipt.record)) {
     mark('V23');
     return fails('AUDIT_JOB_RECORD', 'the record is not that of this job in this block');
   }
@@ -69,7 +69,7 @@ export function checkJob(
   );
 }
 
-/** A recomputed plan, without its offset. @see spec/protocol/receipt.md V25, V26 */
+/** Recomputes the plan, except for its offset. @see spec/protocol/receipt.md V25, V26 */
 export function checkDraw(
   receipt: Receipt,
   network: Network,

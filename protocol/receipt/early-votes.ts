@@ -1,4 +1,4 @@
-/** Finds the votes in a receipt or state proof that convict their signers: those of a later epoch. */
+/** Finds votes of a future epoch in a receipt or state proof; their signers can be slashed for them. */
 import type { ActionOf } from '../account/transaction.ts';
 import { hex } from '../brand.ts';
 import { voteCodec, voteMessage } from '../consensus/message.ts';
@@ -8,8 +8,8 @@ import { followHandovers } from './handover.ts';
 import type { Receipt } from './receipt.ts';
 
 /**
- * One accusation for each key that has voted in an epoch above `epoch`. A vote names its seat only by
- * number, so the keys are tried that have that number in the file or in the present seats.
+ * One accusation for each key that has voted in an epoch above `epoch`. A vote identifies its seat only
+ * by index, so this tries the key at that index in the file's seats and in the current seats.
  * @param first - The rules of the genesis.
  * @param present - The keys of the seats of `epoch`, in their order.
  */

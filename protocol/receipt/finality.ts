@@ -35,7 +35,7 @@ export type Network = {
   readonly genesis: Genesis;
   readonly id: Digest;
   readonly suite: CryptoSuite;
-  /** Its seats with their digest: those of the genesis, or of the epoch that drew a job. */
+  /** Its seats and their digest: the seats of the genesis, or of the epoch that drew a job. */
   readonly seats: readonly Seat[];
   readonly seatSet: Digest;
   /** Whether the reader trusts it. */
@@ -95,12 +95,12 @@ export function checkNetwork(
   return holds(`${name}, as in the trust file`, { ...network, known: true });
 }
 
-/** The first digits of a digest, for people. */
+/** The first digits of a digest, for display. */
 export function short(digest: Uint8Array): string {
   return hex(digest).slice(0, 12);
 }
 
-/** A final header, and the sets of seats from the genesis up to it. */
+/** A final header, and the seat sets from the genesis up to that header. */
 export type Finality = {
   readonly final: Header;
   readonly sets: readonly SeatSet[];
@@ -118,10 +118,10 @@ export function checkFinality(
   const sets = followHandovers(first, handovers, network);
   if (typeof sets === 'string') return fails('AUDIT_HANDOVER', sets);
   const last = sets.at(-1)!;
-  const strange = foreign(final, network, [last]);
-  if (strange !== null) {
+  const mismatch = foreign(final, network, [last]);
+  if (mismatch !== null) {
     mark('V16');
-    return fails('AUDIT_FINAL_HEADER', `the final header ${strange}`);
+    return fails('AUDIT_FINAL_HEADER', `the final header ${mismatch}`);
   }
   const wrong = finalVotesFault(final, votes, last.seats, network);
   if (wrong !== null) {
@@ -184,7 +184,7 @@ function foreign(
   return null;
 }
 
-/** The job as the final state has it. */
+/** The job as recorded in the final state. */
 export type ProvedRecord = {
   readonly id: Digest;
   readonly record: JobRecord;
@@ -234,7 +234,7 @@ export function checkRecord(receipt: Receipt, final: Header): CheckOutcome<Prove
 }
 
 /**
- * The state root that proves a record. In networks of version 2 it is that of the block that ended
+ * The state root that proves a record. In networks of version 2 it is the root of the block that ended
  * the job, because records leave the state later; {@link checkHistory} proves that block.
  * @see spec/protocol/receipt.md V70
  */
@@ -274,8 +274,8 @@ export function checkHistory(
   const proved = [{ header: first, proof: receipt.genesisProof }, ...headers];
   for (const { header, proof } of proved) {
     const { height } = header;
-    const strange = foreign(header, network, sets);
-    if (strange !== null) return wrong(`the header of height ${height} ${strange}`);
+    const mismatch = foreign(header, network, sets);
+    if (mismatch !== null) return wrong(`the header of height ${height} ${mismatch}`);
     const claim = { root: final.historyRoot, size: final.height, index: height, proof };
     if (!verifyInclusion({ ...claim, leaf: headerHash(header) }))
       return wrong(`the header of height ${height} is not under the history root of the final one`);
@@ -288,7 +288,7 @@ export function checkHistory(
   );
 }
 
-/** The network with the seats that drew a job: they are those of its block. */
+/** The network with the seats from which a job was drawn, which are the seats of the job's block. */
 export function networkOfJob(
   network: Network,
   sets: readonly SeatSet[],

@@ -16,7 +16,7 @@ export const checks = [
   'fold',
   'reexecution',
 ] as const;
-/** Beside them, comparisons with the reader's own copies of the input, the program and the outputs. */
+/** A check, or a comparison with the reader's own copy of the input, the program or the outputs. */
 export type Check = (typeof checks)[number] | 'same-input' | 'same-program' | 'same-output';
 
 /** `skipped`: not checked. `unknown`: cannot be decided from the available data. */
@@ -25,12 +25,12 @@ export type FindingStatus = 'ok' | 'failed' | 'skipped' | 'unknown';
 /** One line of an audit. */
 export type Finding = {
   readonly check: Check;
-  /** Number of the lane for the check `lane`, else null. */
+  /** The lane number for the `lane` check; otherwise null. */
   readonly lane: number | null;
   readonly status: FindingStatus;
   /** Stable code; null if the check passed. */
   readonly code: string | null;
-  /** The facts, as a sentence without its full stop. */
+  /** The facts, as a sentence without a final period. */
   readonly because: string;
 };
 
@@ -54,17 +54,17 @@ export function fails(code: string, because: string): CheckOutcome<never> {
   return { status: 'failed', code, because, value: null };
 }
 
-/** It cannot be decided; with a value, the audit continues. */
+/** The check cannot be decided. If it has a value, the audit continues. */
 export function untold<T>(code: string, because: string, value: T | null = null): CheckOutcome<T> {
   return { status: 'unknown', code, because, value };
 }
 
-/** It is skipped. */
+/** The check is skipped. */
 export function skips(code: string, because: string): CheckOutcome<never> {
   return { status: 'skipped', code, because, value: null };
 }
 
-/** The finding for a ruling. */
+/** The finding for the outcome of a check. */
 export function findingOf(
   check: Check,
   ruling: CheckOutcome<unknown>,

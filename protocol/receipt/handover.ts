@@ -1,11 +1,11 @@
 /**
- * Handovers: how the seats of one epoch prove those of a later one.
+ * Handovers: how the seats of one epoch prove the seats of a later epoch.
  *
- * While an epoch goes on, its state holds the hash of the next seats. A *handover* is a final header
- * of such an epoch, the proof of that hash, and what changes about the list of seats. Whoever knows the
- * seats of the genesis follows one handover after another up to those that signed a later header.
- * Epochs that leave the seats as they are need none: honest seats vote only in epochs that they are
- * seats of, so that the votes of a quorum show by themselves that the epoch had these seats.
+ * During an epoch, the state holds the hash of the next seats. A *handover* consists of a final header
+ * of such an epoch, the proof of that hash, and the changes to the list of seats. A reader who knows the
+ * genesis seats follows the handovers one by one, up to the seats that signed a later header. An epoch
+ * that leaves the seats unchanged needs no handover: honest seats vote only in epochs in which they are
+ * seated, so the votes of a quorum alone show that the epoch had these seats.
  *
  * The rules are in spec/protocol/receipt.md.
  */
@@ -26,12 +26,12 @@ import { mapProofShape, proveKey, verifyMapProof } from '../merkle/proof.ts';
 import { seatCountMax, seatCountMin } from '../params.ts';
 import { finalVotes, finalVotesFault, finalVotesShape } from './votes.ts';
 
-/** Changes of the seats that one file can follow: more than ten years of one a day. */
+/** Maximum seat changes in one file: enough for one change a day for more than ten years. */
 export const handoverCountMax = 4_096;
 
 const placeShape = uint(seatCountMax - 1);
 const changeShape = struct({
-  /** Places of those that leave in the list before, and of those that come in the list after. */
+  /** Indexes of departing seats in the old list, and of joining seats in the new list. */
   left: list(placeShape, seatCountMax),
   came: list(struct({ place: placeShape, seat: seatShape }), seatCountMax),
 });
@@ -40,10 +40,10 @@ type SeatListChange = ShapeOf<typeof changeShape>;
 const changeCodec = codec('change of a list of seats', 1024 * 1024, changeShape);
 
 export const handoverShape = struct({
-  /** A header of the last epoch of the seats before, with the Final votes of a quorum of them. */
+  /** A header of the old seats' last epoch, with the Final votes of a quorum of those seats. */
   header: headerShape,
   votes: finalVotesShape,
-  /** The encoded entry `epoch` of its state, and the proof of that. */
+  /** The encoded `epoch` entry of that header's state, and its proof. */
   epoch: bytesUpTo(epochCodec.bytesMax),
   epochProof: mapProofShape,
   change: changeShape,
@@ -56,8 +56,8 @@ export const handoverCodec: Codec<Handover> = codec('handover', 1024 * 1024, han
 export type SeatSet = { readonly digest: Digest; readonly seats: readonly Seat[] };
 
 /**
- * The handover to the seats after an epoch; null if they stay.
- * @param header - Of that epoch, with this state; the certificate is of Final votes for it.
+ * The handover to the seats that follow an epoch; null if the seats do not change.
+ * @param header - A header of that epoch. `map` is its state, and `certificate` has its Final votes.
  */
 export function proveHandover(
   header: Header,
@@ -78,7 +78,7 @@ export function proveHandover(
   };
 }
 
-/** Whoever stays keeps the order, so that a change has one form. */
+/** Remaining seats keep their order, so that each change has exactly one representation. */
 function changeBetween(before: readonly Seat[], after: readonly Seat[]): SeatListChange {
   const keys = before.map(keyOf);
   const left: number[] = [];
@@ -108,7 +108,7 @@ function changed(before: readonly Seat[], { left, came }: SeatListChange): reado
 }
 
 /**
- * The sets of seats from the first one on, each proved by the one before; or why a handover is none.
+ * The seat sets starting with `first`, each proved by the previous one; or why a handover is invalid.
  * @see spec/protocol/receipt.md V73, V74
  */
 export function followHandovers(

@@ -10,11 +10,11 @@ export type HeightQuestion = {
 };
 
 /**
- * Heights in rising order, without 0, whose header follows from the genesis.
+ * The heights in ascending order, without 0, whose header is derived from the genesis.
  *
- * Parent of h, h and h + 1 draw the job, the anchor bounds the views that were skipped; the parent
- * of b, b and b + 1 draw each later wave, whose openings the beacon of c + 1 picks. Lanes that hide
- * their claims have no openings, and need no heights of commits.
+ * The parent of h, h and h + 1 determine the job's draw, and the anchor bounds the number of skipped
+ * views. The parent of b, b and b + 1 determine the draw of each later wave, and the beacon of c + 1
+ * picks its openings. Hidden lanes have no openings, so they do not need the heights of commits.
  */
 export function neededHeights({ record, ended, anchorHeight }: HeightQuestion): readonly number[] {
   const { includedHeight: h } = record;

@@ -54,7 +54,7 @@ export function isFirstItem(steps: readonly PathStep[]): boolean {
 
 /** The source of the header hashes of a chain. */
 export type History = {
-  /** The hash of the header at a height, or null where the store lacks it. */
+  /** The hash of the header at a height, or null if the store lacks it. */
   readonly hash: (height: number) => Uint8Array | null;
   /**
    * The RFC 9162 root over the hashes of `count` heights from `first`, if the store keeps it;
@@ -64,8 +64,8 @@ export type History = {
 };
 
 /**
- * Inclusion proofs of some heights in the history root of `size`, in one pass over the history.
- * Null where the store lacks a hash.
+ * Inclusion proofs of some heights in the history root of `size`, in one pass over the history. Null if
+ * the store lacks a hash.
  */
 export function historyProofs(
   history: History,

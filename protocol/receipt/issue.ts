@@ -1,4 +1,4 @@
-/** Issues the receipt of a settled or failed job from what a node keeps. */
+/** Issues the receipt of a settled or failed job from a node's stored data. */
 
 import { type LaneLeaf, laneRoot } from '../algebra/result.ts';
 import { assert, mark } from '../assert.ts';
@@ -34,7 +34,7 @@ import {
 import { logEntries } from './replay.ts';
 import { finalVotes } from './votes.ts';
 
-/** What a node gathers from its store. A function gives null for what the store lacks. */
+/** The data that a node gathers from its store. A function returns null if the store lacks the data. */
 export type ReceiptPieces = {
   readonly genesis: Genesis;
   readonly jobId: Uint8Array;
@@ -47,19 +47,19 @@ export type ReceiptPieces = {
    * ended it. It may have left the state since.
    */
   readonly ended?: ProvedEnd;
-  /** Of heights below the final one. */
+  /** The header hashes of the heights below the final one. */
   readonly history: History;
-  /** Of all epochs before that of the final header that were followed by other seats, in their order. */
+  /** The handovers of all epochs before the final header's that changed the seats, in order. */
   readonly handovers?: readonly Handover[];
   readonly header: (height: number) => Header | null;
   /**
-   * Heights after the job's own block, rising, of all blocks up to the job's end that order
-   * statements about it. Others may be among them.
+   * The ascending heights of all blocks that order statements about the job, after the job's own block
+   * and up to its end. The list may include other heights too.
    */
   readonly statementHeights: readonly number[];
   /**
-   * Encoded items of the job's own block and of those heights; of the latter, items that are not
-   * about the job may be left out.
+   * The encoded items of the job's own block and of the blocks at `statementHeights`. For the latter,
+   * items that are not about the job may be left out.
    */
   readonly body: (height: number) => readonly Uint8Array[] | null;
   /** Per lane, the leaves under the accepted laneRoot and the value; null if a leaf failed. */
@@ -75,7 +75,7 @@ export type LanePiece = {
 /**
  * Issues a receipt. Pure: any node with the same store issues the same bytes for the same final
  * header and certificate.
- * @throws {@link ReceiptError} `RECEIPT_JOB_UNFINISHED`, also where the job ended above the final
+ * @throws {@link ReceiptError} `RECEIPT_JOB_UNFINISHED`, including if the job ended above the final
  *   header; `RECEIPT_PIECE_MISSING`, `RECEIPT_TOO_LARGE`.
  * @see spec/protocol/receipt.md V10, V11
  */
@@ -148,7 +148,7 @@ function orderedJob(
   return { signed, path: itemPath(items, place) };
 }
 
-/** A block orders nothing invalid: every statement about a lane is an entry of its log. */
+/** Blocks contain only valid items, so every statement about a lane is an entry of the lane's log. */
 function laneEvidence(pieces: ReceiptPieces, record: JobRecord): readonly ReceiptLane[] {
   const logs: LoggedStatement[][] = record.lanes.map(() => []);
   for (const height of pieces.statementHeights)

@@ -60,7 +60,7 @@ export function permutations(
 /** What a drawn seat did in a wave. */
 export type SeatVerdict = SlotVerdict | HiddenVerdict;
 
-/** A lane as replayed, whatever the version of its network. */
+/** A replayed lane, in a form that is independent of the network's version. */
 type ReplayedLane = {
   readonly closed: ClosedLane;
   readonly waves: readonly { readonly skippedViews: number; readonly reopened: boolean }[];
@@ -80,8 +80,8 @@ export type AuditedLane = ReplayedLane & {
 };
 
 /**
- * The status of a lane's seats, for information. Not agreeing with a claim is no evidence of
- * misbehaviour.
+ * The status of a lane's seats, for information. Disagreeing with a claim is not evidence of
+ * misbehavior.
  */
 export type LaneReport = {
   readonly lane: number;
@@ -109,8 +109,8 @@ export function checkLane(
     !sameBytes(listRoot(logEntries(carried.log)), closed.logRoot)
   )
     return wrong('V30', 'AUDIT_LOG', 'the log is not the one whose root the record has');
-  const stranger = unsigned(lane, carried.log, question);
-  if (stranger !== null) return wrong('V31', 'AUDIT_STATEMENT', stranger);
+  const statementFault = unsigned(lane, carried.log, question);
+  if (statementFault !== null) return wrong('V31', 'AUDIT_STATEMENT', statementFault);
   const state = hidesClaims(record)
     ? replayedHidden(lane, carried, question)
     : replayed(lane, carried, question);
@@ -157,12 +157,12 @@ function unsigned(
   return null;
 }
 
-/** The draws of a lane, as its record and the headers tell them. */
+/** The draws of a lane, computed from its record and the headers. */
 function drawsOf(lane: number, question: LaneAuditInput): (wave: number) => WaveDraw {
   const { network, proved, headerAt, orderOf } = question;
   const { record, plan } = proved;
   const { waves } = record.lanes[lane]!;
-  // Views that lapsed since this height may have been skipped to draw again.
+  // Views that timed out since this height may have been skipped to force a redraw.
   const sinceOf = (wave: number): number =>
     hidesClaims(record) ? waves[wave - 1]!.base + 1 : waves[wave - 1]!.commitClose!;
   return (wave) => {

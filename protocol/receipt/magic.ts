@@ -1,15 +1,15 @@
 /** Parses the magic and version at the start of a receipt or state proof. */
 import { utf8 } from '../brand.ts';
 
-// An array of up to 23 fields, the first of which is a text of up to 23 bytes.
+// An array of up to 23 fields, the first of which is a string of up to 23 bytes.
 const arrayFront = 0x80;
 const arrayFrontMask = 0xe0;
 const textFront = 0x60;
 
 /**
- * The version of what begins with a magic, or null for bytes that do not begin like that.
+ * The version of a file that starts with `magic`, or null if the bytes start differently.
  *
- * It is read first, so that a later version can have another format.
+ * The version is read first, so that a later version can use a different format.
  */
 export function frontVersion(bytes: Uint8Array, magic: string): number | null {
   const magicBytes = utf8(magic);

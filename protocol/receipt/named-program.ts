@@ -1,15 +1,17 @@
-/** A program that is too large for a receipt: the job names it, and the reader supplies it. */
+/**
+ * Programs that are too large for a receipt: the job references the program, and the reader supplies it.
+ */
 import { sameBytes } from '../brand.ts';
 import type { Job } from '../job/job.ts';
 import { blobCid } from '../merkle/blob.ts';
 import { programBytesMax } from '../params.ts';
 
-/** Whether the receipts of a job lack its program. */
+/** Whether the receipts of a job omit its program. */
 export function omitsProgram({ programBytes = 0 }: Pick<Job, 'programBytes'>): boolean {
   return programBytes > programBytesMax;
 }
 
-/** The first of some files that is the program of a job. */
+/** The first of the given files that is the job's program. */
 export function programAmong(
   { program }: Pick<Job, 'program'>,
   files: readonly (Uint8Array | undefined)[],

@@ -1,7 +1,8 @@
 /**
  * What a job asked: its program, parameters and input, compared with the reader's own copies.
  *
- * A program is known by its content id alone. Its name and version are its author's words.
+ * A program is identified only by its content id. Its name and version are unverified claims of its
+ * author.
  */
 import { mark } from '../assert.ts';
 import { hex, sameBytes } from '../brand.ts';
@@ -15,68 +16,68 @@ import { isSameSource, programSource } from '../wasm/source.ts';
 import { bundledPrograms } from './bundled.ts';
 import { type Check, type CheckOutcome, holds, untold } from './finding.ts';
 
-/** The reader's input: the content ids of the items that the job's program cuts it into. */
+/** The reader's input: the content ids of the items into which the job's program splits it. */
 export type InputCopy =
   | { readonly cids: readonly Uint8Array[]; readonly notes?: readonly string[] }
-  /** Why it cannot be the input, such as that the program cannot read it. */
+  /** Why the copy cannot be the input, for example because the program cannot read it. */
   | { readonly refusal: string };
 
 export type ProgramIdentity = {
   /** The content id. */
   readonly id: string;
-  /** Name and version, if it is a program of a release of Anwansi; else null. */
+  /** Name and version, if the program ships with a release of Anwansi; otherwise null. */
   readonly bundled: string | null;
-  /** What it calls itself, which proves nothing. */
+  /** The name that the program declares, which proves nothing. */
   readonly name: string;
   readonly version: string;
 };
 
 export type Question = {
   readonly program: ProgramIdentity & {
-    /** Beside the reader's copy; null if he gave none. */
+    /** How it compares with the reader's copy; null if the reader supplied none. */
     readonly comparison: 'same' | 'other-build' | 'other' | null;
   };
   readonly parameters: Uint8Array;
   readonly input: {
     readonly items: number;
-    /** Of the list of its items, in hexadecimal; null if the program makes its items itself. */
+    /** The Merkle root of the item list, in hexadecimal; null if the program generates its items. */
     readonly root: string | null;
     readonly comparison: 'same' | 'other' | null;
-    /** How the reader's copy was read, such as rows that the program did not get. */
+    /** Notes on how the reader's copy was read, such as rows that were not passed to the program. */
     readonly notes: readonly string[];
   };
   /** Chain time at which the job ended, in milliseconds since 1970. */
   readonly timeMs: number;
 };
 
-/** The question of a job, with a finding for each copy that the reader gave. */
+/** The question of a job, with a finding for each copy that the reader supplied. */
 export function questionOf(
   job: Job,
   program: Uint8Array,
   timeMs: number,
   copies: { readonly input?: InputCopy | undefined; readonly program?: Uint8Array | undefined },
-  tell: <T>(check: Check, ruling: CheckOutcome<T>) => T | null,
+  report: <T>(check: Check, ruling: CheckOutcome<T>) => T | null,
 ): Question {
   const { input, parameters } = job;
   return {
     program: {
       ...identify(program),
       comparison: copies.program
-        ? tell('same-program', compareProgram(program, copies.program))
+        ? report('same-program', compareProgram(program, copies.program))
         : null,
     },
     parameters,
     input: {
       items: input.items,
       root: input.kind === 'generated' ? null : hex(input.root),
-      comparison: copies.input ? tell('same-input', compareInput(job, copies.input)) : null,
+      comparison: copies.input ? report('same-input', compareInput(job, copies.input)) : null,
       notes: (copies.input && 'cids' in copies.input && copies.input.notes) || [],
     },
     timeMs,
   };
 }
 
-/** Any bytes have an identity. */
+/** Identifies a program. Accepts any bytes, even if they are not a valid module. */
 export function identify(program: Uint8Array): ProgramIdentity {
   const id = formatCid(blobCid(program));
   const { name = '', version = '' } = ifModule(() => programManifest(program)) ?? {};
@@ -90,7 +91,7 @@ export function isSameExample(one: Uint8Array, other: Uint8Array): boolean {
   return first.bundled !== null && second.bundled !== null && first.name === second.name;
 }
 
-/** The source that any bytes carry, or null. */
+/** The source embedded in a program, or null. Accepts any bytes. */
 export function sourceOf(program: Uint8Array): ReturnType<typeof programSource> {
   return ifModule(() => programSource(program));
 }

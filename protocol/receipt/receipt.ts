@@ -37,24 +37,24 @@ import { frontVersion } from './magic.ts';
 import { finalVotesShape } from './votes.ts';
 
 export const receiptMagic = 'anwansi-receipt';
-/** The version of a receipt is that of the rules of its final header. */
+/** A receipt's version is the rules version of its final header. */
 export const receiptVersion = 1;
 
-/** Bytes of a receipt without its values and its program. */
+/** Maximum bytes of a receipt, excluding its values and its program. */
 export const receiptProofBytesMax = 32 * 1024 * 1024;
 export const receiptBytesMax = receiptValueBytesMax + programBytesMax + receiptProofBytesMax;
 /**
  * Maximum number of headers in a receipt: two or three for each wave of a lane, and a few others.
  */
 const headerCountMax = 32_768;
-/** Messages in the log of one lane. */
+/** Maximum number of messages in the log of one lane. */
 const logLengthMax = 65_536;
 
 const provedHeaderShape = struct({ header: headerShape, proof: listProofShape });
 const loggedShape = struct({ height: uint(heightMax), signed: signedStatementShape });
 const laneShape = struct({
   log: list(loggedShape, logLengthMax),
-  /** Leaves under the accepted laneRoot, and the lane's value; null if a leaf says failed. */
+  /** Leaves under the accepted laneRoot, and the lane's value; null if a leaf records a failure. */
   leaves: list(laneLeafShape, subtaskCountMax + 1, 1),
   value: nullable(bytesUpTo(valueBytesMax)),
 });
@@ -63,12 +63,12 @@ const bodyShape = extended(
   {
     magic: text(receiptMagic.length),
     version: uint(2 ** 32),
-    /** The encoded genesis: its digest names the network, its seats are the seat set. */
+    /** The encoded genesis. Its digest identifies the network, and its seats are the seat set. */
     genesis: bytesUpTo(genesisCodec.bytesMax),
     /** A header with the Final votes of a quorum. */
     final: headerShape,
     votes: finalVotesShape,
-    /** Proof of header 0, which follows from the genesis, under the final header's history root. */
+    /** Proof of header 0, which is derived from the genesis, under the final header's history root. */
     genesisProof: listProofShape,
     /**
      * Every header that the receipt needs, in ascending order, without header 0 and the final one.
@@ -84,7 +84,7 @@ const bodyShape = extended(
     program: bytesUpTo(programBytesMax),
   },
   {
-    /** Where the seats have changed since the genesis: each change, up to the final header's. */
+    /** Every seat change from the genesis up to the final header; absent if there was none. */
     handovers: list(handoverShape, handoverCountMax, 1),
   },
 );
@@ -109,7 +109,7 @@ const receiptShape: Shape<Receipt> = {
   },
 };
 
-/** The one encoding of a receipt. @see spec/protocol/receipt.md */
+/** The canonical encoding of a receipt. @see spec/protocol/receipt.md */
 export const receiptCodec: Codec<Receipt> = codec(
   'receipt',
   receiptBytesMax,
@@ -117,7 +117,7 @@ export const receiptCodec: Codec<Receipt> = codec(
   2 ** 22,
 );
 
-/** Bytes of the values that lanes carry. */
+/** Total bytes of the lanes' values. */
 export function valueBytes(lanes: readonly { readonly value: Uint8Array | null }[]): number {
   return lanes.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
 }

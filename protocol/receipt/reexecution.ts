@@ -1,4 +1,4 @@
-/** Draws subtasks for a reader to execute again, and compares the results. */
+/** Samples subtasks for a reader to re-execute, and compares the results. */
 
 import type { LaneLeaf, SubtaskResult } from '../algebra/result.ts';
 import { assert, mark } from '../assert.ts';
@@ -11,7 +11,7 @@ import type { LaneClaim } from '../job/statement.ts';
 import { type CheckOutcome, fails, holds, skips } from './finding.ts';
 import { isInputOf } from './question.ts';
 
-/** What a reader wants to execute again. */
+/** The reader's options for re-execution. */
 export type ReexecutionWish = {
   /** Number of subtasks to draw; all if there are fewer. */
   readonly count: number;
@@ -24,13 +24,13 @@ export type ReexecutionWish = {
   readonly cids: readonly Uint8Array[] | null;
 };
 
-/** One subtask to execute, in any order and bracket. */
+/** One subtask to execute, in any order and bracketing. */
 export type ReexecutionTask = {
   readonly subtask: number;
   /** Items `first..end-1` of the job. */
   readonly first: number;
   readonly end: number;
-  /** Content ids of those items; null where the program generates them from its parameters. */
+  /** Content ids of those items; null if the program generates them from its parameters. */
   readonly cids: readonly Uint8Array[] | null;
   /** The accepted result. */
   readonly expected: SubtaskResult;
@@ -39,12 +39,15 @@ export type ReexecutionTask = {
     readonly number: number;
     readonly subtasks: number;
     readonly mapFuel: bigint;
-    /** So much of that can be the fuel of its fold, which is not run again; absent if none. */
+    /**
+     * The maximum part of that fuel that can come from the fold, which is not re-executed; absent if
+     * none.
+     */
     readonly foldFuel?: bigint;
   };
 };
 
-/** The outcome of a task on the reader's machine. */
+/** The outcome of a task on the reader's computer. */
 export type ReexecutedSubtask = { readonly result: SubtaskResult; readonly mapFuel: bigint };
 
 /** @see spec/protocol/receipt.md V42 to V44 */
@@ -66,14 +69,14 @@ export function reexecutionPlan(
       return skips('AUDIT_OTHER_INPUT', "the input that was given is not the job's");
     }
   }
-  const told = new Map<number, Pick<ReexecutionTask, 'expected' | 'lane'>>();
+  const acceptedBySubtask = new Map<number, Pick<ReexecutionTask, 'expected' | 'lane'>>();
   for (const [number, { leaves, claim }] of lanes.entries()) {
     // A leaf after those of the subtasks is for the lane's fold.
     const own = laneSubtasks(subtasks, lanes.length, number).length;
     const fold = paysCombines(job) && own > 1 ? { foldFuel: job.fuelFold } : {};
     const lane = { number, subtasks: own, mapFuel: claim.mapFuel, ...fold };
     for (const { subtask, result } of leaves.slice(0, own))
-      told.set(subtask, { expected: result, lane });
+      acceptedBySubtask.set(subtask, { expected: result, lane });
   }
   const chosen = chosenSubtasks(subtasks, count, seed);
   mark('V44');
@@ -85,7 +88,7 @@ export function reexecutionPlan(
         subtask,
         ...range,
         cids: generated ? null : cids!.slice(range.first, range.end),
-        ...told.get(subtask)!,
+        ...acceptedBySubtask.get(subtask)!,
       };
     }),
   );
@@ -98,8 +101,8 @@ function chosenSubtasks(subtasks: number, count: number, seed: Uint8Array): read
 }
 
 /**
- * Compares outcomes with the leaves, and their fuel with that of the lanes.
- * @param outcomes - One a task, in order; null where the reader's machine could not run it.
+ * Compares the outcomes with the leaves, and their fuel with the fuel that the lanes claim.
+ * @param outcomes - One per task, in order; null if the reader's computer could not run the task.
  * @see spec/protocol/receipt.md V45 to V47, V69
  */
 export function checkReexecution(
@@ -117,10 +120,10 @@ export function checkReexecution(
     const because = `subtasks ${names(differing)} come to something else when run again`;
     return fails('AUDIT_REEXECUTION', because);
   }
-  const bent = tasks.find(({ lane }) => !fuelFits(lane, tasks, outcomes))?.lane;
-  if (bent !== undefined) {
+  const mismatch = tasks.find(({ lane }) => !fuelFits(lane, tasks, outcomes))?.lane;
+  if (mismatch !== undefined) {
     mark('V69');
-    const { number, mapFuel } = bent;
+    const { number, mapFuel } = mismatch;
     const because = `lane ${number} took another fuel than ${mapFuel} when run again`;
     return fails('AUDIT_REEXECUTION', because);
   }
@@ -137,8 +140,8 @@ export function checkReexecution(
 }
 
 /**
- * If all subtasks of a lane were executed, the fuel must be equal but for that of a paid fold;
- * otherwise it must not be more.
+ * If all subtasks of a lane were executed, their fuel must equal the claimed fuel, except for the fuel
+ * of a paid fold. Otherwise it must not exceed the claimed fuel.
  * @see spec/protocol/four.md F19
  */
 function fuelFits(

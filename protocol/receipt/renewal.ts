@@ -18,7 +18,7 @@ import { isFuture, whyImpossible } from './chain-time.ts';
 import type { Receipt } from './receipt.ts';
 import type { Checkpoint, Renewal } from './trust.ts';
 
-/** The part of a receipt or state proof that says which seats signed it. */
+/** The part of a receipt or state proof that shows which seats signed it. */
 export type SignedHistory = Pick<Receipt, 'final' | 'handovers'>;
 
 export function renewalOf({ final: { epoch, timeMs }, handovers = [] }: SignedHistory): Renewal {
@@ -61,7 +61,7 @@ export function renewTrust(
     epoch: 0,
     timeMs: genesis?.timeMs ?? 0,
   };
-  // A policy with `recent` verifies nothing with a checkpoint that is too old.
+  // Under a `recent` policy, the file would not have verified if the checkpoint were too old.
   const wereBondsHeld =
     trust.policy.recent === true ||
     (genesis !== null && (nowMs ?? final.timeMs) <= timeMs + heldEpochCount * genesis.epochMs!);
@@ -88,7 +88,7 @@ export function confirmTrust(trust: Checkpoint, verified: SignedHistory): Checkp
 }
 
 /**
- * Whether two renewals can be of one chain.
+ * Whether two renewals can belong to the same chain.
  * @see spec/protocol/receipt.md V76
  */
 export function isOneSuccession(one: Renewal, other: Renewal): boolean {
@@ -114,7 +114,7 @@ export function otherSuccession(
 }
 
 /**
- * Why a reader who asks for recent seats cannot rely on those that signed a file; null if the reader can.
+ * Why a reader who requires recent seats cannot rely on a file's signers; null if the reader can.
  * @see spec/protocol/receipt.md V77, V78
  */
 export function staleSeats(

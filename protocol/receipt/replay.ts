@@ -21,7 +21,7 @@ export type ReplayQuestion = {
   readonly log: readonly LoggedStatement[];
   /** The draw of a wave in the record. */
   readonly drawOf: (wave: number) => WaveDraw;
-  /** Beacon of height c + 1 of a later wave; chain time of a block that closed a wave. */
+  /** The beacon at height c + 1 of a later wave; the chain time of a block that closed a wave. */
   readonly beaconAt: (height: number) => Uint8Array | null;
   readonly timeMsAt: (height: number) => number | null;
 };
@@ -74,7 +74,7 @@ function refused(code: string): string {
   return code;
 }
 
-/** Heights at which something can happen to the lane, rising. */
+/** The heights at which something can happen to the lane, in ascending order. */
 function eventHeights(closed: ClosedLane, log: readonly LoggedStatement[]): readonly number[] {
   const heights = new Set(log.map(({ height }) => height));
   for (const { base, commitClose } of closed.waves) {
@@ -89,20 +89,20 @@ function eventHeights(closed: ClosedLane, log: readonly LoggedStatement[]): read
 /** The lane at the end of a block; its phases end where the record says. */
 function endedBlock(lane: LaneState, question: ReplayQuestion, height: number): LaneState {
   const { rules, closed } = question;
-  const place = lane.waves.length - 1;
-  const isClose = closed.waves[place]?.commitClose === height;
-  const isBase = closed.waves[place + 1]?.base === height;
+  const waveIndex = lane.waves.length - 1;
+  const isClose = closed.waves[waveIndex]?.commitClose === height;
+  const isBase = closed.waves[waveIndex + 1]?.base === height;
   const block = (timeMs: number): BlockEnd => ({
     height,
-    view: 0, // Of c alone it matters, for the next draw, and that takes it from the header of c.
+    view: 0, // Only c's view matters, and the next draw reads it from c's header.
     timeMs,
     beacon: question.beaconAt(height) ?? zeroDigest,
     leadersSince: () => rules.faulty + 1,
   });
-  if (lane.waves[place]!.commitClose === null)
+  if (lane.waves[waveIndex]!.commitClose === null)
     return endBlock(lane, rules, block(isClose ? Number.MAX_SAFE_INTEGER : 0));
   if (!isBase) return endBlock(lane, rules, block(0));
-  // The end of the reveal phase is not recorded; it only matters that it was before this.
+  // The end of the reveal phase is not recorded; it only matters that it was before this block.
   const end = block(question.timeMsAt(height) ?? 0);
   return endBlock(endBlock(lane, rules, end), rules, end);
 }
@@ -116,8 +116,8 @@ export type HiddenReplay = {
 };
 
 /**
- * The same for a lane that hides its claims. Heights at which a phase ended by time are taken from the
- * record; all else follows from the log.
+ * Replays a hidden lane. The heights at which a phase timed out are taken from the record; everything
+ * else follows from the log.
  * @see spec/protocol/receipt.md V72
  */
 export function replayHidden({ rules, closed, log, drawOf }: HiddenReplay): HiddenLane | string {

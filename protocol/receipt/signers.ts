@@ -1,4 +1,4 @@
-/** What a reader should know of the seats whose word a receipt or state proof rests on. */
+/** What a reader should know about the seats whose signatures a receipt or state proof relies on. */
 import { hex } from '../brand.ts';
 import { faultyMax } from '../consensus/seats.ts';
 import { heldEpochCount } from '../ledger/epochs/epoch.ts';
@@ -7,26 +7,30 @@ import type { SeatSet } from './handover.ts';
 import { confirmedRenewal } from './renewal.ts';
 import { isDevGenesis, type Trust } from './trust.ts';
 
-/** The seats of the final header, beside those that the trust file knows. */
+/** The seats of the final header, compared with the seats that the trust file knows. */
 export type Signers = {
-  /** Their keys are public: anyone can make the file. */
+  /** Their keys are public, so anyone could have made the file. */
   readonly isDevelopment: boolean;
   readonly seats: number;
-  /** Of these, the ones with keys that the trust file does not know. */
+  /** How many of these seats have keys that the trust file does not know. */
   readonly joined: number;
-  /** Keys that the file rests on, and that it shows to have left since the trust file. */
+  /** How many keys that the file relies on have, according to the file, left since the trust file. */
   readonly left: number;
   /** The last epoch of these seats, if the trust file knows that they have changed since. */
   readonly lastEpoch: number | null;
-  /** Seats may have left since the trust file, with their bonds, and the file need not tell. */
+  /**
+   * Seats may have left with their bonds since the trust file, and the file would not have to show it.
+   */
   readonly mayHaveLeft: boolean;
-  /** The fewest seats that consensus does not tolerate, and the least that their bonds cost. */
+  /** The smallest number of seats that consensus cannot tolerate, and the minimum cost of their bonds. */
   readonly takeover: { readonly seats: number; readonly tokens: bigint } | null;
-  /** Present if the trust file was renewed beyond this epoch from a single source, which does not count here. */
+  /**
+   * Present if the trust file was renewed past this epoch from a single source; that renewal is ignored.
+   */
   readonly confirmedEpoch?: number;
 };
 
-/** @param sets - From those of the genesis to those of the final header. */
+/** @param sets - The seat sets from the genesis up to the final header. */
 export function signersOf(
   genesis: Genesis,
   sets: readonly SeatSet[],
@@ -55,7 +59,7 @@ export function signersOf(
 }
 
 /**
- * The signers of a file with several signed parts: the most doubtful value of each field.
+ * The signers of a file with several signed parts: the worst value of each field.
  * @param parts - At least one.
  */
 export function jointSigners(parts: readonly Signers[]): Signers {
@@ -70,11 +74,11 @@ export function jointSigners(parts: readonly Signers[]): Signers {
   };
 }
 
-/** The first thing to say of a file from a development network. */
+/** The first warning to show for a file from a development network. */
 export const developmentSentence =
   'Anyone could have made this file, with any content: it is from a development network, whose keys are public.';
 
-/** What weakens the word of the signers, as sentences; none if nothing does. */
+/** The warnings about the signers, as sentences; empty if there are none. */
 export function signerSentences(signers: Signers): readonly string[] {
   const { seats, joined, left, lastEpoch, mayHaveLeft, takeover, confirmedEpoch } = signers;
   const sentences: string[] = [];
@@ -91,7 +95,7 @@ export function signerSentences(signers: Signers): readonly string[] {
     sentences.push(
       `It rests on ${left === 1 ? 'a key that has' : `${left} keys that have`} left since your trust file, and may have nothing at stake. A newer trust file does not need ${left === 1 ? 'it' : 'them'}.`,
     );
-  // Public keys can do no more harm for having left.
+  // Development keys are public anyway, so their leaving adds no risk.
   else if (mayHaveLeft && !signers.isDevelopment)
     sentences.push(
       'It may rest on keys that have left: your trust file is more than two epochs old, and cannot tell. A newer one can.',

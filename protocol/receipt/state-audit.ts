@@ -33,7 +33,7 @@ export type StateCheck = (typeof stateChecks)[number];
 /** One line of an audit of a state proof. */
 export type StateFinding = Omit<Finding, 'check' | 'lane'> & { readonly check: StateCheck };
 
-/** The state under a key at a final block. It says nothing about later blocks. */
+/** The state entry under a key at a final block. It says nothing about later blocks. */
 export type ProvedEntry = {
   readonly network: Digest;
   /** The key, so that readers can check that it is the right one. */
@@ -51,7 +51,7 @@ export type StateAudit = {
   /** One for each check, in the order of {@link stateChecks}. */
   readonly findings: readonly StateFinding[];
   readonly verdict: AuditVerdict;
-  /** Code of the finding that decided; null when verified. */
+  /** The code of the deciding finding; null if verified. */
   readonly code: string | null;
   /** The content of the file, whether proved or not; see the findings. */
   readonly proof: StateProof | null;
@@ -62,16 +62,16 @@ export type StateAudit = {
 };
 
 export type StateAuditOptions = {
-  /** Signature checks; {@link portableSuite} where nothing faster is at hand. */
+  /** Verifies signatures; use {@link portableSuite} if nothing faster is available. */
   readonly suite?: CryptoSuite;
   /** The reader's clock, `Date.now()`. Without it, a header from the future goes unnoticed. */
   readonly nowMs?: number;
 };
 
 /**
- * Audits the bytes of a state proof. Any bytes give an audit.
- * @param trust - Null if the reader has none; then nothing can be verified. Of its policy only
- * `recent` applies, because a state proof is not about a job.
+ * Audits the bytes of a state proof. Returns an audit for any input, even a malformed one.
+ * @param trust - Null if the reader has none; then nothing can be verified. Only the policy's `recent`
+ *   setting applies, because a state proof is not about a job.
  * @see spec/protocol/receipt.md V59 to V68
  */
 export function auditStateProof(
@@ -80,19 +80,19 @@ export function auditStateProof(
   { suite = portableSuite, nowMs }: StateAuditOptions = {},
 ): StateAudit {
   const findings: StateFinding[] = [];
-  const tell = <T>(
+  const report = <T>(
     check: StateCheck,
     { status, code, because, value }: CheckOutcome<T>,
   ): T | null => {
     findings.push({ check, status, code, because });
     return value;
   };
-  const proof = tell('proof', readProof(bytes));
-  const network = proof && tell('network', checkNetwork(proof, trust, suite));
-  const finality = network && tell('finality', checkFinality(proof!, network, trust, nowMs));
+  const proof = report('proof', readProof(bytes));
+  const network = proof && report('network', checkNetwork(proof, trust, suite));
+  const finality = network && report('finality', checkFinality(proof!, network, trust, nowMs));
   const final = finality?.final ?? null;
-  const rooted = final && tell('history', checkOrigin(proof!, network!, final));
-  if (rooted !== null) tell('state', checkEntry(proof!, final!));
+  const rooted = final && report('history', checkOrigin(proof!, network!, final));
+  if (rooted !== null) report('state', checkEntry(proof!, final!));
   fillSkipped(findings);
   const { verdict, code } = verdictOf(findings);
   const proved = verdict === 'verified' ? provedEntry(proof!, network!) : null;

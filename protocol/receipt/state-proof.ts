@@ -1,4 +1,4 @@
-/** The proof of one state entry: its format, how it is issued and read. */
+/** The proof of one state entry: its format, and how it is issued and read. */
 
 import { assert, mark } from '../assert.ts';
 import { sameBytes } from '../brand.ts';
@@ -31,21 +31,22 @@ import { frontVersion } from './magic.ts';
 import { finalVotes, finalVotesShape } from './votes.ts';
 
 export const stateProofMagic = 'anwansi-state-proof';
-/** The version of a state proof is that of the rules of its header. */
+/** A state proof's version is the rules version of its header. */
 const stateProofVersion = 1;
 
-/** Bytes of a key, and of one in a network with machines. */
+/** Maximum bytes of a key, without and with machines in the network. */
 export const stateKeyBytesMax = 64;
 const entryKeyBytesMax = 128;
-/** Bytes of a value: the largest are those of lanes and of job records. */
+/** Maximum bytes of a value. Lanes and job records are the largest values. */
 export const stateValueBytesMax = 8 * 1024 * 1024;
 assert(
   stateValueBytesMax >= Math.max(laneCodec.bytesMax, recordCodec.bytesMax),
   'every value of the state fits into a proof',
 );
 /**
- * Bytes of a state proof. A quarter of a MiB holds votes, header and proofs. Handovers take what genesis
- * and value leave, which are mostly small: a thousand changes among a hundred seats fit.
+ * Maximum bytes of a state proof. A quarter of a MiB holds the votes, header and proofs. Handovers use
+ * the space left by the genesis and the value, which are usually small: a thousand changes among a
+ * hundred seats fit.
  */
 export const stateProofBytesMax = genesisCodec.bytesMax + stateValueBytesMax + 256 * 1024;
 
@@ -53,34 +54,34 @@ const stateProofShape = extended(
   {
     magic: text(stateProofMagic.length),
     version: uint(2 ** 32),
-    /** The encoded genesis: its digest names the network, its seats are the seat set. */
+    /** The encoded genesis. Its digest identifies the network, and its seats are the seat set. */
     genesis: bytesUpTo(genesisCodec.bytesMax),
     key: bytesUpTo(entryKeyBytesMax),
     /**
-     * The key's path, which follows from it. An empty subtree is the absence of all keys that would
-     * lie in it: without the path, a damaged key could be another one that is truly absent.
+     * The path derived from the key. An empty subtree proves the absence of every key that would fall in
+     * it, so without the path, a corrupted key could pass as a different key that really is absent.
      */
     path: fixedBytes(digestBytes),
-    /** What the state holds under the key; null for nothing. */
+    /** The value under the key; null if the key is absent. */
     value: nullable(bytesUpTo(stateValueBytesMax)),
-    /** Proof of just that under the final header's state root. */
+    /** Proof of that value, or of its absence, under the final header's state root. */
     mapProof: mapProofShape,
     /** A header with the Final votes of a quorum. */
     final: headerShape,
     votes: finalVotesShape,
-    /** Proof of header 0, which follows from the genesis, under the final header's history root. */
+    /** Proof of header 0, which is derived from the genesis, under the final header's history root. */
     genesisProof: listProofShape,
   },
   {
-    /** Where the seats have changed since the genesis: each change, up to the final header's. */
+    /** Every seat change from the genesis up to the final header; absent if there was none. */
     handovers: list(handoverShape, handoverCountMax, 1),
   },
 );
 
-/** Enough to check one key of a final state without a network. */
+/** Everything needed to check one key of a final state offline. */
 export type StateProof = ShapeOf<typeof stateProofShape>;
 
-/** The one encoding of a state proof. @see spec/protocol/receipt.md */
+/** The canonical encoding of a state proof. @see spec/protocol/receipt.md */
 export const stateProofCodec: Codec<StateProof> = codec(
   'state proof',
   stateProofBytesMax,
@@ -97,9 +98,9 @@ export type StateProofPieces = {
   /** Null at height 0, which nobody votes for. */
   readonly certificate: Certificate | null;
   readonly map: StateMap;
-  /** Of heights below the final one. */
+  /** The header hashes of the heights below the final one. */
   readonly history: History;
-  /** Of all epochs before that of the final header that were followed by other seats, in their order. */
+  /** The handovers of all epochs before the final header's that changed the seats, in order. */
   readonly handovers?: readonly Handover[];
 };
 

@@ -40,7 +40,10 @@ import {
 import { checkTerms, type StateTerms } from './terms.ts';
 import type { Trust } from './trust.ts';
 
-/** One line of an audit. The checks are `file`, those of a state proof, `table`, `row` if it shows one, and `policy`. */
+/**
+ * One line of an audit. The checks are `file`, the state proof checks, `table`, `row` (for the proof of
+ * a row), and `policy`.
+ */
 export type TableFinding = Omit<StateFinding, 'check'> & {
   readonly check:
     | StateFinding['check']
@@ -53,7 +56,7 @@ export type TableFinding = Omit<StateFinding, 'check'> & {
     | 'reexecution';
 };
 
-/** What a file shows of a table. It says nothing about later blocks. */
+/** What a file proves about a table. It says nothing about later blocks. */
 export type ProvedOfTable = { readonly table: Uint8Array } & (
   | {
       readonly kind: 'row';
@@ -68,39 +71,39 @@ export type ProvedOfTable = { readonly table: Uint8Array } & (
 export type TableAudit = {
   readonly findings: readonly TableFinding[];
   readonly verdict: AuditVerdict;
-  /** Code of the finding that decided; null when verified. */
+  /** The code of the deciding finding; null if verified. */
   readonly code: string | null;
-  /** Of the state proof in it; null if the file cannot be read. */
+  /** The audit of the embedded state proof; null if the file cannot be read. */
   readonly state: StateAudit | null;
   /** Null unless verified. A verified receipt can show that its transition has failed. */
   readonly proved: ProvedOfTable | null;
 };
 
-/** Any bytes give an audit. @see spec/protocol/table.md Z50 to Z53 */
+/** Returns an audit for any input, even a malformed one. @see spec/protocol/table.md Z50 to Z53 */
 export function auditTableProof(
   bytes: Uint8Array,
   trust: Trust | null,
   options: StateAuditOptions = {},
 ): TableAudit {
   const findings: TableFinding[] = [];
-  const tell = <T>(
+  const report = <T>(
     check: TableFinding['check'],
-    { value, ...said }: CheckOutcome<T> = skips(
+    { value, ...finding }: CheckOutcome<T> = skips(
       'AUDIT_NOT_REACHED',
       'rests on the checks before it',
     ),
   ): T | null => {
-    findings.push({ check, ...said });
+    findings.push({ check, ...finding });
     return value;
   };
-  const file = tell('file', readFile(bytes));
+  const file = report('file', readFile(bytes));
   const state = file && auditStateProof(file.state, trust, options);
   findings.push(...(state?.findings ?? []));
-  let shown = tell('table', state?.proved ? checkEntry(file!, state.proved) : undefined);
+  let shown = report('table', state?.proved ? checkEntry(file!, state.proved) : undefined);
   if (file?.about.kind === 'row')
-    shown = tell('row', shown?.kind === 'row' ? checkRow(shown, file.about) : undefined);
+    shown = report('row', shown?.kind === 'row' ? checkRow(shown, file.about) : undefined);
   const terms = shown && tableTerms(shown, state!.proof!.final.version!);
-  tell('policy', terms ? checkTerms(terms, trust!.policy) : undefined);
+  report('policy', terms ? checkTerms(terms, trust!.policy) : undefined);
   const { verdict, code } = verdictOf(findings);
   return { findings, verdict, code, state, proved: verdict === 'verified' ? shown : null };
 }
@@ -123,7 +126,10 @@ function readFile(bytes: Uint8Array): CheckOutcome<TableProof> {
   return holds(`${bytes.length} bytes, about a ${file.about.kind}`, file);
 }
 
-/** The key must be the one that the entry itself names: a machine can write any bytes under its own keys. */
+/**
+ * The key must match the one derived from the entry, because a machine can write arbitrary bytes under
+ * its own keys.
+ */
 function checkEntry(
   { about }: TableProof,
   { network, key, value }: ProvedEntry,
@@ -191,7 +197,7 @@ function checkRow(
   }
 }
 
-/** The error bound of what a file shows. A table that is deleted and created again starts anew. */
+/** The error bound of what a file proves. It starts over when a table is deleted and recreated. */
 export function tableTerms(shown: ProvedOfTable, rules: number, table = 'the table'): StateTerms {
   const { lossExponent, adversary } = shown.kind === 'row' ? shown.head : shown.record;
   const created =

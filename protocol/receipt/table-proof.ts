@@ -1,4 +1,6 @@
-/** The file that proves a row of a table, or its absence; and the receipt of a transition. */
+/**
+ * The format that proves a row of a table or its absence, and that serves as the receipt of a transition.
+ */
 import { type Codec, codec } from '../codec/codec.ts';
 import { bytesUpTo, type ShapeOf, struct, text, uint, union } from '../codec/schema.ts';
 import { sizedText } from '../machine/value.ts';
@@ -15,12 +17,12 @@ export const tableProofVersion = 1;
 const tableProofShape = struct({
   magic: text(tableProofMagic.length),
   version: uint(tableProofVersion, tableProofVersion),
-  /** A state proof: of the table's head for a row, of its record for a transition. */
+  /** A state proof of the table's head (for a row) or of the transition's record (for a transition). */
   state: bytesUpTo(stateProofBytesMax),
   about: union({
     row: struct({
       key: sizedText(rowKeyBytesMax, 1),
-      /** The entry of the list of pages, its place and its path there, and the whole page. */
+      /** The entry in the list of pages, its index and Merkle path in that list, and the whole page. */
       page: pageShape,
       index: uint(pageCountMax - 1),
       path: listProofShape,
@@ -38,14 +40,17 @@ export const tableProofCodec: Codec<TableProof> = codec(
   tableProofShape,
 );
 
-/** Whether a file begins like one, of any version. */
+/** Whether a file starts like a table proof of any version. */
 export function isTableProof(bytes: Uint8Array): boolean {
   return frontVersion(bytes, tableProofMagic) !== null;
 }
 
 const front = { magic: tableProofMagic, version: tableProofVersion };
 
-/** What shows a row: a state proof of the head, the pages of that head, and the place and bytes of the row's page. */
+/**
+ * The inputs of a row proof: a state proof of the head, the pages of that head, and the index and bytes
+ * of the row's page.
+ */
 export type RowProofPieces = {
   readonly state: Uint8Array;
   readonly key: string;

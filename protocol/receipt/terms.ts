@@ -16,7 +16,7 @@ export type StateTerms = {
 
 const lossOf = ({ lossExponent }: StateTerms): Ratio => ratio(1n, 10n ** BigInt(lossExponent));
 
-/** The bound with its assumption, as a sentence without its capital and full stop. */
+/** The bound with its assumption, as a sentence without an initial capital or a final period. */
 export function termsSentence(terms: StateTerms): string {
   const { adversary, subject } = terms;
   const liars = adversary === 'max' ? 'fewer than a third' : `at most ${adversary}`;
@@ -25,7 +25,7 @@ export function termsSentence(terms: StateTerms): string {
 }
 
 /**
- * The seats change over time, so the assumed shares are compared, and not numbers of seats.
+ * The seats change over time, so this compares the assumed adversarial shares, not seat counts.
  * @see spec/protocol/table.md Z53
  */
 export function checkTerms(terms: StateTerms, policy: Policy): CheckOutcome<true> {

@@ -27,13 +27,13 @@ import { genesisHeader } from './network.ts';
 /** The weakest job that a reader accepts. */
 export type Policy = {
   readonly tiers: readonly Tier[];
-  /** Largest loss of a job, as decimal text: `1e-1`. */
+  /** Maximum loss of a job, as a decimal string such as `1e-1`. */
   readonly loss: string;
-  /** Least share of seats that must have been assumed adversarial. */
+  /** Minimum share of the seats that must have been assumed adversarial. */
   readonly adversary: AdversaryName;
-  /** Where seats change: believe only those whose bonds are still held. */
+  /** In a network whose seats change, trust only seats whose bonds are still held. */
   readonly recent?: boolean;
-  /** Versions of the rules that may have ordered a job; all if it is left out. */
+  /** Versions of the rules under which a job may have been ordered; any version if omitted. */
   readonly rules?: readonly number[];
 };
 
@@ -44,11 +44,11 @@ export type Renewal = {
   readonly timeMs: number;
   /** For each change, the last epoch of the seats before it and the hash of the next ones. */
   readonly changes: readonly { readonly after: number; readonly seats: Uint8Array }[];
-  /** Present if the renewal rests on a single source: the last point that did not. */
+  /** Present if the renewal relies on a single source: the last point that did not. */
   readonly confirmed?: { readonly epoch: number; readonly timeMs: number };
 };
 
-/** A network that the reader believes in, by the one header that he knows of it. */
+/** A network that the reader trusts, identified by the one header that the reader knows. */
 export type Checkpoint = {
   readonly kind: 'checkpoint';
   readonly network: Digest;
@@ -59,16 +59,16 @@ export type Checkpoint = {
   readonly renewed?: Renewal;
 };
 
-/** What an auditor believes before he reads a receipt. */
+/** What an auditor trusts before reading a receipt. */
 export type Trust = Checkpoint | { readonly kind: 'dev'; readonly policy: Policy };
 
 /** The policy for development networks. */
 export const devPolicy: Policy = { tiers: ['exact'], loss: '1e-1', adversary: '1/20' };
 
-/** Trust in every development network: its keys are public, so anyone can make its files. */
+/** Trust in every development network: their keys are public, so anyone can forge their files. */
 export const devTrust: Trust = { kind: 'dev', policy: devPolicy };
 
-/** Trust in one network from its beginning. */
+/** Trust in one network, starting from its genesis. */
 export function checkpointOf(genesis: Genesis, policy: Policy): Checkpoint {
   return {
     kind: 'checkpoint',
@@ -99,14 +99,14 @@ function sameSeat(a: Seat, b: Seat): boolean {
   );
 }
 
-/** The largest loss of a policy. */
+/** The maximum loss that a policy accepts. */
 export function policyLoss({ loss }: Policy): Ratio {
   const ratio = parseDecimal(loss);
   assert(ratio !== null, 'the loss of a policy is a decimal');
   return ratio;
 }
 
-/** The fewest seats that must have been assumed adversarial among `seats`: at most f. */
+/** The minimum number of `seats` that must have been assumed adversarial; at most f. */
 export function policyAdversarial({ adversary }: Policy, seats: number): number {
   const denominator = adversaryDenominator(adversary);
   const most = faultyMax(seats);
@@ -116,7 +116,7 @@ export function policyAdversarial({ adversary }: Policy, seats: number): number 
 }
 
 export const trustSchema = 'anwansi/trust/1';
-/** Characters of a trust file: the keys of the largest seat set fit. */
+/** Maximum characters of a trust file: enough for the keys of the largest seat set. */
 export const trustTextLengthMax = 4 * 1024 * 1024;
 
 /** Writes a trust file. */

@@ -1,4 +1,4 @@
-/** The Final votes for a header: what makes it final for whoever knows its seats. */
+/** The Final votes for a header, which prove its finality to anyone who knows its seats. */
 import { fixedBytes, list, type ShapeOf, struct, uint } from '../codec/schema.ts';
 import { type Certificate, checkCertificate, votesOf } from '../consensus/message.ts';
 import { quorum } from '../consensus/seats.ts';
@@ -9,11 +9,11 @@ import { type Header, headerHash } from '../ledger/header.ts';
 import { seatCountMax, signatureBytes } from '../params.ts';
 
 const voteShape = struct({ seat: uint(seatCountMax - 1), signature: fixedBytes(signatureBytes) });
-/** A certificate without what the header says already. */
+/** A certificate without the fields that the header already contains. */
 export const finalVotesShape = list(voteShape, quorum(seatCountMax));
 export type FinalVotes = ShapeOf<typeof finalVotesShape>;
 
-/** The votes of a certificate as files carry them. */
+/** The votes of a certificate, in the form that files store. */
 export function finalVotes(certificate: Certificate): FinalVotes {
   return votesOf(certificate).map(({ seat, signature }) => ({ seat, signature }));
 }

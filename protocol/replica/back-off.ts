@@ -1,10 +1,12 @@
-/** Says what waits ever less often, so that a network that is slow because it is busy gets no busier. */
+/**
+ * Exponential backoff for rebroadcasts, so that they add little load to a network that is already busy.
+ */
 import type { ReplicaState } from './state.ts';
 
-/** The longest pause, in repeat times. */
+/** The longest pause, as a multiple of `repeatMs`. */
 const pauseCountMax = 4;
 
-/** Notes that a job, a transaction or a statement is published. @see spec/protocol/replica.md R56 */
+/** Records that a job, transaction or statement was published. @see spec/protocol/replica.md R56 */
 export function noteSaid({ repeats, rules, now }: ReplicaState, signed: object): void {
   const last = repeats.get(signed)?.pauseMs;
   const pauseMs =

@@ -1,4 +1,4 @@
-/** What a waiting transaction offers for its place in the pool and in a block. */
+/** The bid of a pending transaction, which determines its priority in the pool and in a block. */
 import { type Action, isFree, type Transaction } from '../account/transaction.ts';
 import { hex } from '../brand.ts';
 import { costOfTransaction, presentPrice, priceCount } from '../ledger/accounts/price.ts';
@@ -11,17 +11,17 @@ import { transactionsWeightMax, transactionWeight } from '../ledger/weight.ts';
 import { total } from '../machine/value.ts';
 import { blockTransactionCountMax } from '../params.ts';
 
-/** Rates are tokens per part times this. With at most 60 parts, different prices get different rates. */
+/** A rate is tokens per part times this. With at most 60 parts, different prices get different rates. */
 export const rateScale = 4_096n;
-/** Milliseconds that a transaction must have left to displace another, so that it is likely to pay. */
+/** Milliseconds of validity that a transaction needs to displace another, so that it is likely to pay. */
 export const timeLeftMsMin = 5_000;
 
-/** The lowest price, or rate, that replaces a waiting bid: over an eighth more. */
+/** The lowest price, or rate, that replaces a pending bid: an increase of more than one eighth. */
 export function replacementPrice(price: bigint): bigint {
   return price + price / 8n + 1n;
 }
 
-/** A claim on reserved room. The pool reserves one place for each subject. */
+/** A request for reserved capacity. The pool reserves one slot for each subject. */
 export type Reservation = { readonly room: 'evidence' | 'stored'; readonly subject: string };
 
 export type Bid = {
@@ -33,7 +33,7 @@ export type Bid = {
   readonly committed: bigint;
   readonly hasTimeLeft: boolean;
   readonly reservation: Reservation | null;
-  /** The balance of its account, and the minimum price per part, on the chain that it was tried on. */
+  /** The balance of its account, and the minimum price per part, on the chain used for its trial. */
   readonly balance: bigint;
   readonly minimumPrice: bigint;
 };
@@ -43,7 +43,7 @@ export function bidOf(chain: ChainState, transaction: Transaction, rules: Ledger
   const cursor = new StateCursor(chain.map);
   const cost = costOfTransaction(cursor, transaction, rules) as bigint;
   const hasTimeLeft = transaction.latestMs >= chain.header.timeMs + timeLeftMsMin;
-  // Only these have been run by their trial, so only these are known to be genuine.
+  // Only these transactions were executed in their trial, so only they are known to be genuine.
   const isExempt = transaction.priceMax === undefined && isFree(transaction);
   return {
     rate: isExempt ? null : rateOf(transaction, rules),
@@ -82,7 +82,7 @@ export function spentBy(actions: readonly Action[], unit: bigint): bigint {
   return total(actions.map(spent));
 }
 
-/** Anybody can copy evidence and a seat can repeat itself, so copies share a subject. */
+/** Anyone can copy evidence and a seat can resend its confirmation, so duplicates share a subject. */
 function reservationOf(
   cursor: StateCursor,
   { account, actions }: Transaction,

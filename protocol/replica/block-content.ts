@@ -1,4 +1,4 @@
-/** Which jobs and statements may wait in the pool, and what a leader offers to a block. */
+/** Decides which jobs and statements the pool keeps, and which of them a leader offers for a block. */
 
 import { mark } from '../assert.ts';
 import { type Hex, hex, sameBytes } from '../brand.ts';
@@ -20,13 +20,13 @@ import type { Pool, PooledJob } from './mempool.ts';
 import type { ReplicaState } from './state.ts';
 import { offeredTransactions } from './transactions.ts';
 
-/** Items that are offered at most: a block that refuses some of them is filled all the same. */
+/** Maximum items offered: more than fit, so that the block still fills up if some are rejected. */
 const offeredJobCountMax = 2 * blockJobCountMax;
 const offeredStatementCountMax = 2 * blockItemCountMax;
 
 /**
- * Why a job cannot wait here for its order, or null. Its signature has been judged. Anybody can
- * sign jobs: only one that the chain could order now is kept, so that junk costs its author money.
+ * Why a job cannot enter the pool, or null. Its signature has already been verified. Anyone can sign
+ * jobs, so the pool only keeps those the chain could order now, which makes spam cost money.
  * @see spec/protocol/replica.md R35, R36
  */
 export function jobFault(state: ReplicaState, { job }: SignedJob, own: boolean): string | null {
@@ -41,11 +41,11 @@ function finalFault(state: ReplicaState, job: Job, own: boolean): string | null 
   const anchorMs = anchorTime(state, cursor, job);
   if (anchorMs === null) return 'JOB_ANCHOR_UNKNOWN';
   if (!lifeFits(job.includeByMs, anchorMs)) return 'JOB_LIVES_TOO_LONG';
-  // A submitter's own node waits with it for an escrow that is still out.
+  // The submitter's own node keeps the job while its tokens may still be held in another escrow.
   return own ? null : paymentFault(state, job);
 }
 
-/** Why the submitter of a job cannot pay for it by the final state, or null. */
+/** Why the submitter of a job cannot pay for it according to the final state, or null. */
 export function paymentFault({ final, rules: { ledger } }: ReplicaState, job: Job): string | null {
   const tokens = new StateCursor(final.map).tokens(job.submitter);
   const entry = entryOf(job, openJobs(final).size, tokens, ledger);
@@ -53,7 +53,7 @@ export function paymentFault({ final, rules: { ledger } }: ReplicaState, job: Jo
   return tokens < jobEscrow(job, ledger) + entry.tokens ? 'JOB_ESCROW' : null;
 }
 
-/** Chain time of a job's anchor: a recent final block, or one above that is at hand. */
+/** Chain time of a job's anchor, which is a recent final block or a later block in our tree. */
 function anchorTime(state: ReplicaState, cursor: StateCursor, job: Job): number | null {
   const { final, tree } = state;
   if (sameBytes(job.anchorHash, final.hash)) return final.header.timeMs;
@@ -62,7 +62,7 @@ function anchorTime(state: ReplicaState, cursor: StateCursor, job: Job): number 
   return tree.get(hex(job.anchorHash))?.header.timeMs ?? null;
 }
 
-/** Whether a statement is in a chain, or can never be in it or in one that grows from it. */
+/** Whether a statement is already in a chain, or can never be added to it or to any extension of it. */
 export function isOrdered(cursor: StateCursor, { statement }: SignedStatement): boolean {
   return unlessFault(
     () => isPast(cursor, statement),
@@ -140,7 +140,7 @@ function isUnshown(cursor: StateCursor, statement: Statement): boolean {
   }
 }
 
-/** Whether the next block on a chain may have a place for a statement, as far as is seen at once. */
+/** A quick check of whether the next block on a chain might be able to include a statement. */
 function isPlaceable(cursor: StateCursor, signed: SignedStatement): boolean {
   const { job, lane, wave } = signed.statement;
   if (isOrdered(cursor, signed) || !cursor.hasLane(job, lane)) return false;
@@ -151,12 +151,12 @@ function isPlaceable(cursor: StateCursor, signed: SignedStatement): boolean {
 
 const ranks: Partial<Record<StatementKind, number>> = { name: 1, publish: 2 };
 
-/** Statements that rest on others of the same block have a higher rank and come after them. */
+/** Statements that depend on others in the same block have a higher rank and come after them. */
 export function rankOf({ statement }: SignedStatement): number {
   return ranks[statement.kind] ?? 0;
 }
 
-/** Jobs that wait, the best paid first, among equals the oldest. */
+/** The pending jobs, highest fee first; among equal fees, oldest first. */
 function byFee({ jobs }: Pool): readonly PooledJob[] {
   const waiting = [...jobs.values()];
   const { fee } = waiting[0]?.signed.job ?? { fee: 0n };
@@ -166,7 +166,7 @@ function byFee({ jobs }: Pool): readonly PooledJob[] {
   );
 }
 
-/** Whether the next block on a chain draws lanes, or goes on with work that this one had no room for. */
+/** Whether the next block on a chain draws lanes, or continues work that did not fit in this block. */
 export function awaitsDraw(chain: ChainState): boolean {
   let awaits = drawing.get(chain);
   if (awaits === undefined) {
@@ -184,7 +184,7 @@ export function hasBacklog(chain: ChainState): boolean {
   return has;
 }
 
-// Every step asks for them.
+// Cached, because every step needs these values.
 const backlogs = new WeakMap<ChainState, boolean>();
 const drawing = new WeakMap<ChainState, boolean>();
 
@@ -199,9 +199,9 @@ export function isOrderable(
 }
 
 /**
- * What a leader offers to a block on `parent`: statements first, because running jobs end before
- * new ones begin; then transactions, which may bring the tokens for a job. Items that would be refused
- * are left out before any signature is checked.
+ * The items that a leader offers for a block on `parent`. Statements come first, so that running jobs
+ * finish before new ones start. Transactions come next, because they may fund a job. Items that would be
+ * rejected are left out before any signature is checked.
  * @see spec/protocol/replica.md R39, account.md Q18
  */
 export function offeredItems(pool: Pool, parent: ChainState): readonly BlockItem[] {
@@ -224,7 +224,7 @@ export function offeredItems(pool: Pool, parent: ChainState): readonly BlockItem
   return items;
 }
 
-// A chain never changes: what is open in it is looked up once.
+// A chain state is immutable, so its open jobs are looked up only once.
 const known = new WeakMap<ChainState, ReadonlySet<Hex>>();
 
 /** Jobs that are open at a block of a chain, by id. */

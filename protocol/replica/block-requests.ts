@@ -7,10 +7,13 @@ import { hasEpochs } from '../ledger/epochs/epoch-change.ts';
 import { addTo, dropFirst, firstOf, type ReplicaState, type Wanted } from './state.ts';
 import type { SyncRequest } from './wire.ts';
 
-/** Retries in which a question that is out counts as lost: its host may have dropped the answer. */
+/**
+ * Retry intervals after which a request in flight counts as lost: the host may have dropped the
+ * response.
+ */
 const lostRetryCount = 32;
 
-/** The key of a request: what it asks for. */
+/** The key of a request, which identifies the requested data. */
 export function wantKey(request: SyncRequest): string {
   switch (request.kind) {
     case 'block':
@@ -24,15 +27,15 @@ export function wantKey(request: SyncRequest): string {
   }
 }
 
-/** What is known of a block that is missing. */
+/** What is known about a missing block. */
 export type MissingBlock = {
-  /** A view in which it was named. */
+  /** A view in which the block was referenced. */
   readonly view: number;
   readonly certified: boolean;
   readonly from: string | null;
 };
 
-/** Wants a block, header and body. */
+/** Requests a block, with header and body. */
 export function wantBlock(
   state: ReplicaState,
   hash: Digest,
@@ -41,7 +44,7 @@ export function wantBlock(
   want(state, { kind: 'block', hash }, { view, certified, about: null, prefer: from });
 }
 
-/** Wants the certificates that a proposal names. */
+/** Requests the certificates that a proposal references. */
 export function wantCertificates(
   state: ReplicaState,
   ids: readonly Uint8Array[],
@@ -50,7 +53,7 @@ export function wantCertificates(
   want(state, { kind: 'certificates', ids }, { view, certified: false, about, prefer: from });
 }
 
-/** Wants the final blocks above our own. */
+/** Requests the final blocks above our last one. */
 export function wantFinal(state: ReplicaState): void {
   const from = state.finalRef.height + 1;
   const known = state.wanted.get('final');
@@ -60,8 +63,8 @@ export function wantFinal(state: ReplicaState): void {
 }
 
 /**
- * Asks once whether somebody has final blocks above our own. Nothing tells of them where all others are
- * in a later epoch: what they say is not for us.
+ * Asks once whether any peer has final blocks above ours. If all peers are in a later epoch, we ignore
+ * their gossip and would not otherwise learn of those blocks.
  * @see spec/protocol/epochs.md G44
  */
 export function askFinal(state: ReplicaState): void {
@@ -86,7 +89,7 @@ function want(state: ReplicaState, request: SyncRequest, need: Need): void {
     return;
   }
   if (!need.certified || known.certified) return;
-  // A quorum has it: the first peer that was asked may hide it.
+  // A quorum has the data, so keep requesting it even if the first peer withholds it.
   known.certified = true;
   state.fleeting.delete(key);
 }
@@ -97,12 +100,12 @@ function schedule({ agenda }: ReplicaState, key: string, wanted: Wanted, at: num
 }
 
 /**
- * Asks every question that is due, and forgets those whose answer nobody needs any more.
+ * Sends every request that is due, and drops those whose response is no longer needed.
  * @see spec/protocol/replica.md R26, R27, R28
  */
 export function askDue(state: ReplicaState): void {
   dropNeedless(state, state.fleeting);
-  // What is certified is needed until it is final.
+  // Certified data is needed until it is final.
   const { view } = state.finalRef;
   if (view !== state.wantedFromView) dropNeedless(state, state.wanted.keys());
   state.wantedFromView = view;
@@ -134,7 +137,7 @@ function dropNeedless(state: ReplicaState, keys: Iterable<string>): void {
   }
 }
 
-/** The question that is due first; what the agenda says of others that are gone is forgotten. */
+/** The request that is due first. Stale agenda entries are discarded along the way. */
 function nextDue({ agenda, wanted: all }: ReplicaState) {
   for (let first = firstOf(agenda); first !== undefined; first = firstOf(agenda)) {
     const wanted = all.get(first.key);
@@ -144,7 +147,7 @@ function nextDue({ agenda, wanted: all }: ReplicaState) {
   return null;
 }
 
-/** Makes every request due within one retry time after the clock was set back. */
+/** Makes every request due within one retry interval after the clock was set back. */
 export function hastenAll(state: ReplicaState, now: number): void {
   const latest = now + state.rules.retryMs;
   for (const [key, wanted] of state.wanted)
@@ -159,7 +162,7 @@ function isNeedless(state: ReplicaState, { request, view, certified, about }: Wa
   return entry !== undefined && follows(state.engine, entry.ref);
 }
 
-/** Notes that a question came back: unless what it asked for is here, it is asked again later. */
+/** Records that a request returned. It is retried later unless the requested data has arrived. */
 export function answered(state: ReplicaState, id: number): Wanted | null {
   const key = state.asked.get(id);
   state.asked.delete(id);

@@ -1,4 +1,4 @@
-/** Starts a replica, with what it stored before a restart. */
+/** Starts a replica from the data that it stored before a restart. */
 import { mark } from '../assert.ts';
 import { hex } from '../brand.ts';
 import { start as startEngine, step as stepEngine } from '../consensus/engine.ts';
@@ -20,7 +20,7 @@ import { emptyAgenda, type ReplicaState } from './state.ts';
 import { blockId, blockRef, takeBlock } from './tree.ts';
 import type { SealedBlock } from './wire.ts';
 
-/** What a host gives a replica at its start. */
+/** The settings that a host passes to a replica at startup. */
 export type ReplicaSetup = {
   readonly ledger: LedgerRules;
   readonly seat: number | null;
@@ -30,19 +30,19 @@ export type ReplicaSetup = {
   readonly standstillMs: number;
 };
 
-/** What a host kept: nothing at the first start. */
+/** The data that a host has persisted. It is empty at the first start. */
 export type Kept = {
   readonly final: ChainState | null;
   readonly finalCertificate: Certificate | null;
-  /** Every own vote for a view above the final block's. */
+  /** All of our votes for views above that of the final block. */
   readonly votes: readonly Vote[];
-  /** Own statements about jobs that are open at the final block; more do no harm. */
+  /** Our statements about jobs that are open at the final block; extra ones are harmless. */
   readonly statements: readonly SignedStatement[];
-  /** Certificates of views from the final block's on. */
+  /** Certificates for the view of the final block and later views. */
   readonly certificates: readonly Certificate[];
-  /** Own proposals, and blocks voted for, above the final block. */
+  /** Our proposals, and the blocks that we voted for, above the final block. */
   readonly blocks: readonly SealedBlock[];
-  /** Jobs that are open at the final block or may be at the kept ones; more do no harm. */
+  /** Jobs that are open at the final block or may be open at `blocks`; extra ones are harmless. */
   readonly jobs: readonly SignedJob[];
   /** Beacons of final blocks, by height, at least those of `openDrawHeights(final)`. */
   readonly beacons: ReadonlyMap<number, Uint8Array>;
@@ -60,18 +60,18 @@ export const nothingKept: Kept = {
 };
 
 /**
- * Boots a replica. What was signed before is said again as it was; nothing that excludes it is
- * ever signed.
- * @throws LogError where what was kept is not what this seat can have kept
+ * Boots a replica. Messages signed before the restart are sent again unchanged, and nothing that
+ * conflicts with them is ever signed.
+ * @throws LogError if this seat cannot have written the stored data
  * @see spec/protocol/replica.md R66 to R68
  */
 export function boot(setup: ReplicaSetup, kept: Kept, now: number): Stepped {
   const final = kept.final ?? genesisChain(setup.ledger);
   const ledger = rulesAfter(final, setup.ledger);
   const engine = engineRules(ledger, setup);
-  // What belongs to an epoch that has ended is over.
+  // Data from an epoch that has ended is obsolete.
   const isOfNow = ({ epoch }: { readonly epoch: number }): boolean => epoch === ledger.epoch;
-  // The engine asks for the view of the parent only to judge links above the root.
+  // The engine needs the parent's view only to validate links above the root.
   const finalRef = blockRef(final.header, hex(final.hash), 0);
   const { finalCertificate: last } = kept;
   const finalCertificate = last !== null && isOfNow(last) ? last : null;
@@ -154,14 +154,14 @@ export function boot(setup: ReplicaSetup, kept: Kept, now: number): Stepped {
   return { state, effects };
 }
 
-/** @throws LogError for what is not ours */
+/** @throws LogError for a statement that is not signed with our key */
 function restoreStatements(state: ReplicaState, statements: readonly SignedStatement[]): void {
   for (const signed of statements) {
     mark('R67');
     const { kind, drawId, job, lane } = signed.statement;
     const { ledger, keys } = state.rules;
     const message = statementMessage(signed.statement, ledger.network);
-    // Its seat may be that of another epoch.
+    // Verify by key, because the statement's seat index may belong to another epoch.
     const isOurs = keys !== null && ledger.suite.verify(keys.publicKey, message, signed.signature);
     checkLog(isOurs, `a ${kind} of lane ${lane} is not signed with our key`);
     state.said.set(`${kind}/${dutyKey(drawId, job, lane)}`, signed);
@@ -171,8 +171,8 @@ function restoreStatements(state: ReplicaState, statements: readonly SignedState
 }
 
 /**
- * Brings kept blocks back, parents first: each is applied and validated anew.
- * @throws LogError for an own proposal that is not signed with our key: peers would blame us for it
+ * Restores the stored blocks, parents first. Each is applied and validated again.
+ * @throws LogError if one of our proposals is not signed with our key: peers would blame us for it
  */
 function restoreBlocks(state: ReplicaState, blocks: readonly SealedBlock[]): void {
   for (const block of [...blocks].sort((a, b) => a.header.view - b.header.view)) {

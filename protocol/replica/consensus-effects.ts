@@ -12,7 +12,7 @@ import { announce, takeLead } from './propose.ts';
 import type { ReplicaState, TreeEntry } from './state.ts';
 import { type Ballot, ballotCodec, certificateBytes } from './wire.ts';
 
-/** Does what consensus asks for. @see spec/protocol/replica.md R21, R60 to R62 */
+/** Performs one effect of the engine. @see spec/protocol/replica.md R21, R60 to R62 */
 export function follow(state: ReplicaState, effect: EngineEffect): void {
   switch (effect.kind) {
     case 'vote':
@@ -63,13 +63,13 @@ function isOwn({ rules }: ReplicaState, { header }: TreeEntry): boolean {
   return header.proposer === rules.seat;
 }
 
-/** Whether we have voted Notar for a block: only such a block of our own is announced. */
+/** Whether we have voted Notar for a block. We announce our own block only after that vote. */
 export function isOwnVote(state: ReplicaState, view: number, id: Hex): boolean {
   const { notar } = ownVotes(state.engine, view);
   return notar !== null && hex(notar.block) === id;
 }
 
-/** A block that we vote for is durable before the vote: a quorum that all starts anew has it. */
+/** Persists a block before our vote for it, so that it survives even if a whole quorum restarts. */
 function storeVoted(state: ReplicaState, block: Digest): void {
   const entry = state.tree.get(hex(block));
   if (entry?.items == null || isOwn(state, entry)) return;
@@ -78,7 +78,7 @@ function storeVoted(state: ReplicaState, block: Digest): void {
   state.effects.push({ kind: 'store-block', block: { header, signature, items } });
 }
 
-/** Finds a block that a certificate names, among our own or at a peer. */
+/** Finds a block that a certificate references, locally or from a peer. */
 function seek(state: ReplicaState, block: Digest, view: number): void {
   const id = hex(block);
   const known = state.engine.blocks.has(id);
@@ -93,7 +93,7 @@ export function keepCertificate(state: ReplicaState, certificate: Certificate): 
     state.certificates.set(hex(certificateId(certificate)), { view, certificate });
 }
 
-/** Publishes a vote or a certificate; one of very many seats travels on request only. */
+/** Publishes a vote or a certificate. A certificate too large for gossip is only sent on request. */
 export function publishBallot(state: ReplicaState, ballot: Ballot): void {
   const large =
     ballot.kind === 'certificate' && certificateBytes(ballot.certificate) > gossipBytesMax;

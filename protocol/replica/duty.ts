@@ -21,22 +21,22 @@ import type { DutyState, ReplicaState } from './state.ts';
 
 /** Minimum and maximum time to look for one blob, in milliseconds. */
 const patienceMs = { min: 1_000, max: 120_000 };
-/** Late results count in networks of version 2, so that a seat looks longer there. */
+/** Late results still count in networks of version 2, so a seat keeps looking for longer there. */
 const hiddenTimeoutMs = 10_000;
 
-/** Names a duty: two draws of one lane have two names, also on two forks. */
+/** The key of a duty. Two draws of one lane have different keys, even if they are on different forks. */
 export function dutyKey(drawId: Uint8Array, job: Uint8Array, lane: number): string {
   return `${hex(drawId)}/${hex(job)}/${lane}`;
 }
 
-/** Heights whose beacons drew the waves that are open at a block: a new start needs them. */
+/** Heights whose beacons drew the waves that are open at a block. A restart needs these beacons. */
 export function openDrawHeights(chain: ChainState): readonly number[] {
   const heights = new Set<number>();
   for (const { base } of openDraws(chain, openLanes(chain))) heights.add(base + 1);
   return [...heights].sort((a, b) => a - b);
 }
 
-/** Seats that a wave drew for an open lane, and which of them still have something to do. */
+/** The draw of one wave for an open lane, with the drawn seats that still have work to do. */
 type OpenDraw = {
   readonly ref: LaneRef;
   readonly record: JobRecord;
@@ -58,14 +58,14 @@ function* openDraws(chain: ChainState, refs: Iterable<LaneRef>): Generator<OpenD
   const { timeMs } = chain.header;
   for (const ref of refs) {
     const record = cursor.job(ref.job)!;
-    // A block can end a job for which it drew more seats: then nothing is left of the lane.
+    // A block can end a job for which it drew more seats. The lane no longer exists in that case.
     if (record.ended !== null) continue;
     if (!hidesClaims(record)) {
       const lane = cursor.lane(ref.job, ref.lane)!;
       if (lane.outcome !== 'open') continue;
       const { base, drawId, closeMs, commitClose } = currentWave(lane);
       const wave = lane.waves.length - 1;
-      // Who has not committed while that was possible has nothing left to do in this wave.
+      // A seat that missed the commit window has nothing left to do in this wave.
       const slots = lane.slots.filter(
         (slot) => slot.wave === wave && (slot.commit !== null || commitClose === null),
       );
@@ -92,9 +92,9 @@ function drawnBy(chain: ChainState, { features }: LedgerRules): Iterable<LaneRef
 }
 
 /**
- * Starts the duties that a block drew for our seat. Running may begin before the block is final;
- * nothing is signed about it before.
- * @param beacons - Beacons of blocks below, by height, for draws that the block only inherited.
+ * Starts the duties that a block drew for our seat. Execution may begin before the block is final, but
+ * nothing about the duty is signed until then.
+ * @param beacons - Beacons of earlier blocks, by height, for draws that the block only inherited.
  * @see spec/protocol/replica.md R46
  */
 export function startDuties(
@@ -111,7 +111,7 @@ export function startDuties(
     const drawnHeight = base + 1;
     const beacon = drawnHeight === height ? own : beacons?.get(drawnHeight);
     if (beacon === undefined) continue;
-    // A job keeps the seats that drew it, also when the epoch has others.
+    // A job keeps the seat set that it was drawn from, even if the current epoch has other seats.
     const seat = seatIndex(seatsOf(cursor, record.plan!, ledger), keys);
     if (seat === null || !draw.seats.includes(seat)) continue;
     const { job, lane } = ref;
@@ -149,7 +149,7 @@ function isTableStep(cursor: StateCursor, job: Uint8Array): boolean {
 }
 
 /**
- * Looks at the final chain and says what is due for each duty.
+ * Sends the statements that are due for each duty, according to the final chain.
  * @param about - Only duties about this lane; null for all.
  * @see spec/protocol/replica.md R47 to R53, R73
  */
@@ -164,7 +164,7 @@ export function followDuties(state: ReplicaState, about: LaneRef | null = null):
   }
 }
 
-/** Says what is due for a duty. Returns whether it goes on. */
+/** Sends the statements that are due for a duty. Returns whether the duty continues. */
 function followDuty(state: ReplicaState, held: DutyState, cursor: StateCursor): boolean {
   const { job, lane: number, wave: at, drawId } = held.duty;
   const record = cursor.job(job);
@@ -173,7 +173,7 @@ function followDuty(state: ReplicaState, held: DutyState, cursor: StateCursor): 
   const lane = isRunning && !isHidden ? cursor.lane(job, number) : null;
   const hidden = isHidden ? cursor.hidden(job, number) : null;
   const open = lane ?? hidden;
-  // The lane closed, or a fork lost: the final chain is past the draw and knows no such draw.
+  // The lane closed, or our fork lost: the final chain is past the draw's height and lacks this draw.
   const wave = open?.outcome === 'open' ? open.waves[at] : undefined;
   if (wave === undefined || !sameBytes(wave.drawId, drawId)) {
     mark('R47');

@@ -11,9 +11,9 @@ import type { StateMap } from '../merkle/map.ts';
 import type { Topic } from './input.ts';
 import type { SealedBlock, SyncRequest } from './wire.ts';
 
-/** One lane that this seat was drawn for, with all that running it takes. */
+/** One lane that this seat was drawn for, with everything needed to execute it. */
 export type Duty = {
-  /** Names the duty: draw id, job, lane. */
+  /** Identifies the duty by draw id, job and lane. */
   readonly key: string;
   readonly signed: SignedJob;
   readonly job: Uint8Array;
@@ -22,50 +22,55 @@ export type Duty = {
   readonly wave: number;
   readonly seat: number;
   readonly drawId: Uint8Array;
-  /** The beacon that drew the wave: noise follows from it. */
+  /** The beacon that drew the wave. The noise is derived from it. */
   readonly beacon: Uint8Array;
   readonly saltKey: Uint8Array;
-  /** Milliseconds after which a blob that nobody gave counts as unavailable. */
+  /** Milliseconds after which a blob that no peer has supplied counts as unavailable. */
   readonly patienceMs: number;
-  /** The job could have paid for its combines, and does not: the seat gives them only so much. */
+  /** The job could have paid for its combines but does not, so the seat limits their fuel. */
   readonly isRationed?: true;
-  /** Of a job that the ledger reads, or a table's step: a state that has its task, and the network's price. */
+  /**
+   * For a job that the ledger reads, or a table's step: a state that contains its task, and the
+   * network's price.
+   */
   readonly task?: { readonly map: StateMap; readonly price: bigint };
 };
 
 /**
- * Effects are performed in order. What `log-…` and `store-…` name is durable before any later
- * effect is performed, so that a vote is on disk before it is on the wire (I5); a host may make all
- * of a step durable at once, in one atomic batch, before it performs the rest.
+ * Effects are performed in order. The data of a `log-…` or `store-…` effect is durable before any later
+ * effect is performed, so that a vote is on disk before it is on the wire (I5). A host may persist all
+ * the data of a step in one atomic batch and then perform the remaining effects.
  */
 export type Effect =
   | { readonly kind: 'log-vote'; readonly vote: Vote }
   | { readonly kind: 'log-statement'; readonly signed: SignedStatement }
   | { readonly kind: 'log-proposal'; readonly block: SealedBlock }
-  /** A certificate that later votes may rest on. */
+  /** A certificate that later votes may depend on. */
   | { readonly kind: 'log-certificate'; readonly certificate: Certificate }
-  /** A block of somebody else that we are about to vote for: it must be here to be served. */
+  /** Another seat's block that we are about to vote for. We must store it to be able to serve it. */
   | { readonly kind: 'store-block'; readonly block: SealedBlock }
   | { readonly kind: 'store-job'; readonly signed: SignedJob }
   | {
       readonly kind: 'finalize';
-      /** Newly final blocks in rising height. */
+      /** Newly final blocks in ascending order of height. */
       readonly blocks: readonly SealedBlock[];
-      /** Of the last of them; where that ends an epoch, of the last block of the overrun. */
+      /** Certifies the last of `blocks` or, if that block ends an epoch, the last block of `overrun`. */
       readonly certificate: Certificate;
-      /** Blocks above the end of an epoch that made it final, and are not part of the chain. */
+      /**
+       * Blocks past the end of an epoch that made its last block final. They are not part of the chain.
+       */
       readonly overrun: readonly SealedBlock[];
       readonly chain: ChainState;
       /** Jobs that these blocks ended. */
       readonly ended: readonly EndedJob[];
-      /** Transactions that they ordered and that failed or paid more than their `price`, by id. */
+      /** Transactions in these blocks that failed or paid more than their `price`, by id. */
       readonly charges?: ReadonlyMap<Hex, Charge>;
     }
   | { readonly kind: 'publish'; readonly topic: Topic; readonly bytes: Uint8Array }
   | {
       readonly kind: 'request';
       readonly id: number;
-      /** A peer that should know, or null for any. */
+      /** A peer that should have the data, or null for any peer. */
       readonly prefer: string | null;
       readonly request: SyncRequest;
     }
@@ -74,11 +79,14 @@ export type Effect =
   | { readonly kind: 'notice'; readonly notice: Notice }
   | { readonly kind: 'wake'; readonly at: number };
 
-/** Facts for people and tests. Nothing depends on them, but that a host stops at `rules-unknown`. */
+/**
+ * Information for operators and tests. Nothing depends on it, except that a host stops at
+ * `rules-unknown`.
+ */
 export type Notice =
   | { readonly kind: 'block-refused'; readonly height: number; readonly code: string }
   | { readonly kind: 'equivocation'; readonly seat: number; readonly view: number }
   | { readonly kind: 'job-refused' | 'transaction-refused'; readonly code: string }
   | { readonly kind: 'rules-unknown'; readonly version: number }
-  /** Said by a node, not by its replica: somebody who watched it threw. */
+  /** Emitted by the node, not by its replica: a watcher threw an exception. */
   | { readonly kind: 'watcher-failed'; readonly reason: string };

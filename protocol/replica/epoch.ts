@@ -1,4 +1,4 @@
-/** Enters epochs: the rules, the own seat and the consensus engine of the one that goes on. */
+/** Enters an epoch: sets up its rules, our seat in it, and its consensus engine. */
 import { mark } from '../assert.ts';
 import { sameBytes } from '../brand.ts';
 import { start as startEngine } from '../consensus/engine.ts';
@@ -11,23 +11,23 @@ import type { Seat } from '../ledger/genesis.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { type ReplicaRules, type ReplicaState, resetAgenda } from './state.ts';
 
-/** Leaders of views that are remembered: the views that votes are taken for, and some more. */
+/** Size of the leader cache: it covers the views for which votes are accepted, with a margin. */
 const leaderCountMax = 4_096;
 
-/** The place of some keys among seats; null if they have none. */
+/** The index of the seat that `keys` hold; null if they hold none. */
 export function seatIndex(seats: readonly Seat[], keys: SeatKeys | null): number | null {
   if (keys === null) return null;
   const index = seats.findIndex(({ publicKey }) => sameBytes(publicKey, keys.publicKey));
   return index < 0 ? null : index;
 }
 
-/** The rules of the block after a final one: those of the next epoch if it ended one. */
+/** The rules for the block after a final block: those of the next epoch if that block ended an epoch. */
 export function rulesAfter(final: ChainState, rules: LedgerRules): LedgerRules {
   const { epoch } = final.header;
   return rulesOnParent(final, isClosed(final) ? epoch + 1 : epoch, rules)!;
 }
 
-/** Sets of seats beside those of the epoch that may still speak about their lanes. */
+/** Seat sets other than the current epoch's that may still send statements about their lanes. */
 export function otherSeats({ map }: ChainState, { seatSet }: LedgerRules): readonly Seat[][] {
   const cursor = new StateCursor(map);
   return cursor
@@ -76,9 +76,9 @@ export function engineRules(
 }
 
 /**
- * Goes on in the next epoch once the end of one is final: with its seats, and consensus from there.
- * Returns whether there is one. What was certified of the epoch before matters to nobody any more but
- * to those who have not heard of its end.
+ * Enters the next epoch once the end of the current one is final: switches to its seats and restarts
+ * consensus from the final block. Returns whether a new epoch began. The certificates of the previous
+ * epoch now matter only to peers that have not yet learned of its end.
  * @see spec/protocol/epochs.md G40
  */
 export function enterEpoch(state: ReplicaState): boolean {

@@ -1,4 +1,4 @@
-/** Brings evidence of an equivocation before the ledger. */
+/** Submits evidence of equivocation to the ledger. */
 import { type ActionOf, type Transaction, transactionMessage } from '../account/transaction.ts';
 import { mark } from '../assert.ts';
 import { hex, sameBytes, utf8 } from '../brand.ts';
@@ -13,7 +13,7 @@ import type { ReplicaState } from './state.ts';
 import { insertTransaction, transactionFault } from './transactions.ts';
 import { blockId } from './tree.ts';
 
-/** Accuses the seat of two votes that exclude each other. */
+/** Accuses the seat that signed two conflicting votes. */
 export function accuseVoter(state: ReplicaState, first: Vote, second: Vote): void {
   accuse(
     state,
@@ -39,7 +39,7 @@ export function checkProposer(state: ReplicaState, proposal: Proposal): void {
     }
 }
 
-/** Accuses the seat of a commit or an abstention if the pool has one that excludes it. */
+/** Accuses the seat that signed a commit or an abstention if the pool has a conflicting one. */
 export function checkCommitter(state: ReplicaState, signed: SignedStatement): void {
   const { kind, job, lane, seat } = signed.statement;
   if ((kind !== 'commit' && kind !== 'abstain') || !canAccuse(state)) return;
@@ -62,8 +62,8 @@ function canAccuse({ rules: { keys, ledger } }: ReplicaState): boolean {
 }
 
 /**
- * Every replica that has seen both messages accuses; the ledger takes the first accusation, and the
- * others leave the pool.
+ * Every replica that has seen both messages submits an accusation. The ledger accepts the first one, and
+ * the others are dropped from the pool.
  * @see spec/protocol/epochs.md G45
  */
 function accuse(
@@ -77,7 +77,7 @@ function accuse(
   const { transactions } = state.pool;
   const [keys, { ledger }] = [rules.keys!, rules];
   mark('G45');
-  // One nonce for all lies of a seat, so that they cannot crowd out the evidence against others.
+  // Use one nonce for all offenses of a seat, so that they cannot crowd out evidence against others.
   const secret = keys.keyedHash(utf8(`accuse/${ledger.epoch}/${seat}`));
   const nonce = new DataView(secret.buffer, secret.byteOffset, 8).getBigUint64(0);
   for (const id of transactions.own) {
@@ -94,9 +94,10 @@ function accuse(
   };
   const signed = { transaction, signature: keys.sign(transactionMessage(transaction)) };
   const fault = transactionFault(final, signed, ledger);
-  // The final state may not know this epoch yet. But commits can be about a job that never was.
+  // Most faults are tolerated, because the final state may not know this epoch yet. Commits are the
+  // exception: they can refer to a job that never existed.
   if (fault === 'EVIDENCE_KNOWN' || (fault !== null && about === 'commits')) return;
-  // Its room is reserved even if the final state cannot check it yet.
+  // The evidence gets a reserved slot even if the final state cannot check it yet.
   const claim = { room: 'evidence', subject: `own/${ledger.epoch}/${seat}` } as const;
   insertTransaction(transactions, signed, true, undefined, claim);
 }

@@ -1,4 +1,4 @@
-/** Makes blocks final: moves the base of the block tree and drops what it has overtaken. */
+/** Finalizes blocks: advances the base of the block tree and prunes everything that is now obsolete. */
 import { transactionId } from '../account/transaction.ts';
 import { assert, mark } from '../assert.ts';
 import { type Hex, hex, unhex } from '../brand.ts';
@@ -26,10 +26,10 @@ import { pruneTransactions } from './transactions.ts';
 import { dropBlock, dropOrphans, missingBelow } from './tree.ts';
 import type { SealedBlock } from './wire.ts';
 
-/** Missing ancestors that are asked for one by one; above that, a stretch is asked for as well. */
+/** Missing ancestors are requested one by one. With more than this many, a range is requested too. */
 const stepwiseHeightMax = 3;
 
-/** Remembers a Final certificate whose block may not be at hand yet. */
+/** Records a Final certificate whose block may not have arrived yet. */
 export function certify(state: ReplicaState, certificate: Certificate): void {
   if (certificate.view <= (state.certified?.certificate.view ?? state.finalRef.view)) return;
   state.certified = { id: hex(certificate.block), certificate };
@@ -59,7 +59,10 @@ export function finalizeReady(state: ReplicaState): boolean {
   return false;
 }
 
-/** A header alone proves nothing: any leader can sign one. @see spec/protocol/four.md F43 */
+/**
+ * Trusts only a certified header, because any leader can sign a header with any version. @see
+ * spec/protocol/four.md F43
+ */
 function noteUnknownRules(state: ReplicaState, { id }: CertifiedBlock): void {
   const version = (state.tree.get(id) ?? state.orphans.get(id))?.header.version;
   if (version === undefined || isKnownVersion(version) || state.unknownRules !== null) return;
@@ -73,14 +76,14 @@ function advance(
   { certificate }: CertifiedBlock,
   path: readonly TreeEntry[],
 ): void {
-  // What is above the end of an epoch has made that final, and is over.
+  // Blocks past the end of an epoch only served to make that end final, and are left out of the chain.
   const end = path.findIndex(({ chain }) => isClosed(chain!));
   const own = end < 0 ? path : path.slice(0, end + 1);
   const last = own.at(-1);
   assert(last !== undefined && last.chain !== null, 'a block to be made final is new and applied');
   const blocks = own.map(sealed);
   const overrun = path.slice(own.length).map(sealed);
-  // A quorum's clock says that it is time: what was held by ours is as good as valid.
+  // A quorum has accepted these timestamps, so a block that our own clock held back counts as valid.
   for (const entry of own) if (!entry.validated) learn(state, entry);
   if (!last.validated) state.recalled.push(last.ref.id);
   state.final = last.chain;
@@ -117,7 +120,7 @@ function sealed({ header, signature, items }: TreeEntry): SealedBlock {
   return { header, signature, items: items! };
 }
 
-/** A later state may have forgotten them. */
+/** The charges of a block's transactions, read now because a later state may no longer have them. */
 function chargesOf({ items, chain }: TreeEntry): readonly (readonly [Hex, Charge])[] {
   const cursor = new StateCursor(chain!.map);
   return transactionsIn(items!).flatMap(({ transaction }) => {
@@ -126,7 +129,7 @@ function chargesOf({ items, chain }: TreeEntry): readonly (readonly [Hex, Charge
   });
 }
 
-/** Jobs that a block ended. A record that will leave the state is proved as long as it is there. */
+/** The jobs that a block ended. A record that will leave the state is proved while it is still there. */
 function provedEnds({ ended, chain }: TreeEntry): readonly EndedJob[] {
   return ended.map((job) => {
     if (!hidesClaims(job.record)) return job;
@@ -135,7 +138,7 @@ function provedEnds({ ended, chain }: TreeEntry): readonly EndedJob[] {
   });
 }
 
-/** Applied blocks from above the final one up to `id`; null if one is missing. */
+/** The applied blocks after the final block, up to `id`; null if one is missing. */
 function pathTo(state: ReplicaState, id: Hex): readonly TreeEntry[] | null {
   const path: TreeEntry[] = [];
   for (let at = id; at !== state.finalRef.id; ) {
@@ -148,8 +151,8 @@ function pathTo(state: ReplicaState, id: Hex): readonly TreeEntry[] | null {
 }
 
 /**
- * Asks for the highest block that is missing below a certified one: its hash is known, and so it is
- * vouched for as the certified block itself is.
+ * Requests the highest missing block below a certified one. Its hash is known, so the certificate
+ * vouches for it as it does for the certified block itself.
  * @see spec/protocol/replica.md R24, R25
  */
 export function seekAncestors(
@@ -157,7 +160,7 @@ export function seekAncestors(
   { id, view }: { readonly id: Hex; readonly view: number },
 ): void {
   const certified = { view, certified: true, from: state.source };
-  // Whoever was sought before has had its ancestors' bodies asked for, down to the final block.
+  // For a block marked `sought`, all ancestor bodies down to the final block were already requested.
   let held = state.tree.get(id);
   const isHeld = held !== undefined;
   for (; held !== undefined && !held.sought; held = state.tree.get(held.ref.parent)) {
@@ -183,7 +186,7 @@ function prune(state: ReplicaState): void {
   const keep = (one: Hex, { sure, header }: Pick<TreeEntry, 'sure' | 'header'>): void => {
     if (!sure) state.unsure.set(header.view, [...(state.unsure.get(header.view) ?? []), one]);
   };
-  // Parents stand before their children: one pass finds everything that grows from the base.
+  // Parents come before their children, so one pass finds all descendants of the base.
   for (const [id, entry] of tree) {
     const grows =
       entry.header.height > height && entry.header.view > view && kept.has(entry.ref.parent);
@@ -216,13 +219,13 @@ function prunePool(state: ReplicaState): void {
       removeJob(pool, id);
     }
   }
-  // A statement about a job that no chain at hand knows: its seat says it again if it matters.
+  // Also drop statements about jobs that none of our chains has. Their seats resend them if needed.
   for (const [id, { signed }] of pool.statements)
     if (isOrdered(cursor, signed) || !state.jobs.has(hex(signed.statement.job)))
       removeStatement(pool, id);
 }
 
-/** Keeps the jobs that an applied block orders, and begins the duties that it draws. */
+/** Stores the jobs that an applied block orders, and starts the duties that it draws. */
 export function learn(state: ReplicaState, { items, chain }: TreeEntry): void {
   assert(items !== null && chain !== null, 'what is learned is applied');
   for (const { id, signed } of [...jobsIn(items), ...tasksOf(state, chain)]) {
@@ -230,7 +233,7 @@ export function learn(state: ReplicaState, { items, chain }: TreeEntry): void {
     state.jobs.set(hex(id), signed);
     state.effects.push({ kind: 'store-job', signed });
   }
-  // A seat that has abstained by gossip can put its commit straight into a block of its own.
+  // A seat that has abstained by gossip can put its commit directly into a block that it proposes.
   if (state.rules.ledger.features.guardedSeats)
     for (const { signed } of statementsIn(items)) checkCommitter(state, signed);
   startDuties(state, chain);

@@ -8,16 +8,16 @@ import { say, subject } from './own-statements.ts';
 import { withHeard, withOne } from './pending-lanes.ts';
 import type { DutyState, ReplicaState } from './state.ts';
 
-/** Stands for the hash of a statement that is only tried. */
+/** Placeholder for the hash of a statement that is only applied as a trial. */
 const unsigned = new Uint8Array(32);
 
 /**
- * Says what is due about a lane. Returns whether the duty goes on.
+ * Sends the statements that are due for a lane. Returns whether the duty continues.
  *
- * A name waits until no other seat of the round can commit any more: either a final block has closed
- * the commits, or every seat has spoken, as far as was heard. A claim is only published once the
- * proofs that were heard make it acceptable. Both are asked of the lane as it will be when all that
- * was heard is ordered.
+ * A name is held back until no other seat of the round can still commit: either a final block has closed
+ * the commits, or we have received a statement from every seat. A claim is only published once the
+ * proofs received make it acceptable. Both conditions are evaluated on the lane as it will be when all
+ * received statements are ordered.
  * @see spec/protocol/replica.md R74, R75, R76
  */
 export function followHidden(
@@ -69,7 +69,7 @@ export function followHidden(
   return true;
 }
 
-/** Whether our own name is already among what was heard. */
+/** Whether the lane already contains our name statement. */
 function hasGiven({ slots }: HiddenLane, { duty }: DutyState): boolean {
   return slots.some(
     ({ wave, seat, name }) => wave === duty.wave && seat === duty.seat && name !== null,

@@ -13,18 +13,18 @@ export type LaneOutcome =
   | {
       readonly kind: 'done';
       readonly claim: LaneClaim;
-      /** Only version 1 opens items; null for a lane that has none. */
+      /** Only version 1 opens items; null for a lane that has no transcript. */
       readonly transcript: LaneTranscript | null;
       readonly workRoot: Uint8Array;
-      /** The lane's value, where it is small enough to travel in a reveal. */
+      /** The lane's value, if it is small enough to be sent in a reveal. */
       readonly inlineValue: Uint8Array | null;
     }
   | { readonly kind: 'local'; readonly class: AbstainClass };
 
-/** `now` is the host's clock, milliseconds since 1970; it never decides what replicas agree on. */
+/** `now` is the host's clock in milliseconds since 1970. It never decides what replicas agree on. */
 export type Input =
   | { readonly kind: 'tick'; readonly now: number }
-  /** The processor time that the host has lately spent in the steps of one block. */
+  /** The CPU time that the host has recently spent on the steps of one block. */
   | { readonly kind: 'loaded'; readonly now: number; readonly blockMs: number }
   /** A gossip message that {@link judgeGossip} did not reject. */
   | {
@@ -34,7 +34,7 @@ export type Input =
       readonly bytes: Uint8Array;
       readonly from: string;
     }
-  /** The answer to a request, or null when no peer gave one. */
+  /** The response to a request, or null if no peer responded. */
   | {
       readonly kind: 'answered';
       readonly now: number;
@@ -47,7 +47,7 @@ export type Input =
       readonly now: number;
       readonly signed: SignedTransaction;
     }
-  /** Our operator is ready for a version of the rules, or no longer. It is not kept over a new start. */
+  /** Our operator signals readiness for a rules version, or withdraws it. A restart clears this. */
   | { readonly kind: 'ready'; readonly now: number; readonly version: number | null }
   /** The submitter withdraws a job that is not ordered yet. */
   | { readonly kind: 'withdrawn'; readonly now: number; readonly job: Uint8Array }

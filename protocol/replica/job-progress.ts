@@ -1,4 +1,4 @@
-/** The progress of a job on a chain: what is awaited, from whom, and how sure the result is. */
+/** The progress of a job on a chain: which seats it is waiting for, and the error bound of its result. */
 
 import { unreachable } from '../assert.ts';
 import type { LaneClaim } from '../job/statement.ts';
@@ -20,29 +20,29 @@ import { StateCursor } from '../ledger/state.ts';
 import { one, type Ratio, ratio } from '../ratio.ts';
 import { jointBound, laneBound } from '../sampling/accept.ts';
 
-/** Where a lane stands in its wave. */
+/** The phase of a lane within its current wave. */
 export type LanePhase = 'committing' | 'revealing' | 'opening' | 'drawing' | 'closed';
 
-/** What a lane comes to if the claim that leads now is accepted: a value, or that an item failed. */
+/** The outcome of a lane if the currently leading claim is accepted: a value, or a failed item. */
 export type LeadingClaim =
   | { readonly kind: 'value'; readonly cid: Uint8Array }
   | { readonly kind: 'failed' };
 
-/** One lane of a job, provisionally: the next block may change all of it. */
+/** The provisional status of one lane of a job. The next block may change all of it. */
 export type ProvisionalLane = {
   readonly lane: number;
   readonly phase: LanePhase;
   readonly accepted: boolean;
-  /** The accepted claim, or else the one with most votes, the first of equals; null without one. */
+  /** The accepted claim, or else the one with the most votes (the first in a tie); null if none. */
   readonly leading: LeadingClaim | null;
-  /** Seats whose vote it has. */
+  /** The number of seats that voted for the leading claim. */
   readonly votes: number;
   readonly needed: number;
   readonly wave: number;
-  /** Seats that the lane waits for, and the chain time until which it does. */
+  /** The seats that the lane is waiting for, and the deadline in chain time. */
   readonly awaited: readonly number[];
   readonly untilMs: number | null;
-  /** Probability with which a wrong value has as many votes as the leading one. */
+  /** The probability that a wrong value gets as many votes as the leading one. */
   readonly bound: Ratio;
 };
 
@@ -53,7 +53,7 @@ export type ProvisionalJob = {
   readonly bound: Ratio;
 };
 
-/** Describes a job at a chain; null if the chain does not know it. */
+/** Describes a job as of a chain state; null if the chain does not have the job. */
 export function describeJob(
   chain: ChainState,
   id: Uint8Array,
@@ -109,7 +109,7 @@ function describeLane(state: LaneState, rules: ReturnType<typeof rulesOfLane>): 
   };
 }
 
-/** A lane that hides its claims: which one leads is only known once it can be accepted. */
+/** Describes a hidden lane. Its leading claim is only known once that claim can be accepted. */
 function describeHidden(state: HiddenLane, rules: HiddenRules): ProvisionalLane {
   const { outcome, waves, slots, published } = state;
   const wave = lastWave(state);
@@ -144,7 +144,7 @@ function describeHidden(state: HiddenLane, rules: HiddenRules): ProvisionalLane 
   };
 }
 
-/** What is accepted stays ahead, however many votes for something else were ordered with it. */
+/** An accepted claim stays in the lead, however many votes for other claims were ordered with it. */
 function foremost(state: LaneState): ReturnType<typeof leadingClaim> {
   const { accepted, slots } = state;
   if (accepted === null) return leadingClaim(state);
@@ -157,7 +157,7 @@ function claimed({ valueCid }: LaneClaim): LeadingClaim {
   return valueCid === null ? { kind: 'failed' } : { kind: 'value', cid: valueCid };
 }
 
-/** A draw waits for a block, not for a time. */
+/** The deadline of a phase. A draw has none, because it waits for a block. */
 function untilMs(phase: LanePhase, wave: Wave): number | null {
   switch (phase) {
     case 'committing':

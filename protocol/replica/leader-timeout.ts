@@ -1,4 +1,4 @@
-/** How long a replica waits for the block of another leader. Nothing here bears on agreement. */
+/** How long a replica waits for the block of another leader. Nothing here affects agreement. */
 import { mark } from '../assert.ts';
 import { parentOf } from '../consensus/chain.ts';
 import { isClosed } from '../ledger/epochs/epoch-change.ts';
@@ -6,12 +6,12 @@ import { busyDueAt } from './propose.ts';
 import type { ReplicaState } from './state.ts';
 import { chainAt } from './tree.ts';
 
-/** Views that pass without a vote of a seat before it can count as absent. */
+/** The number of views without a vote from a seat before the seat can count as absent. */
 const absentViews = 3;
 
 /**
- * From when on the current leader has work for a block; null without any. A leader that rightly waits
- * for seats at work must not be skipped meanwhile.
+ * The time from which the current leader has work for a block; null if it has none. A leader that is
+ * legitimately waiting for seats to finish their work must not be skipped before then.
  * @see spec/protocol/replica.md R55
  */
 export function workDueAt(state: ReplicaState): number | null {
@@ -41,15 +41,15 @@ export function isLeaderAbsent({ engine: { view }, rules, voted, now }: ReplicaS
   return true;
 }
 
-/** Notes that a vote of a seat has come. */
+/** Records that a vote from a seat has arrived. */
 export function noteVoter({ voted, engine: { view }, now: ms }: ReplicaState, seat: number): void {
   voted.since ??= { view, ms };
   voted.seats.set(seat, { view, ms });
 }
 
 /**
- * Whether a view took so long that what was said in it is probably lost. It is repeated at once then:
- * in version 2 the next block may already end its window.
+ * Whether a view took so long that its messages were probably lost. If so, they are resent at once,
+ * because in version 2 the next block may already close their window.
  */
 export function isOutage({ rules }: ReplicaState, viewMs: number): boolean {
   const { heartbeatMs, viewTimeoutMs } = rules.ledger.genesis.parameters;

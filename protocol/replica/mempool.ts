@@ -5,13 +5,13 @@ import { jobId, type SignedJob } from '../job/job.ts';
 import { messageHash, type SignedStatement } from '../job/statement.ts';
 import { emptyTransactions, type TransactionPool } from './transactions.ts';
 
-/** Jobs of one submitter and of all, and statements of one seat, that a pool keeps. */
+/** Pool limits: jobs in total, jobs per submitter, and statements per seat. */
 export const pooledJobCountMax = 4_096;
 export const pooledJobsOfSubmitterMax = 512;
 export const pooledStatementsOfSeatMax = 2_048;
-/** Maximum bytes of own jobs, and of own statements, that are published again in one round. */
+/** Maximum bytes of our jobs, and of our statements, that are rebroadcast in one round. */
 export const repeatedBytesMax = 256 * 1024;
-/** Statements of one seat on one subject: two prove a contradiction, more add nothing. */
+/** Limit per seat and subject: two statements prove a contradiction, and more add nothing. */
 export const pooledStatementsOfSubjectMax = 2;
 
 export type PooledJob = { readonly signed: SignedJob; readonly id: Hex };
@@ -24,7 +24,7 @@ export type PooledStatement = {
 /** Items that wait to be ordered. The oldest are offered first. */
 export type Pool = {
   readonly jobs: Map<Hex, PooledJob>;
-  /** Of these, the ones that were submitted here; who was announced longest ago comes first. */
+  /** The jobs that were submitted to this node, least recently announced first. */
   readonly own: Set<Hex>;
   readonly statements: Map<Hex, PooledStatement>;
   readonly transactions: TransactionPool;
@@ -59,7 +59,7 @@ function count<K>(counts: Map<K, number>, key: K, change: number): void {
 export function insertJob(pool: Pool, signed: SignedJob, own: boolean): InsertOutcome {
   const id = hex(jobId(signed.job));
   if (pool.jobs.has(id)) {
-    // A job that came by gossip becomes our own when it is submitted here: we repeat it.
+    // A job received by gossip becomes our own when it is submitted here, so we rebroadcast it.
     if (own) pool.own.add(id);
     return 'known';
   }
@@ -77,7 +77,7 @@ export function insertJob(pool: Pool, signed: SignedJob, own: boolean): InsertOu
   return 'new';
 }
 
-/** The job of somebody else that pays least, if it pays less than this one. */
+/** The lowest-fee job that was not submitted here, if its fee is below that of the given job. */
 function worstPaid({ jobs, own }: Pool, { job }: SignedJob): Hex | null {
   let worst: PooledJob | null = null;
   for (const one of jobs.values())
@@ -127,10 +127,10 @@ export function removeStatement(pool: Pool, id: Hex): void {
 }
 
 /**
- * Says again what waits longest: each thing that has been said goes behind all others. Ends at the
- * first that reaches {@link repeatedBytesMax}, so that a long queue costs a round no more than a
- * short one, and everything has its turn.
- * @param say - Publishes one thing and gives its bytes; null for one that need not be said.
+ * Rebroadcasts items round-robin: the longest-waiting item goes first, and each published item moves to
+ * the back. Stops once {@link repeatedBytesMax} is reached, so that a long queue costs no more per round
+ * than a short one, and every item is eventually sent.
+ * @param say - Publishes one item and returns its size in bytes; null if it need not be sent.
  */
 export function sayInTurn<K>(
   waiting: Iterable<K>,

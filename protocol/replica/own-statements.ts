@@ -13,7 +13,7 @@ import { isOrdered } from './block-content.ts';
 import { insertStatement, sayInTurn } from './mempool.ts';
 import type { DutyState, ReplicaState } from './state.ts';
 
-/** What every statement about a duty begins with. */
+/** The fields that all statements about a duty share. */
 export function subject({
   duty,
 }: DutyState): Omit<Extract<Statement, { kind: 'commit' }>, 'kind' | 'digest'> {
@@ -21,15 +21,15 @@ export function subject({
   return { seat, job, lane, wave, drawId };
 }
 
-/** Statements of which a seat makes one, never the other, about one draw. */
+/** Mutually exclusive statement kinds: a seat signs only one of the two for a draw. */
 const excluded: Partial<Record<StatementKind, StatementKind>> = {
   commit: 'abstain',
   abstain: 'commit',
 };
 
 /**
- * Signs a statement once and says it. What was signed before is said again as it was, and nothing
- * that excludes it is signed, also when a new start came to another outcome.
+ * Signs a statement once and publishes it. A statement that was signed earlier is resent unchanged, and
+ * nothing that conflicts with it is signed, even if execution after a restart had a different outcome.
  * @see spec/protocol/replica.md R53
  */
 export function say(state: ReplicaState, key: string, statement: Statement): void {
@@ -52,7 +52,7 @@ function publishStatement(state: ReplicaState, signed: SignedStatement): number 
   return bytes.length;
 }
 
-/** Says again what of ours a chain has not ordered. @see spec/protocol/replica.md R71 */
+/** Rebroadcasts our statements that a chain has not ordered. @see spec/protocol/replica.md R71 */
 export function repeatStatements(state: ReplicaState, cursor: StateCursor): void {
   const { said } = state;
   sayInTurn(
@@ -70,7 +70,7 @@ export function repeatStatements(state: ReplicaState, cursor: StateCursor): void
   );
 }
 
-/** Forgets own statements about jobs that have ended: nobody can ask for another. */
+/** Drops our statements about jobs that have ended, since no further statement can be required. */
 export function forgetSaid(state: ReplicaState): void {
   const cursor = new StateCursor(state.final.map);
   for (const [about, { statement }] of state.said)

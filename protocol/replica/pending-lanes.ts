@@ -45,22 +45,24 @@ export function withHeard(
   );
 }
 
-/** Lanes with statements that are looked at one by one: where there are more, one always moves. */
+/**
+ * Maximum lanes with statements to inspect individually. With more, a block is assumed to advance one.
+ */
 const lookedCountMax = 64;
 
-/** What a block would do to a lane: nothing yet, accept it, or something that others wait for. */
+/** A block's effect on a lane: none yet, acceptance, or a change that others are waiting for. */
 type LaneMove = 'none' | 'accepts' | 'urgent';
 
-/** Of each chain, the lanes that were looked at, by what had been heard of them. */
+/** Cache of the inspected lanes for each chain, valid while a lane's statement count is unchanged. */
 const looked = new WeakMap<
   ChainState,
   Map<string, { readonly heard: number; readonly move: LaneMove }>
 >();
 
 /**
- * Whether a block on a chain would bring anything on: order a job or a transaction, end a job, let
- * a lane draw more seats, or close its commits without a silent one. Statements of which others must
- * still follow can wait.
+ * Whether a block on a chain would make progress: order a job or a transaction, end a job, let a lane
+ * draw more seats, or close a lane's commits despite a silent seat. Statements that have no effect until
+ * others follow can wait.
  */
 export function bringsOn({ pool, rules }: ReplicaState, chain: ChainState): boolean {
   for (const { signed } of pool.jobs.values()) if (isOrderable(chain, signed.job)) return true;
@@ -105,10 +107,10 @@ function moveOf(
   const { height, timeMs } = chain.header;
   const at = { height: height + 1, timeMs };
   const heard = withHeard(pool, lane, rules, at);
-  // Deadlines that are still to come are in the agenda.
+  // Future deadlines are handled by the agenda.
   const after = endHidden(heard, rules, { ...at, isOver: ({ dueMs }) => timeMs >= dueMs });
   if (after.outcome === 'accepted') return 'accepts';
   if (after.outcome !== 'open' || awaitsDraw(after)) return 'urgent';
-  // Beside a silent seat, nobody gives a name before a block has closed the commits.
+  // If a seat is silent, no seat sends its name until a block has closed the commits.
   return after !== heard && !isComplete(heard, rules) ? 'urgent' : 'none';
 }

@@ -24,14 +24,14 @@ import { draftedWorkMax, noteTrial } from './transactions.ts';
 import { addOwnBlock, chainAt } from './tree.ts';
 import { pushedBlockCodec } from './wire.ts';
 
-/** Certificates that an announcement names: the parent's, and the Skips next to the block. */
+/** Maximum certificates that an announcement lists: the parent's, and the Skips closest to the block. */
 const restCountMax = 1_024;
 
 type Lead = Extract<EngineEffect, { kind: 'lead' }>;
 
 /**
- * Remembers that we lead a view; the block is made when its time has come. A later word about the
- * same view names a better parent, which counts unless the block is made.
+ * Records that we lead a view; the block is built when it is due. A later `lead` effect for the same
+ * view names a better parent, which is used unless the block has already been built.
  * @see spec/protocol/replica.md R40
  */
 export function takeLead(state: ReplicaState, { view, parent, notar, skips }: Lead): void {
@@ -40,7 +40,7 @@ export function takeLead(state: ReplicaState, { view, parent, notar, skips }: Le
     return;
   }
   mark('R40');
-  // The list is a hint for those who lack them: a long outage must not make it too long to send.
+  // The list is only a hint for peers that lack them. A long outage must not make it too long to send.
   const nearest = skips.slice(-(restCountMax - 1));
   const rests = [...(notar === null ? [] : [notar]), ...nearest].map((certificate) =>
     certificateId(certificate),
@@ -54,7 +54,7 @@ export function isBusy({ pool, working, final }: ReplicaState): boolean {
   return waits || working.size > 0 || openJobs(final).size > 0 || hasBacklog(final);
 }
 
-/** Steps in which the end of an epoch should become final by itself, without a block above it. */
+/** Steps to wait for the end of an epoch to become final by itself, without a block on top of it. */
 const overrunStepCount = 4;
 
 /** When our proposal is due; null while we do not lead, or lack the parent. */
@@ -72,9 +72,9 @@ export function proposalDueAt(state: ReplicaState): number | null {
   return isLate(state, parent) ? Math.max(due, state.engine.enteredAt + stepMinMs) : due;
 }
 
-/** A block costs each node much the same however little it has, so a busy leader lets more gather. */
+/** A block costs each node about the same however few items it has, so a busy leader batches more. */
 const paceFactor = 2;
-/** The pace stays well within what others wait for a leader, and seats are given to speak. */
+/** Keeps the pacing delay well below both the view timeout and the commit window. */
 const paceParts = 5;
 
 /** @see spec/protocol/replica.md R81 */
@@ -86,17 +86,17 @@ export function paceOf({ rules }: ReplicaState, blockMs: number): number {
 }
 
 function pacedAt(state: ReplicaState, parent: BlockRef): number {
-  // A parent that seems to have come later than now has seen the clock set back.
+  // If the parent appears to have arrived in the future, the clock was set back.
   const sinceMs = arrivedMs(state, parent);
   return state.paceMs === 0 || sinceMs > state.now ? 0 : sinceMs + state.paceMs;
 }
 
-/** Chain time that lags gains one of so many parts of each wait. */
+/** When chain time lags, it catches up by 1 / `catchUpParts` of each wait. */
 const catchUpParts = 4;
 
 /**
- * When a block on a parent is due by the clock while jobs are open. Where chain time lags, every
- * deadline is past by the clock, so the wait counts from the arrival of the parent.
+ * The clock time at which a block on a parent is due while jobs are open. If chain time lags, every
+ * deadline has already passed by the clock, so the wait is measured from the arrival of the parent.
  * @see spec/protocol/replica.md R77
  */
 export function busyDueAt(state: ReplicaState, parent: BlockRef): number {
@@ -108,8 +108,8 @@ export function busyDueAt(state: ReplicaState, parent: BlockRef): number {
 }
 
 /**
- * The chain time at which open jobs need a block on a parent. Each block costs every seat some time
- * that its lanes could use, so that one which would bring nothing on waits for a deadline.
+ * The chain time at which open jobs need a block on a parent. Each block costs every seat time that it
+ * could spend on its lanes, so a block that would make no progress waits for a deadline.
  */
 function neededMs(state: ReplicaState, parent: BlockRef): number {
   const { genesis } = state.rules.ledger;
@@ -127,7 +127,7 @@ function neededMs(state: ReplicaState, parent: BlockRef): number {
   return Math.max(least, look);
 }
 
-// Every step asks for it.
+// Cached, because every step needs this value.
 const nextLooks = new WeakMap<ChainState, number>();
 
 function hasOpenJobs(state: ReplicaState, { id }: BlockRef): boolean {
@@ -146,21 +146,21 @@ function isLate(state: ReplicaState, parent: BlockRef): boolean {
 }
 
 /**
- * The latest time that we give to a block. Deadlines of open jobs are chain times: if it caught up
- * at once after an outage, their waves would be over before any seat could have run its lane. So it
- * goes about as fast as the clock then, and up to twice as fast; of an outage counts what the views
- * since the parent may take.
+ * The latest timestamp that we give a block. The deadlines of open jobs are in chain time. If chain time
+ * caught up all at once after an outage, their waves would be over before any seat could run its lane.
+ * So while jobs are open, chain time advances about as fast as the clock, and up to twice as fast. An
+ * outage counts only for as long as the views since the parent may take.
  */
 function latestMs(state: ReplicaState, { view, parent }: Leadership): number {
   const { stepMinMs, stepMaxMs, viewTimeoutMs, commitWindowMs } =
     state.rules.ledger.genesis.parameters;
   if (!hasOpenJobs(state, parent)) return parent.time + stepMaxMs;
   mark('R72');
-  // From version 2 on, a leader may have waited for a deadline: its block must reach that.
+  // From version 2 on, a leader may have waited for a deadline, and its block must reach that time.
   const leastMs = Math.max(2 * stepMinMs, neededMs(state, parent) - parent.time);
   const viewsMs = (view - parent.view) * viewTimeoutMs;
   const waitedMs = state.now - arrivedMs(state, parent);
-  // Short windows cannot lose more than that to an outage.
+  // With short windows, an outage must not use up more chain time than this.
   const lostMs = Math.min(viewTimeoutMs, Math.floor(commitWindowMs / 2));
   if (state.rules.ledger.features.shortWindows && waitedMs > viewsMs + leastMs + stepMaxMs)
     return parent.time + Math.min(Math.max(lostMs, stepMinMs), stepMaxMs);
@@ -169,8 +169,8 @@ function latestMs(state: ReplicaState, { view, parent }: Leadership): number {
 }
 
 /**
- * Makes the block of the view that we lead, if it is due. It is announced once consensus has taken
- * it and our own vote for it is logged.
+ * Builds the block for the view that we lead, if it is due. The block is announced once consensus has
+ * accepted it and our own vote for it is logged.
  * @see spec/protocol/replica.md R42, R43, R72
  */
 export function proposeDue(state: ReplicaState): TreeEntry | null {
@@ -208,12 +208,15 @@ export function proposeDue(state: ReplicaState): TreeEntry | null {
   return addOwnBlock(state, block, rests, draft, parent.header.view);
 }
 
-/** Bytes of a block that is pushed whole: larger bodies are asked for, from whoever has them. */
+/**
+ * Maximum bytes of a block that is pushed whole. Peers request larger bodies from any node that has
+ * them.
+ */
 const pushedBytesMax = 32_768;
 
 /**
- * Announces a block by its header. A small body goes ahead of it: whoever had to ask for it would
- * be two hops late.
+ * Announces a block by its header. A small body is pushed first, because requesting it would delay a
+ * peer by two hops.
  * @see spec/protocol/replica.md R45
  */
 export function announce(state: ReplicaState, entry: TreeEntry): void {
@@ -229,7 +232,7 @@ export function announce(state: ReplicaState, entry: TreeEntry): void {
   publish(proposalCodec.encode({ header, signature, rests }));
 }
 
-// What can be seen to have no place on any chain; the rest may fit a later block or another fork.
+// Codes of items that are invalid on every chain. Other items may fit a later block or another fork.
 const hopeless = new Set([
   'STATEMENT_SIGNATURE',
   'LANE_REVEAL_MISMATCH',
@@ -238,7 +241,7 @@ const hopeless = new Set([
   'ITEM_FAULT',
 ]);
 
-/** A transaction that a draft has refused is not offered again before it has passed a trial. */
+/** A transaction that a draft has rejected is not offered again until it passes another trial. */
 function noteRefused({ pool, final }: ReplicaState, left: Draft['left']): void {
   for (const { item, code } of left) {
     if (item.kind !== 'transaction' || code.startsWith('BLOCK_')) continue;

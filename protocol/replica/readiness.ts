@@ -1,4 +1,6 @@
-/** Says that our seat is ready for other rules, hears who else is, and makes the certificate of a switch. */
+/**
+ * Signals our seat's readiness for new rules, collects other signals, and builds the switch certificate.
+ */
 import { mark } from '../assert.ts';
 import { faultyMax } from '../consensus/seats.ts';
 import type { ItemOf } from '../ledger/block.ts';
@@ -9,15 +11,18 @@ import { StateCursor } from '../ledger/state.ts';
 import { seatIndex } from './epoch.ts';
 import type { Leadership, Readiness, ReplicaState } from './state.ts';
 
-/** Times in an epoch that a seat says it: gossip loses messages, and nodes start anew. */
+/** How often per epoch a seat signals readiness: gossip loses messages, and nodes restart. */
 const sayCount = 8;
-/** Most milliseconds in between: a leader that has just started needs all of them, and operators watch. */
+/**
+ * Maximum milliseconds between signals: a leader that has just started needs all of them, and operators
+ * monitor them.
+ */
 const sayMsMax = 15_000;
 
-/** Those of 1,100 seats: many more do not fit into an item. */
+/** The quorum of 1,100 seats. Many more signers would not fit in an item. */
 const signerCountMax = readyQuorum(1_100);
 
-/** Of the epoch after that of a final block; null where there are no epochs. */
+/** The readiness for the epoch after that of a final block; null in a network without epochs. */
 export function readinessAt(final: ChainState, before: Readiness | null): Readiness | null {
   const epoch = final.header.epoch + 1;
   if (before?.epoch === epoch) return before;
@@ -26,7 +31,7 @@ export function readinessAt(final: ChainState, before: Readiness | null): Readin
   return next ? { epoch, seats: cursor.seats(next)!, heard: new Map(), sayAt: 0 } : null;
 }
 
-/** Keeps the highest version of each seat. Its signature has been judged. */
+/** Keeps the highest version that each seat has signaled. The signature has already been verified. */
 export function hearReady({ readiness }: ReplicaState, ready: Ready): void {
   if (readiness?.epoch !== ready.epoch) return;
   if (ready.version > (readiness.heard.get(ready.seat)?.version ?? 0))
@@ -51,8 +56,8 @@ export function sayReady(state: ReplicaState): void {
 }
 
 /**
- * The certificate that a leader puts first. After f + 1 views without a block, the epoch begins by the
- * old rules: some seats have signed for software that they do not run.
+ * The switch certificate that a leader puts first in its block. After f + 1 views without a block, the
+ * epoch begins under the old rules, because some seats have signed for software that they do not run.
  * @see spec/protocol/four.md F42
  */
 export function offeredSwitch(

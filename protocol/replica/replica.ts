@@ -61,7 +61,7 @@ import type { Ballot, SyncResponse } from './wire.ts';
 export type Stepped = { readonly state: ReplicaState; readonly effects: readonly Effect[] };
 
 /**
- * Steps the replica by one input. Total: every input has an answer in every state.
+ * Steps the replica by one input. Every input is handled in every state.
  * @see spec/protocol/replica.md
  */
 export function step(state: ReplicaState, input: Input): Stepped {
@@ -77,8 +77,8 @@ export function step(state: ReplicaState, input: Input): Stepped {
 }
 
 /**
- * Follows a clock that was set back: what was to happen soon would otherwise wait for as long as
- * it was set back.
+ * Adjusts the timers after the clock was set back. Otherwise they would all be delayed by the amount
+ * that the clock moved.
  */
 function rebase(state: ReplicaState, now: number): void {
   mark('R58');
@@ -164,7 +164,7 @@ function takeTransaction(state: ReplicaState, signed: SignedTransaction): void {
   else state.effects.push({ kind: 'notice', notice: { kind: 'transaction-refused', code } });
 }
 
-/** Publishes a transaction, among the jobs. Returns its length in bytes. */
+/** Publishes a transaction on the `jobs` topic. Returns its length in bytes. */
 function publishTransaction(state: ReplicaState, signed: SignedTransaction): number {
   const bytes = signedTransactionCodec.encode(signed);
   noteSaid(state, signed);
@@ -214,14 +214,14 @@ function hearStatement(state: ReplicaState, signed: SignedStatement): void {
   else if (insertStatement(state.pool, signed) === 'new') {
     mark('R37');
     checkCommitter(state, signed);
-    // What others have said can be all that our own next statement waited for.
+    // Our own next statement may have been waiting only for this one.
     if (state.rules.ledger.features.hiddenLanes) followDuties(state, signed.statement);
   }
 }
 
 /**
- * Whether the seat that drew the job has signed. A judge takes the word of any seat with that number,
- * be it of an earlier epoch.
+ * Whether the statement was signed by the seat in the job's own seat set. Gossip validation accepts the
+ * signature of any seat with that index, even one from an earlier epoch.
  * @see spec/protocol/epochs.md G47
  */
 function isOfItsSeat(
@@ -232,7 +232,7 @@ function isOfItsSeat(
   const { seat } = statement;
   const plan = cursor.job(statement.job)?.plan ?? null;
   const drawn = plan === null ? null : cursor.seats(plan.seatSetHash);
-  // What is drawn above the final block is of this epoch.
+  // A draw above the final block uses the seats of the current epoch.
   const key = (drawn ?? ledger.seats)[seat]?.publicKey;
   if (key === undefined) return false;
   const isSame = (seats: readonly Seat[]): boolean =>
@@ -293,7 +293,7 @@ function runEngine(state: ReplicaState, input: EngineInput): void {
   for (const effect of effects) follow(state, effect);
 }
 
-/** Gives the engine the blocks again that it had dropped and that a certificate names. */
+/** Gives the engine back the blocks that it had dropped and that a certificate references. */
 function recall(state: ReplicaState): void {
   const { now } = state;
   for (const id of state.recalled.splice(0)) {
@@ -306,7 +306,7 @@ function recall(state: ReplicaState): void {
   }
 }
 
-/** Progress that one input can make is bounded by the blocks at hand. */
+/** The progress that one input can cause is bounded by the number of blocks that we hold. */
 const settleRoundMax = 65_536;
 
 /** Repeats all follow-up work until nothing changes. */
@@ -317,7 +317,7 @@ export function settle(state: ReplicaState): void {
     assert(round < settleRoundMax, 'an input is dealt with at some time');
     recall(state);
     const valid = applyReady(state);
-    // What a valid block brings is kept and begun before anything is signed about it.
+    // Store a valid block's jobs and start its duties before anything is signed about the block.
     for (const entry of valid) learn(state, entry);
     for (const entry of valid)
       runEngine(state, { kind: 'validated', now: state.now, id: entry.ref.id });
@@ -341,7 +341,7 @@ function propose(state: ReplicaState): boolean {
   learn(state, own);
   const { id, view } = own.ref;
   runEngine(state, { kind: 'proposed', now: state.now, block: own.ref });
-  // Only with our vote for it logged: that vote keeps us from proposing twice after a new start.
+  // Announce only once our vote is logged: that vote keeps us from proposing twice after a restart.
   if (isOwnVote(state, view, id)) announce(state, own);
   else {
     mark('R59');
@@ -350,7 +350,10 @@ function propose(state: ReplicaState): boolean {
   return true;
 }
 
-/** Tells consensus how long to wait for the leader. Returns from when on that has work, if it has any. */
+/**
+ * Tells consensus how long to wait for the leader. Returns the time from which the leader has work, if
+ * any.
+ */
 function tellPace(state: ReplicaState): number | null {
   const { now, engine } = state;
   state.busy = isBusy(state);
@@ -368,7 +371,7 @@ function tellPace(state: ReplicaState): number | null {
 }
 
 /**
- * Announces again what the chain has not ordered: gossip loses messages, and tells nobody.
+ * Rebroadcasts what the chain has not ordered, because gossip loses messages silently.
  * @see spec/protocol/replica.md R56, R71
  */
 function repeatAll(state: ReplicaState): void {
@@ -378,7 +381,7 @@ function repeatAll(state: ReplicaState): void {
     mark('G43');
     publishBallot(state, { kind: 'certificate', certificate: state.closing });
   }
-  // What the chain of the next block has is on its way; should that chain lose, it is said later.
+  // Skip items in the chain that the next block builds on. If that chain loses, they are resent later.
   const tip = chainAt(state, parentOf(state.engine)?.id ?? state.finalRef.id) ?? state.final;
   const cursor = new StateCursor(tip.map);
   repeatStatements(state, cursor);
@@ -406,8 +409,8 @@ function toEndOf<K>(keys: Set<K>): (key: K) => void {
 }
 
 /**
- * When we repeat ourselves in the view that goes on: ever later, so that a network that is slow
- * because it is busy is not made slower. Null while we have said nothing that is open.
+ * When to resend our messages for the current view. The interval keeps growing, so that we do not
+ * further slow down a busy network. Null if we have no votes in this view or the previous one.
  */
 function repeatViewAt({ engine, rules, viewSaidAt }: ReplicaState): number | null {
   const { view, own, enteredAt } = engine;
@@ -417,7 +420,7 @@ function repeatViewAt({ engine, rules, viewSaidAt }: ReplicaState): number | nul
 }
 
 /**
- * Says again what we have to say in a view that goes on for long, and what let us into it.
+ * Resends our messages for a view that is taking long, and the certificate that let us enter it.
  * @see spec/protocol/replica.md R57
  */
 function repeatView(state: ReplicaState): void {

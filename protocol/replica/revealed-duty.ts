@@ -12,7 +12,7 @@ import type { LaneOutcome } from './input.ts';
 import { say, subject } from './own-statements.ts';
 import type { DutyState, ReplicaState } from './state.ts';
 
-/** Says what is due about a lane. Returns whether the duty goes on. */
+/** Sends the statements that are due for a lane. Returns whether the duty continues. */
 export function followShown(
   state: ReplicaState,
   held: DutyState,
@@ -25,13 +25,13 @@ export function followShown(
   assert(slot !== undefined, 'a draw has one set of slots');
   const isDrawnAnew = lane.slots.some((one) => one.wave > duty.wave && one.seat === duty.seat);
   if (outcome === null && slot.commit === null && isDrawnAnew) {
-    // Two runs of one lane would make a seat that is late already later still.
+    // Executing the same lane twice would further delay a seat that is already late.
     mark('R73');
     return false;
   }
   if (outcome === null || slot.abstained !== null) return true;
   if (outcome.kind === 'done' && slot.commit === null && wave.commitClose !== null) {
-    // Too late for this wave: what it came to can not be committed to any more.
+    // Too late for this wave: the outcome can no longer be committed.
     mark('R48');
     return false;
   }

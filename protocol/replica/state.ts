@@ -15,32 +15,32 @@ import type { LaneOutcome } from './input.ts';
 import type { Pool } from './mempool.ts';
 import type { SyncRequest } from './wire.ts';
 
-/** The settings of a replica. Those of the epoch are replaced when the next one begins. */
+/** The settings of a replica. The per-epoch settings are replaced when the next epoch begins. */
 export type ReplicaRules = {
   readonly ledger: LedgerRules;
-  /** The own seat in this epoch, and its keys; null for an observer. */
+  /** Our seat in this epoch, and its keys; null for an observer. */
   readonly seat: number | null;
   readonly keys: SeatKeys | null;
-  /** Milliseconds after which what is not yet ordered is announced again. */
+  /** Milliseconds after which items that are not yet ordered are announced again. */
   readonly repeatMs: number;
-  /** Milliseconds after which a missing block or certificate is asked for again. */
+  /** Milliseconds after which a missing block or certificate is requested again. */
   readonly retryMs: number;
-  /** Milliseconds without a new final block after which all votes are said again. */
+  /** Milliseconds without a new final block after which all votes are sent again. */
   readonly standstillMs: number;
   readonly engine: EngineRules;
 };
 
-/** A header with its leader's signature, and its body once that is here. */
+/** A header with its leader's signature, and its body once that has arrived. */
 type Announced = {
   readonly header: Header;
   readonly signature: Uint8Array;
-  /** Digests of the certificates that the leader says it rests on. */
+  /** Digests of the certificates that the leader cites to justify the block. */
   readonly rests: readonly Uint8Array[];
   /** The peer that sent it, or null. */
   readonly from: string | null;
-  /** A certificate asked for it, or our own disk: it is no junk. */
+  /** A certificate references it, or it came from our own disk, so it is not spam. */
   readonly sure: boolean;
-  /** It lies below a block that a Final certificate names: f + 1 honest seats have checked it. */
+  /** It is an ancestor of a block with a Final certificate, so f + 1 honest seats have checked it. */
   readonly vouched: boolean;
   items: readonly Uint8Array[] | null;
 };
@@ -48,15 +48,15 @@ type Announced = {
 /** A block above the last final one, as far as it is known. */
 export type TreeEntry = Announced & {
   readonly ref: BlockRef;
-  /** By our clock, when it came into the tree. */
+  /** When it entered the tree, by our clock. */
   readonly arrivedMs: number;
-  /** The chain with this block applied; null until its parent's is there too. */
+  /** The chain with this block applied; null until its parent has been applied too. */
   chain: ChainState | null;
   /** Jobs that this block ended; none until it is applied. */
   ended: readonly EndedJob[];
   fault: string | null;
   validated: boolean;
-  /** A certificate vouches for it: its missing ancestors' bodies have been asked for. */
+  /** A certificate vouches for it, and the missing bodies of its ancestors have been requested. */
   sought: boolean;
 };
 
@@ -65,27 +65,27 @@ export type Orphan = Announced & {
   readonly id: Hex;
   readonly parent: Hex;
   /**
-   * An ancestor of which the blocks between are orphans too, and the height of the lowest of them
-   * and this one. It moves down as far as it is looked for, so that long ways are gone once.
+   * An ancestor that is reached through orphans only, and the lowest height among those orphans and this
+   * one. Each lookup moves this pointer further down, so that a long path is walked only once.
    */
   below: Hex;
   lowest: number;
 };
 
-/** A request that is open, or that waits to be sent. */
+/** A request that is in flight or waiting to be sent. */
 export type Wanted = {
   readonly request: SyncRequest;
-  /** The view from which on nobody needs the answer, unless it is certified. */
+  /** The response is no longer needed after this view, unless the request is certified. */
   readonly view: number;
-  /** A quorum vouches for what is asked: it exists, and is asked for until it is here. */
+  /** A quorum vouches for the data, so it exists and is requested until it arrives. */
   certified: boolean;
-  /** The proposal that rests on the certificates that are asked for. */
+  /** The proposal that depends on the requested certificates. */
   readonly about: Hex | null;
-  /** A peer that should know; only the first question prefers it. */
+  /** A peer that should have the data; only the first attempt prefers it. */
   prefer: string | null;
-  /** Id of the question that is out; null while it waits. */
+  /** Id of the attempt in flight; null while the request is waiting. */
   out: number | null;
-  /** When it is to be asked; while it is out, when it counts as lost. */
+  /** When to send the request or, while it is in flight, when it counts as lost. */
   at: number;
 };
 
@@ -109,7 +109,7 @@ export type Readiness = {
   readonly epoch: number;
   readonly seats: readonly Seat[];
   readonly heard: Map<number, Ready>;
-  /** When we say it next. */
+  /** When we next signal our readiness. */
   sayAt: number;
 };
 
@@ -117,56 +117,56 @@ export type Readiness = {
 export type CertifiedBlock = { readonly id: Hex; readonly certificate: Certificate };
 
 /**
- * Everything a replica remembers. It belongs to {@link step}, which consumes it: after a step only
- * the state that the step returned may be used.
+ * The whole state of a replica. {@link step} consumes it: after a step, only the state that the step
+ * returned may be used.
  */
 export type ReplicaState = {
   rules: ReplicaRules;
-  /** Sets of seats beside those of this epoch, of which some have lanes that are open. */
+  /** Seat sets other than this epoch's, some of which have open lanes. */
   otherSeats: readonly (readonly Seat[])[];
-  /** Null where there are no epochs. */
+  /** Null in a network without epochs. */
   readiness: Readiness | null;
   /** The version of the rules that our operator is ready for. */
   readyFor: number | null;
-  /** A final block has this version, which we do not know: nothing after it can be followed. */
+  /** An unknown rules version found in a final block. We cannot follow the chain past that block. */
   unknownRules: number | null;
-  /** What made the end of the last epoch final: for those who have not heard of it. */
+  /** The certificate that finalized the end of the last epoch, kept for peers that missed it. */
   closing: Certificate | null;
-  /** What consensus asked for when it began in this epoch, until it is done. */
+  /** The effects that the engine returned when it started in this epoch, until they are performed. */
   readonly begun: EngineEffect[];
   now: number;
   engine: EngineState;
-  /** The chain at the last final block, that block as consensus sees it, when it came here. */
+  /** The chain at the last final block, that block as consensus sees it, and when it arrived. */
   final: ChainState;
   finalRef: BlockRef;
   finalArrivedMs: number;
   finalCertificate: Certificate | null;
   readonly tree: Map<Hex, TreeEntry>;
-  /** Of the tree: blocks that may yet become valid, parents first. */
+  /** The blocks in the tree that may still become valid, parents first. */
   readonly unsettled: Map<Hex, TreeEntry>;
-  /** Of the tree: blocks at which jobs are open. */
+  /** The blocks in the tree at which jobs are open. */
   readonly working: Set<Hex>;
   readonly orphans: Map<Hex, Orphan>;
   /** Orphans by the parent that they wait for. */
   readonly waiting: Map<Hex, Orphan[]>;
   /** Blocks in tree and orphans that nothing vouches for, by view. */
   unsure: Map<number, Hex[]>;
-  /** Own and adopted certificates from the last final block on, by digest, for peers that ask. */
+  /** Certificates that we built or adopted since the last final block, by digest, to serve to peers. */
   readonly certificates: Map<Hex, { readonly view: number; readonly certificate: Certificate }>;
   readonly wanted: Map<string, Wanted>;
-  /** When each of them is to be looked at: an entry counts if its time is that of the question. */
+  /** When each request is next due. An entry is current only if its time equals the request's `at`. */
   readonly agenda: Agenda;
-  /** Of them, those that nothing certifies: nobody needs their answer for long. */
+  /** The keys of uncertified requests, whose responses are only needed for a short time. */
   readonly fleeting: Set<string>;
-  /** View of the final block at which the certified ones were last looked through. */
+  /** The view of the final block when the certified requests were last pruned. */
   wantedFromView: number;
   readonly asked: Map<number, string>;
-  /** The view up to which bodies have been asked for. */
+  /** The view up to which bodies have been requested. */
   reachedView: number;
-  /** The highest Final-certified block, and one below it, whose chains are not at hand yet. */
+  /** The highest Final-certified block, and a lower one, whose chains we do not have yet. */
   certified: CertifiedBlock | null;
   stretch: CertifiedBlock | null;
-  /** Blocks here of which consensus is to be told once more. */
+  /** Blocks that we hold and that must be reported to the engine again. */
   recalled: Hex[];
   leadership: Leadership | null;
   /** Views in which we have proposed, with the block: never two in one view. */
@@ -175,17 +175,17 @@ export type ReplicaState = {
   /** Jobs that are open in a chain we hold, by id. */
   readonly jobs: Map<Hex, SignedJob>;
   readonly duties: Map<string, DutyState>;
-  /** Own statements, by what they are about: each is signed once and said until it is ordered. */
+  /** Our statements, by subject. Each is signed once and rebroadcast until it is ordered. */
   readonly said: Map<string, SignedStatement>;
-  /** When everything of ours that is not ordered, and what we said in this view, is said again. */
+  /** When our unordered items are next rebroadcast, and when we last sent our messages for this view. */
   repeatAt: number;
   viewSaidAt: number;
-  /** Of each such job, transaction and statement: not before when, and after which pause. */
+  /** The backoff of each such job, transaction and statement: its earliest resend time and its pause. */
   repeats: WeakMap<object, { readonly dueAt: number; readonly pauseMs: number }>;
-  /** The least time from the arrival of a block to our own on it; it grows with the load. */
+  /** Minimum time from the arrival of a block to our own proposal on it; it grows with the load. */
   paceMs: number;
   busy: boolean;
-  /** Our view and clock at the first vote that we heard in this epoch, and at each seat's last one. */
+  /** Our view and clock at the first vote that we received in this epoch, and at each seat's last one. */
   voted: { since: Moment | null; readonly seats: Map<number, Moment> };
   nextId: number;
   /** The peer that sent the current input, or null. */
@@ -194,11 +194,11 @@ export type ReplicaState = {
   effects: Effect[];
 };
 
-// Keep what is due when: the earliest first, among equals in the order in which they came.
+// The agenda is a priority queue: the earliest time comes first, and ties go in insertion order.
 
 type Entry = { readonly at: number; readonly order: number; readonly key: string };
 
-/** A binary heap. The same key may stand in it more than once: whoever takes it knows which counts. */
+/** A binary heap. A key may appear more than once; the caller decides which entry is current. */
 export type Agenda = { readonly heap: Entry[]; order: number };
 
 export function emptyAgenda(): Agenda {
@@ -227,7 +227,7 @@ export function addTo(agenda: Agenda, key: string, at: number): void {
   heap[hole] = entry;
 }
 
-/** What is due first; undefined when nothing is. */
+/** The entry that is due first; undefined if the agenda is empty. */
 export function firstOf({ heap }: Agenda): Entry | undefined {
   return heap[0];
 }

@@ -1,4 +1,4 @@
-/** Validates the blocks and certificates that peers send on request, and serves theirs. */
+/** Validates the blocks and certificates that peers send on request, and serves the requests of peers. */
 import { mark } from '../assert.ts';
 import { hex, sameBytes } from '../brand.ts';
 import { type Certificate, certificateId, checkCertificate } from '../consensus/message.ts';
@@ -9,7 +9,7 @@ import type { ReceivedHeader } from './tree.ts';
 import { judgeHeader } from './validate-gossip.ts';
 import { certificateBytes, type SealedBlock, type SyncRequest, type SyncResponse } from './wire.ts';
 
-/** The content of a valid answer: blocks, parents first, and certificates. */
+/** The content of a valid response: blocks, parents first, and certificates. */
 export type SyncContent = {
   readonly arrivals: readonly ReceivedHeader[];
   readonly certificates: readonly Certificate[];
@@ -18,7 +18,7 @@ export type SyncContent = {
 const nothing: SyncContent = { arrivals: [], certificates: [] };
 
 /**
- * Reads an answer. Whatever is not what was asked for is left out: the question is asked again.
+ * Reads a response. Anything that does not match the request is discarded, and the request is retried.
  * @see spec/protocol/replica.md R29, R30, R31
  */
 export function readAnswer(
@@ -51,7 +51,9 @@ function isProposed(state: ReplicaState, { header, signature }: SealedBlock): bo
   return judgeHeader(header, signature, state.rules.ledger).verdict === 'accept';
 }
 
-/** Final blocks that link our own last one to a Final certificate. Remembers that certificate. */
+/**
+ * Reads final blocks that link our last final block to a Final certificate, and records the certificate.
+ */
 function readStretch(
   state: ReplicaState,
   { blocks, certificate }: Extract<SyncResponse, { kind: 'final' }>,
@@ -76,7 +78,7 @@ function readStretch(
 
 // Answer the requests of peers from memory, where possible.
 
-/** An answer from what is above the last final block; null where only the disk can tell. */
+/** A response from the data above the last final block; null if the request needs the disk. */
 export function serveFromMemory(state: ReplicaState, request: SyncRequest): SyncResponse | null {
   switch (request.kind) {
     case 'block': {
@@ -94,7 +96,7 @@ export function serveFromMemory(state: ReplicaState, request: SyncRequest): Sync
         const held = state.certificates.get(hex(id));
         if (held === undefined) continue;
         bytes += certificateBytes(held.certificate);
-        if (bytes > blockBytesMax) break; // Whoever lacks more asks again.
+        if (bytes > blockBytesMax) break; // The peer requests the rest again.
         certificates.push(held.certificate);
       }
       return { kind: 'certificates', certificates };

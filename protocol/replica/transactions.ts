@@ -25,27 +25,27 @@ import { transactionsWeightMax, transactionWeight } from '../ledger/weight.ts';
 import { blockTransactionCountMax } from '../params.ts';
 import { type Bid, bidOf, type Reservation, rateScale, replacementPrice } from './bids.ts';
 
-/** Transactions of all accounts and of one that a pool keeps: what 16 blocks order, and one. */
+/** Pool limits: 16 blocks' worth of transactions in total, and one block's worth per account. */
 export const pooledTransactionCountMax = 16 * blockTransactionCountMax;
 export const pooledTransactionsOfAccountMax = blockTransactionCountMax;
-/** Reserved places, in addition to those. Each room takes a few seconds of blocks to empty. */
+/** Reserved slots, in addition to those limits. Blocks take a few seconds to drain each kind. */
 export const reservedCountMax = { evidence: 128, stored: 512 } as const;
 /** The weight of reserved transactions that goes first. The other half of a block is for bids. */
 const reservedWeightMax = transactionsWeightMax / 2;
 
 /**
- * Work (`StateCursor.work`) after which a leader adds no transaction to its block, and a node tries no
- * more of its pool again: some 500 messages, and a quarter of that. Before version 4 the rules bound neither, and a
- * full block of the dearest would outlast several views.
+ * Work (`StateCursor.work`) after which a leader stops adding transactions to its block (about 500
+ * messages), and after which a node stops retrying its pool (a quarter of that). Before version 4 the
+ * rules limit neither, and a full block of the most expensive transactions would take several views.
  */
 export const draftedWorkMax = 8_192;
 export const retriedWorkMax = 2_048;
-/** Work of one account that comes in the order of arrival, before more of any other. */
+/** How much work of one account is offered in arrival order before other accounts go ahead of it. */
 const sharedWork = 512;
 /** The weight that counts as one unit of work. */
 const workWeight = 16;
 
-/** What a transaction came to on the chain of a height. */
+/** The result of trying a transaction on the chain at a given height. */
 export type Trial = {
   readonly code: string | null;
   readonly work: number;
@@ -74,12 +74,12 @@ export type TransactionPool = {
   /** The oldest come first. */
   readonly waiting: Map<Hex, SignedTransaction>;
   readonly places: Map<Hex, Place>;
-  /** Of these, the ones that were submitted here; who was announced longest ago comes first. */
+  /** The transactions that were submitted to this node, least recently announced first. */
   readonly own: Set<Hex>;
-  /** All places; the one whose last trial is the oldest comes first. */
+  /** All entries, least recently tried first. */
   readonly trials: Set<Place>;
   readonly accounts: Map<Hex, PooledAccount>;
-  /** The subjects that have a reserved place. */
+  /** The subjects that hold a reserved slot. */
   readonly reserved: Record<Reservation['room'], Set<string>>;
   /** The minimum price per part in the last final state. */
   minimumPrice: bigint;
@@ -97,7 +97,9 @@ export function emptyTransactions(): TransactionPool {
   };
 }
 
-/** Why the next block on a chain would refuse a transaction, or null. Its signature has been judged. */
+/**
+ * Why the next block on a chain would reject a transaction, or null. Its signature is already verified.
+ */
 export function transactionFault(
   chain: ChainState,
   signed: SignedTransaction,
@@ -106,7 +108,9 @@ export function transactionFault(
   return tryTransaction(chain, signed, rules).code;
 }
 
-/** Why a transaction would fail in the next block on a chain, though it is ordered and pays; or null. */
+/**
+ * Why a transaction would fail in the next block on a chain, despite being ordered and charged; or null.
+ */
 export function actionFault(
   { map, header }: ChainState,
   { transaction }: SignedTransaction,
@@ -116,7 +120,8 @@ export function actionFault(
   return refusalOf(() => applyTransaction(new StateCursor(map), transaction, header, rules));
 }
 
-// A transaction is asked about when it is judged, when it is heard, and by each who waits for it.
+// Cached, because a transaction is tried when it is validated, when it is received, and by every caller
+// that waits for it.
 const tried = new WeakMap<SignedTransaction, { on: Digest; rules: LedgerRules; trial: Trial }>();
 
 /** @see spec/protocol/account.md Q19 */
@@ -135,7 +140,7 @@ export function tryTransaction(
   if (known?.on === hash && known.rules === rules) return known.trial;
   const cursor = new StateCursor(map);
   const { transaction } = signed;
-  // One that pays for failing need not be run to be kept.
+  // A transaction that pays even when it fails can be kept without being executed.
   const isRun = transaction.priceMax === undefined;
   const apply = isRun ? applyTransaction : chargeTransaction;
   const code = refusalOf(() => apply(cursor, transaction, header, rules));
@@ -173,7 +178,7 @@ function rankOfNew({ bid }: Trial, account?: PooledAccount, replaced?: Place): b
   return rankOfBid(bid, others + bid.committed <= bid.balance, bid.minimumPrice);
 }
 
-/** The ordinary place with the lowest rank below a given one; among equals the newest. */
+/** The unreserved entry with the lowest rank below a given rank; the newest in a tie. */
 function lowestBelow(pool: TransactionPool, rank: bigint, except?: PooledAccount): Place | null {
   let lowest: Place | null = null;
   let bound = rank - 1n;
@@ -188,7 +193,7 @@ function lowestBelow(pool: TransactionPool, rank: bigint, except?: PooledAccount
   return lowest;
 }
 
-/** Why a pool does not keep a transaction, with the code that its submitter is told. */
+/** Why a pool rejects a transaction, with the code that is reported to its submitter. */
 export const poolRefusals = { full: 'POOL_FULL', underbid: 'TRANSACTION_UNDERBID' } as const;
 type PoolRefusal = keyof typeof poolRefusals;
 
@@ -239,7 +244,7 @@ export function poolRefusal(
   return typeof placement === 'string' ? placement : null;
 }
 
-/** Keeps a transaction, possibly in the place of another, or returns why not. */
+/** Adds a transaction, possibly displacing another, or returns why it was rejected. */
 export function insertTransaction(
   pool: TransactionPool,
   signed: SignedTransaction,
@@ -284,7 +289,7 @@ function removeTransaction(pool: TransactionPool, place: Place): void {
   if (account.byNonce.size === 0) pool.accounts.delete(hex(account.key));
 }
 
-/** Notes a trial of a transaction that waits. */
+/** Records a trial of a pending transaction. */
 export function noteTrial(pool: TransactionPool, id: Hex, trial: Trial): void {
   const place = pool.places.get(id);
   if (place === undefined) return;
@@ -303,8 +308,8 @@ function isOver(cursor: StateCursor, timeMs: number, { transaction }: SignedTran
 }
 
 /**
- * Drops what a final block has ordered or overtaken. What its submitter's node repeats stays until
- * then: tokens may still come for it.
+ * Drops the transactions that a final block has ordered or made obsolete. On the submitter's own node, a
+ * failing transaction stays until then, because its account may still receive tokens.
  * @see spec/protocol/account.md Q17
  */
 export function pruneTransactions(
@@ -318,7 +323,7 @@ export function pruneTransactions(
     if (isOver(cursor, chain.header.timeMs, place.signed)) drop(pool, place);
   pool.minimumPrice = presentPrice(cursor, rules);
   for (const account of pool.accounts.values()) account.balance = cursor.tokens(account.key);
-  // Reserved places have their own budget, so that a flood cannot keep obsolete ones in their room.
+  // Reserved slots have their own retry budget, so that a flood cannot keep obsolete entries in them.
   const reserved = [...pool.trials].filter(({ reservation }) => reservation !== null);
   const ordinary = [...pool.trials].filter(({ reservation }) => reservation === null);
   retry(pool, reserved, chain, rules);
@@ -341,11 +346,12 @@ function retry(
   for (const place of places) {
     const { id, signed, account, trial: last } = place;
     if (work >= retriedWorkMax) {
-      // Else expensive ones that exclude each other would hold their places for long. Good ones come again.
+      // Otherwise expensive, mutually exclusive transactions would hold their slots for a long time.
+      // Valid ones are rebroadcast.
       if (!pool.own.has(id) && failing.has(account)) drop(pool, place);
       continue;
     }
-    // The block after this one is the first that its leader made with it at hand.
+    // The next block is the first whose leader could have seen the transaction.
     if (last.code === null && last.height + 1 >= chain.header.height) continue;
     const trial = tryTransaction(chain, signed, rules);
     work += trial.work;
@@ -357,7 +363,9 @@ function retry(
   }
 }
 
-/** Those that passed their last trial, and that a chain has not overtaken; none is tried for that. */
+/**
+ * The entries that passed their last trial and that a chain has not made obsolete. Runs no new trials.
+ */
 function* hopeful({ places }: TransactionPool, { map, header }: ChainState): Generator<Place> {
   const cursor = new StateCursor(map);
   for (const place of places.values())
@@ -393,9 +401,9 @@ function promoteBlocked(ranked: readonly Ranked[]): readonly Ranked[] {
 }
 
 /**
- * What a leader offers to the next block on a chain: the whole pool, the best first. The draft skips
- * what no longer fits. Among equal ranks accounts share the block evenly, so that the expensive
- * transactions of one do not hold up the others.
+ * The transactions that a leader offers for the next block on a chain: the whole pool, best first. The
+ * draft skips those that no longer fit. Within one rank, accounts share the block evenly, so that one
+ * account's expensive transactions do not hold up the others.
  * @see spec/protocol/account.md Q18
  */
 export function offeredTransactions(

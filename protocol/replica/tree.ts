@@ -13,7 +13,7 @@ import { wantBlock } from './block-requests.ts';
 import type { Orphan, ReplicaState, TreeEntry } from './state.ts';
 import type { SealedBlock } from './wire.ts';
 
-// A header is announced, answered and announced again: it is hashed once.
+// The same header can arrive many times in announcements and responses, so its hash is cached.
 const ids = new WeakMap<Header, Hex>();
 
 /** The id of a block, as a key. */
@@ -50,14 +50,14 @@ export type ReceivedHeader = {
   readonly rests: readonly Uint8Array[];
   readonly items: readonly Uint8Array[] | null;
   readonly from: string | null;
-  /** It came with all blocks from our final one up to one that a Final certificate names. */
+  /** It arrived in a complete range from our final block up to a block with a Final certificate. */
   readonly vouched?: boolean;
   /** Whether a certificate, or our own disk, vouches for it. */
   readonly sure: boolean;
 };
 
 /**
- * Takes a header in. Returns the entries that consensus has to hear of, parents first.
+ * Adds a received header. Returns the entries that must be reported to the engine, parents first.
  * @see spec/protocol/replica.md R12 to R17
  */
 export function takeBlock(state: ReplicaState, arrival: ReceivedHeader): readonly TreeEntry[] {
@@ -91,7 +91,7 @@ export function takeBlock(state: ReplicaState, arrival: ReceivedHeader): readonl
   return place(state, orphan, arrival.items);
 }
 
-/** Puts a new header under its parent, and under it the orphans that waited for it. */
+/** Attaches a new header to its parent, and then attaches the orphans that were waiting for it. */
 function place(
   state: ReplicaState,
   orphan: Orphan,
@@ -138,7 +138,7 @@ function keepOrphan(
   items: readonly Uint8Array[] | null,
 ): void {
   const { header, id } = orphan;
-  // Its parent would have to be our final block, and is not.
+  // At this height its parent would have to be our final block, and it is not.
   if (header.height <= state.finalRef.height + 1) return;
   mark('R15');
   addOrphan(state, orphan);
@@ -154,7 +154,7 @@ function addOrphan({ orphans, waiting }: ReplicaState, orphan: Orphan): void {
   else others.push(orphan);
 }
 
-/** Forgets the orphans that are not worth keeping. */
+/** Drops the orphans that do not satisfy `keeps`. */
 export function dropOrphans(state: ReplicaState, keeps: (orphan: Orphan) => boolean): void {
   const { orphans, waiting } = state;
   const kept = [...orphans.values()].filter(keeps);
@@ -162,14 +162,14 @@ export function dropOrphans(state: ReplicaState, keeps: (orphan: Orphan) => bool
   orphans.clear();
   waiting.clear();
   for (const orphan of kept) {
-    // A way down may have led over one that is gone.
+    // Reset the shortcut, since it may have passed through an orphan that was dropped.
     orphan.below = orphan.parent;
     orphan.lowest = orphan.header.height;
     addOrphan(state, orphan);
   }
 }
 
-/** Forgets a block of the tree. */
+/** Removes a block from the tree. */
 export function dropBlock({ tree, unsettled, working }: ReplicaState, id: Hex): void {
   tree.delete(id);
   unsettled.delete(id);
@@ -177,8 +177,8 @@ export function dropBlock({ tree, unsettled, working }: ReplicaState, id: Hex): 
 }
 
 /**
- * The highest missing ancestor of an orphan, and the height of the block on it. Every orphan on the
- * way remembers it, so that the next one who asks is there at once.
+ * The highest missing ancestor of an orphan, and the height of that ancestor's child. Every orphan on
+ * the path caches the result, so that the next lookup is immediate.
  */
 export function missingBelow(
   { orphans }: ReplicaState,
@@ -197,7 +197,7 @@ export function missingBelow(
   return { id: last.below, childHeight: last.lowest };
 }
 
-/** Whether a view is the current one or the next: what others propose in it may be voted on soon. */
+/** Whether a view is the current or the next one, so that its proposals may be voted on soon. */
 export function isNear(state: ReplicaState, view: number): boolean {
   return view >= state.engine.view && view <= state.engine.view + 1;
 }
@@ -214,7 +214,7 @@ function wantParent(state: ReplicaState, { header, parent, from, sure }: Orphan)
 }
 
 /**
- * Asks for what came in too early to be asked for, when its view has come near.
+ * Requests the missing bodies and parents of headers that arrived early, once their view is near.
  * @see spec/protocol/replica.md R22
  */
 export function wantReached(state: ReplicaState): void {
@@ -222,7 +222,7 @@ export function wantReached(state: ReplicaState): void {
   if (state.reachedView === view) return;
   state.reachedView = view;
   mark('R22');
-  // What is certified has been asked for since it came.
+  // Certified blocks were already requested when they arrived.
   for (const near of [view, view + 1])
     for (const id of state.unsure.get(near) ?? []) {
       const entry = state.tree.get(id);
@@ -241,10 +241,10 @@ function takeBody(
   holder: TreeEntry | Orphan,
   given: readonly Uint8Array[] | null,
 ): void {
-  // An empty body is known by its root: nobody needs to be asked for it.
+  // An empty body is recognized by its root and need not be requested.
   const items = given ?? (sameBytes(holder.header.itemsRoot, emptyRoot) ? emptyBody : null);
   if (items === null) return;
-  // A body that does not belong to the header says nothing about the block: it is asked for again.
+  // A body that does not match the header proves nothing about the block, so it is requested again.
   if (holder.items === null && sameBytes(itemsRoot(items), holder.header.itemsRoot)) {
     mark('R17');
     holder.items = items;
@@ -253,14 +253,14 @@ function takeBody(
 }
 
 /**
- * Applies every block whose parent is applied, and returns those that are newly valid by the
- * clock too. A block from the future is held, not refused.
+ * Applies every block whose parent is applied, and returns those that have become valid and also pass
+ * the clock check. A block with a future timestamp is held, not rejected.
  * @see spec/protocol/replica.md R18 to R20
  */
 export function applyReady(state: ReplicaState): readonly TreeEntry[] {
   const valid: TreeEntry[] = [];
   const slack = state.rules.ledger.genesis.parameters.clockSlackMs;
-  // Parents stand before their children: one pass does all.
+  // Parents come before their children, so one pass is enough.
   for (const [id, entry] of state.unsettled) {
     if (entry.chain === null) apply(state, entry);
     if (entry.fault !== null) state.unsettled.delete(id);
@@ -337,7 +337,7 @@ export function addOwnBlock(
   return entry;
 }
 
-/** When a held block's time will be near enough to the clock; null if none is held. */
+/** When a held block's timestamp will be close enough to the clock; null if no block is held. */
 export function nextHeldAt(state: ReplicaState): number | null {
   const slack = state.rules.ledger.genesis.parameters.clockSlackMs;
   let at: number | null = null;

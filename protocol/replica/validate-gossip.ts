@@ -1,4 +1,4 @@
-/** Validates a gossip message by itself, so that all honest nodes relay the same ones. */
+/** Validates a gossip message in isolation, so that all honest nodes relay the same messages. */
 
 import {
   admitTransaction,
@@ -41,19 +41,19 @@ export type GossipMessage =
   | {
       readonly topic: 'proposals';
       readonly proposal: Proposal;
-      /** The body, where the leader pushes it. */
+      /** The body, if the leader pushed it. */
       readonly items: readonly Uint8Array[] | null;
     }
   | { readonly topic: 'votes'; readonly ballot: Ballot }
   | { readonly topic: 'statements'; readonly signed: SignedStatement }
   | { readonly topic: 'rules'; readonly ready: Ready };
 
-/** What a replica can judge messages by. */
+/** The rules by which a replica validates gossip. */
 export function judgeRules({ rules, otherSeats, readiness }: ReplicaState): GossipRules {
   return { ...rules.ledger, otherSeats, readiness };
 }
 
-// A message is validated first and processed later: it is decoded once for both.
+// A message is validated first and processed later. This cache lets both share one decoding.
 const readings = new WeakMap<Uint8Array, GossipMessage>();
 
 /** Decodes a message; null if its bytes are not a message of that topic. */
@@ -96,7 +96,9 @@ function decodeGossip(topic: Topic, bytes: Uint8Array): GossipMessage | null {
   }
 }
 
-/** The rules of the epoch that goes on, and other seats that may still speak about their lanes. */
+/**
+ * The rules of the current epoch, and other seat sets that may still send statements about their lanes.
+ */
 export type GossipRules = LedgerRules & {
   readonly otherSeats?: readonly (readonly Seat[])[];
   /** The epoch after that of the last final block. */
@@ -104,19 +106,22 @@ export type GossipRules = LedgerRules & {
 };
 
 /**
- * Rejects what is false whatever else the judge may learn, ignores what is for another time, and
- * accepts the rest.
+ * Rejects a message that is invalid regardless of what the node may learn later, ignores one that
+ * belongs to another time, and accepts the rest.
  * @see spec/protocol/replica.md R1 to R11
  */
 export function judgeGossip(topic: Topic, bytes: Uint8Array, rules: GossipRules): Verdict {
-  // Our bug is no reason to penalize the sender.
+  // Do not penalize the sender for a bug in our own code.
   return unlessFault(
     () => judgeLeniently(topic, bytes, rules),
     () => ignore(itemFault),
   );
 }
 
-/** Whoever passes on what later rules allow may know of a switch. @see spec/protocol/four.md F44 */
+/**
+ * Ignores, instead of rejecting, a message that later rules allow: the sender may know of a switch. @see
+ * spec/protocol/four.md F44
+ */
 function judgeLeniently(topic: Topic, bytes: Uint8Array, rules: GossipRules): Verdict {
   const verdict = judgeMessage(topic, bytes, rules);
   const latest = latestRules();
@@ -227,7 +232,7 @@ function judgeStatement(signed: SignedStatement, rules: GossipRules): Verdict {
   });
   if (isSigned) return accept;
   if (!hasEpochs(rules)) return refuse('R10', 'STATEMENT_SIGNATURE');
-  // It may be of seats that we have not heard of.
+  // It may come from a seat set that we do not know yet.
   mark('G46');
   return ignore('STATEMENT_SIGNATURE');
 }

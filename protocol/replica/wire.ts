@@ -34,7 +34,7 @@ function enclosed<T>(inner: Codec<T>): Shape<T> {
 export const certificateShape: Shape<Certificate> = enclosed(certificateCodec);
 const voteShape: Shape<Vote> = enclosed(voteCodec);
 
-/** Most bytes of a ballot with a certificate of so many seats. */
+/** Maximum size in bytes of a ballot that carries this certificate. */
 export function certificateBytes({ seats }: Certificate): number {
   return 256 + 69 * seats.length;
 }
@@ -52,7 +52,7 @@ const requestShape = union({
   block: struct({ hash: fixedBytes(digestBytes) }),
   /** Certificates by their digests. */
   certificates: struct({ ids: list(fixedBytes(digestBytes), 1_024, 1) }),
-  /** Final blocks from a height on, up to a directly final one. */
+  /** Final blocks from a given height up to a block that has its own Final certificate. */
   final: struct({ from: uint(heightMax, 1) }),
 });
 /** A request to one peer. */
@@ -72,7 +72,7 @@ export const sealedBlockCodec: Codec<SealedBlock> = codec(
   sealedBlockShape,
 );
 
-/** A whole block as its leader pushes it by gossip, where it is small enough. */
+/** A whole block, as its leader pushes it by gossip if it is small enough. */
 export const pushedBlockCodec: Codec<{ readonly block: SealedBlock }> = codec(
   'pushed block',
   gossipBytesMax,
@@ -88,7 +88,7 @@ const responseShape = union({
     certificate: nullable(certificateShape),
   }),
 });
-/** An answer to a {@link SyncRequest} of the same kind. */
+/** A response to a {@link SyncRequest} of the same kind. */
 export type SyncResponse = ShapeOf<typeof responseShape>;
 export const syncResponseCodec: Codec<SyncResponse> = codec(
   'sync response',

@@ -11,8 +11,8 @@ export type TableQuestion = {
   /** Probability with which a wrong value may become acceptable in one lane, delta'. */
   readonly loss: Ratio;
   /**
-   * Minimum of all rows: the number of seats of a lane, so that a lane without dissent needs all of
-   * them.
+   * Lower limit for every row: the number of seats in a lane, so that a lane without dissent needs all
+   * of them.
    */
   readonly votesMin?: number;
 };
@@ -69,11 +69,11 @@ function capped(row: number, adversarial: number): number {
 /**
  * Computes the rows of a table, one after the other.
  *
- * A path goes from (0, 0) by honest and adversarial seats, in the order of the draw; row d absorbs
- * it when there are L(d) adversarial ones. `paths[b]` counts those that reach d honest and b
- * adversarial seats without being absorbed, so that h_d = paths[L - 1] ff(K, L) ff(n - K, d) /
- * ff(n, L + d), with ff the falling factorial. L(d) is the least L, not below the row before, with
- * h_d <= loss w_d. Integers only: in floating point, 0.1^9 is above 1e-9.
+ * A path goes from (0, 0) by honest and adversarial seats, in the order of the draw; row d absorbs it
+ * when there are L(d) adversarial ones. `paths[b]` counts those that reach d honest and b adversarial
+ * seats without being absorbed, so that h_d = paths[L - 1] ff(K, L) ff(n - K, d) / ff(n, L + d), with ff
+ * the falling factorial. L(d) is the smallest L, not below the previous row, with h_d <= loss w_d.
+ * Integers only: in floating point, 0.1^9 is above 1e-9.
  * @see spec/protocol/sampling.md S1
  */
 function rowsOf(question: TableQuestion): (others: number) => number {
@@ -120,7 +120,7 @@ function rowsOf(question: TableQuestion): (others: number) => number {
   };
 }
 
-/** The standing of a value in the public order of a lane. */
+/** The position of a value in the public order of a lane. */
 export type LaneStanding = {
   readonly seats: number;
   readonly adversarial: number;
@@ -142,9 +142,9 @@ export function arrivalProbability(standing: LaneStanding): Ratio {
 }
 
 /**
- * The probability that a wrong value gets at least this far: that adversarial seat number `votes`
- * comes after at most `others` honest seats. It grows with dissent and falls with votes. A reopened
- * lane may count more others than there are seats; then it is 0 or 1.
+ * The probability that a wrong value gets at least this far: that adversarial seat number `votes` comes
+ * after at most `others` honest seats. It grows with dissent and falls with votes. In a reopened lane,
+ * `others` may exceed the number of seats; the probability is then 0 or 1.
  * @see spec/protocol/sampling.md S4
  */
 export function laneBound(standing: LaneStanding): Ratio {
@@ -159,7 +159,7 @@ export function laneBound(standing: LaneStanding): Ratio {
   );
 }
 
-/** Per count of others, the arrivals out of `all`. */
+/** For each number of other seats, the number of arrivals, out of `all` outcomes. */
 function arrivalsUpTo({ seats, adversarial, votes, others }: LaneStanding): {
   readonly arrivals: readonly bigint[];
   readonly all: bigint;
@@ -168,7 +168,8 @@ function arrivalsUpTo({ seats, adversarial, votes, others }: LaneStanding): {
   let term = falling(adversarial, votes);
   const arrivals = [term];
   for (let i = 0; i < others; i++) {
-    // The binomial of the paths stays whole: C(votes - 1 + i, i) (votes + i) / (i + 1).
+    // The binomial coefficient that counts the paths stays an integer: C(votes - 1 + i, i) (votes + i) /
+    // (i + 1).
     term = (term * BigInt(votes + i) * BigInt(seats - adversarial - i)) / BigInt(i + 1);
     arrivals.push(term);
   }

@@ -7,10 +7,10 @@ import { type Digest, hash } from '../crypto/hash.ts';
 export type DrawQuestion = {
   /** Hash of the genesis. */
   readonly network: Uint8Array;
-  /** Height of the block whose successor's beacon draws, and the wave. */
+  /** The height of the block whose successor supplies the beacon, and the wave. */
   readonly height: number;
   readonly wave: number;
-  /** Beacon R of the block after it. */
+  /** Beacon R of that successor. */
   readonly beacon: Uint8Array;
   /** Seats of the epoch. */
   readonly seats: number;
@@ -48,7 +48,7 @@ export function cutLane(
 }
 
 /**
- * The order that all waves of a lane walk: the permutation from its cut on, and then from the start.
+ * The order that all waves of a lane follow: the permutation from the lane's cut, wrapping around.
  * @see spec/protocol/four.md F12
  */
 export function laneOrder(
@@ -62,16 +62,16 @@ export function laneOrder(
 
 /**
  * The cut that a job's lane takes: `(offset + lane) mod lanesMax`.
- * @param place - `offset` counts the lanes of earlier jobs of the block, `lanesMax` is G.
+ * @param position - `offset` counts the lanes of earlier jobs of the block, `lanesMax` is G.
  * @see spec/protocol/sampling.md S19
  */
-export function laneCut(place: {
+export function laneCut(position: {
   readonly offset: number;
   readonly lane: number;
   readonly lanesMax: number;
 }): number {
   mark('S19');
-  return (place.offset + place.lane) % place.lanesMax;
+  return (position.offset + position.lane) % position.lanesMax;
 }
 
 /**

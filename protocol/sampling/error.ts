@@ -4,7 +4,7 @@ import { ProtocolError } from '../errors.ts';
 export type SamplingErrorDetail = Readonly<{
   code: 'SAMPLING_ADVERSARY_TOO_LARGE';
   seats: number;
-  /** The share asked for is one of `denominator`. */
+  /** The requested share is 1 / `denominator`. */
   denominator: number;
   adversarial: number;
   adversarialMax: number;

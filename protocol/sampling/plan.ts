@@ -1,8 +1,8 @@
 /**
  * The plan of a draw: how many seats execute each share of a job, and the error bound that follows.
  *
- * The submitter states a *loss* (the accepted probability of a wrong result) and an *adversary*
- * (the share of seats assumed to lie together). Of n seats, K are then assumed adversarial.
+ * The submitter states a *loss* (the accepted probability of a wrong result) and an *adversary* (the
+ * share of seats assumed to collude). Of n seats, K are then assumed adversarial.
  *
  * - A *lane* is the group of seats that executes one share of the job. The plan says how many seats
  *   a lane has and how many lanes fit.
@@ -12,8 +12,8 @@
  *   not.
  * - A *wave* is one draw for a lane. If a lane reaches no result, a further wave draws more seats.
  *
- * Whoever lets views lapse can choose among several beacons. The plan pays for these extra draws,
- * so that the bound still holds. Everything is computed with exact fractions.
+ * An adversary who lets views time out can choose among several beacons. The plan accounts for these
+ * extra draws, so that the bound still holds. Everything is computed with exact fractions.
  *
  * The rules and the proof of the bound are in spec/protocol/sampling.md.
  */
@@ -32,7 +32,7 @@ function adversarialMax(seats: number): number {
 
 /**
  * Seats assumed adversarial: `K = ceil(seats / denominator)`, or f.
- * @throws {@link SamplingError} `SAMPLING_ADVERSARY_TOO_LARGE` where K would be above f.
+ * @throws {@link SamplingError} `SAMPLING_ADVERSARY_TOO_LARGE` if K would exceed f.
  * @see spec/protocol/sampling.md S6, S7, S8
  */
 export function adversarialSeats(seats: number, denominator: AdversaryDenominator): number {
@@ -58,7 +58,7 @@ export function adversarialSeats(seats: number, denominator: AdversaryDenominato
 }
 
 /**
- * The same from version 2 on, where the number of seats may change before a job is drawn: at most f.
+ * K from version 2 on. It is capped at f, because the seat count may change before a job is drawn.
  * @see spec/protocol/sampling.md S26
  */
 export function tolerableSeats(seats: number, denominator: AdversaryDenominator): number {
@@ -75,11 +75,12 @@ export function defaultAdversary(seats: number): AdversaryDenominator {
 }
 
 /**
- * Draws to pay for, B: `2^(w + 1)` times `(s_i + 1)^2 (s_i + 2)` over all waves `i <= w`.
+ * The number of draws to account for, B: `2^(w + 1)` times `(s_i + 1)^2 (s_i + 2)` over all waves `i <=
+ * w`.
  *
  * An adversary who can make views time out sees a beacon, and may skip it and wait for the next.
  * The squares and powers keep the sum over all numbers of skipped views and waves below 1.
- * @param skippedViews - s_0 … s_w, one a wave.
+ * @param skippedViews - s_0 … s_w, one per wave.
  * @see spec/protocol/sampling.md S9
  */
 export function drawBudget(skippedViews: readonly number[]): bigint {
@@ -91,13 +92,13 @@ export function drawBudget(skippedViews: readonly number[]): bigint {
   }, 1n);
 }
 
-/** The submitter's wishes, and the state of the chain. */
+/** The submitter's requirements, and the state of the chain. */
 export type PlanQuestion = {
   readonly seats: number;
   readonly adversary: AdversaryDenominator;
-  /** The loss is `10^-lossExponent` a job. */
+  /** The loss is `10^-lossExponent` per job. */
   readonly lossExponent: number;
-  /** Views that may have been skipped to draw again, s. */
+  /** Views that may have been skipped to force a redraw, s. */
   readonly skippedViews: number;
 };
 
@@ -111,7 +112,7 @@ export type DrawPlan = {
   /** Seats of a lane, l, and lanes of the permutation, G. */
   readonly perLane: number;
   readonly lanesMax: number;
-  /** `l = K + 1`: wrong only if more than K of the seats collude; `bound` is 0, not printed. */
+  /** `l = K + 1`: wrong only if more than K of the seats collude; `bound` is 0 and is not printed. */
   readonly certain: boolean;
   /**
    * Upper bound on the probability that all seats of some lane are adversarial, over all possible
@@ -133,10 +134,10 @@ export function drawPlan(question: PlanQuestion): DrawPlan {
   return planFor({ ...rest, adversarial: adversarialSeats(question.seats, adversary) });
 }
 
-/** A plan for a known number of adversarial seats, with spare ones in each lane. */
+/** A plan for a known number of adversarial seats, with spare seats in each lane. */
 export type SeatsQuestion = Omit<PlanQuestion, 'adversary'> & {
   readonly adversarial: number;
-  /** Seats of a lane that may be silent without a further wave. */
+  /** How many seats of a lane may be silent without causing another wave. */
   readonly spare?: number;
 };
 
@@ -168,12 +169,16 @@ export function planFor(question: SeatsQuestion): DrawPlan {
   };
 }
 
-/** Seats of a lane that are not spare: one even if a job asks for more spare seats than there are. */
+/**
+ * The non-spare seats of a lane: at least one, even if a job asks for more spares than there are seats.
+ */
 export function withoutSpare(perLane: number, spare: number): number {
   return Math.max(1, perLane - spare);
 }
 
-/** Seats of a lane that accepts while so many of them are silent; all seats if there are no more. */
+/**
+ * The lane size that still accepts when `spare` seats are silent, capped at the total number of seats.
+ */
 function withSpare(
   { seats, adversarial }: SeatsQuestion,
   votes: number,
@@ -189,7 +194,7 @@ function withSpare(
 }
 
 /**
- * The least l with `l >= min(L(0), K + 1)`, L built with `loss / (B floor(n / l))`.
+ * The smallest l with `l >= min(L(0), K + 1)`, L built with `loss / (B floor(n / l))`.
  *
  * No table is needed: `L(0) <= l` holds exactly if l itself satisfies the rule of row 0, because
  * longer draws of only adversarial seats are less likely.
@@ -211,9 +216,9 @@ function lanePlan(seats: number, adversarial: number, loss: Ratio, draws: bigint
 }
 
 /**
- * How likely `bad` seats get a wrong result accepted in any lane of the permutation, over all draws
- * that could have been: what a quote states before a job and a receipt after it. Above the number of
- * seats for which it is summed, it is the loss, as long as no more seats are bad than were assumed.
+ * The probability that `bad` seats get a wrong result accepted in any lane of the permutation, over all
+ * possible draws. A quote states it before a job, and a receipt after it. If there are too many seats to
+ * sum it exactly, the loss is returned, provided that `bad` does not exceed the assumed number.
  * @see spec/protocol/sampling.md S5
  */
 export function acceptedRisk(question: WaveQuestion, bad: number): Ratio {
@@ -230,9 +235,9 @@ export type WaveQuestion = {
   /** Loss of the whole job, and lanes G of the permutation. */
   readonly loss: Ratio;
   readonly lanesMax: number;
-  /** Seats of a lane, l: the minimum of all rows. */
+  /** Seats of a lane, l: the lower limit for every row. */
   readonly perLane: number;
-  /** Skipped views of each wave so far, one a wave. */
+  /** The skipped views of each wave so far, one entry per wave. */
   readonly skippedViews: readonly number[];
 };
 
@@ -250,10 +255,7 @@ export function waveTable(question: WaveQuestion): WaveTable {
   return laneTable({ seats, adversarial, loss: laneLoss, votesMin: perLane });
 }
 
-/**
- * A block by its height and view. Views between two blocks of a chain that have no block have
- * lapsed.
- */
+/** A block, by height and view. A view between two blocks of a chain has lapsed if it has no block. */
 export type ChainPoint = { readonly height: number; readonly view: number };
 
 /** Number of views without a block between two blocks of a chain. */
@@ -262,8 +264,9 @@ function lapsedViews(from: ChainPoint, to: ChainPoint): number {
 }
 
 /**
- * Views that may have been skipped to draw a job again, s: around its block, or since its anchor,
- * counted as views that passed (less ten) and as views that lapsed.
+ * Views that may have been skipped to redraw a job, s. This is the largest of three counts: the views
+ * skipped around its block, the views since its anchor minus ten, and the views that lapsed since its
+ * anchor.
  * @param points - Block h + 1, the parent of block h, and the job's anchor.
  * @see spec/protocol/sampling.md S13
  */
@@ -283,10 +286,10 @@ export function skippedViews(points: {
 }
 
 /**
- * Views that may have been skipped to draw a later wave again: around the block that closed the
- * wave before, or since the close of that wave's commits, because otherwise the leader who closes
- * the wave could hide the views that lapsed before.
- * @param points - Block b + 1, the parent of block b, and block c of the wave before.
+ * Views that may have been skipped to redraw a later wave: those around the block that closed the
+ * previous wave, or those since that wave's commits closed. Without the second count, the leader who
+ * closes the wave could hide views that lapsed earlier.
+ * @param points - Block b + 1, the parent of block b, and block c of the previous wave.
  * @see spec/protocol/sampling.md S14
  */
 export function skippedWaveViews(points: {
