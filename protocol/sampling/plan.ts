@@ -75,8 +75,7 @@ export function defaultAdversary(seats: number): AdversaryDenominator {
 }
 
 /**
- * The number of draws to account for, B: `2^(w + 1)` times `(s_i + 1)^2 (s_i + 2)` over all waves `i <=
- * w`.
+ * Draws to account for, B: `2^(w + 1)` times `(s_i + 1)^2 (s_i + 2)` over all waves `i <= w`.
  *
  * An adversary who can make views time out sees a beacon, and may skip it and wait for the next.
  * The squares and powers keep the sum over all numbers of skipped views and waves below 1.
