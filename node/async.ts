@@ -1,30 +1,30 @@
 /**
- * Waiting, sleeping, taking turns: the small asynchronous functions that everything here shares.
+ * Small shared asynchronous helpers: sleeping, timeouts, locks and bounded concurrency.
  *
- * Runs in Node and in web pages: it imports nothing of Node.
+ * Works in Node and in web pages, because it imports nothing from Node.
  */
 import type { Resumable } from '../protocol/steps.ts';
 
-/** Milliseconds of work before everything else has its turn: a stretch more or less. */
-const spellMs = 8;
+/** Approximate milliseconds of work before yielding to the event loop. */
+const workSliceMs = 8;
 
 /**
- * Runs work to its end, some milliseconds at a time.
- * @throws the signal's reason when it fires before the end.
+ * Runs work to completion, yielding to the event loop every few milliseconds.
+ * @throws the signal's reason if it is aborted before the work ends
  */
 export async function unhurried<T>(work: Resumable<T>, signal?: AbortSignal): Promise<T> {
-  let untilMs = performance.now() + spellMs;
+  let untilMs = performance.now() + workSliceMs;
   for (;;) {
     const { done, value } = work.next();
     if (done === true) return value;
     if (performance.now() < untilMs) continue;
     await immediate();
     signal?.throwIfAborted();
-    untilMs = performance.now() + spellMs;
+    untilMs = performance.now() + workSliceMs;
   }
 }
 
-/** Resolves when everything else that is due has had its turn. */
+/** Resolves after other pending events have had a chance to run. */
 export function immediate(): Promise<void> {
   return new Promise((resolve) => {
     // Web pages have no setImmediate.
@@ -33,7 +33,10 @@ export function immediate(): Promise<void> {
   });
 }
 
-/** Resolves after a time. @throws the signal's reason when it fires before */
+/**
+ * Resolves after `ms` milliseconds.
+ * @throws the signal's reason if it is aborted first
+ */
 export function wait(ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     const abort = (): void => {
@@ -49,7 +52,7 @@ export function wait(ms: number, signal?: AbortSignal): Promise<void> {
   });
 }
 
-/** Resolves when a signal fires, or at once if it has. */
+/** Resolves when a signal is aborted, or immediately if it already is. */
 export function fired(signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal.aborted) resolve();
@@ -58,8 +61,8 @@ export function fired(signal: AbortSignal): Promise<void> {
 }
 
 /**
- * What a promise gives, unless a signal fires first. The work behind the promise goes on.
- * @throws `error()` when the signal fires; its reason unless given
+ * Settles like `promise`, unless the signal is aborted first. The underlying work is not canceled.
+ * @throws `error()` when the signal is aborted; by default, the signal's reason
  */
 export function abortable<T>(
   promise: Promise<T>,
@@ -75,8 +78,8 @@ export function abortable<T>(
 }
 
 /**
- * What a promise gives, or what `late` returns or throws when that takes longer than `ms`. The work
- * behind the promise goes on.
+ * Settles like `promise`, unless that takes longer than `ms`. In that case it returns or throws
+ * whatever `late` does. The underlying work is not canceled.
  */
 export function withTimeout<T, L>(
   promise: Promise<T>,
@@ -90,35 +93,35 @@ export function withTimeout<T, L>(
   return Promise.race([promise, over.then(late)]).finally(() => clearTimeout(timer));
 }
 
-/** Milliseconds between two looks at an {@link awakeClock} above which it was asleep, or stood still. */
+/** A longer gap between two reads of an {@link awakeClock} means that the process was suspended. */
 const gapMsMax = 1_000;
 
 /**
- * A clock of the milliseconds in which this machine was awake, for whoever may wait only for so long.
- * It wants to be looked at several times a second: of a longer gap one second counts.
+ * A clock that counts the milliseconds during which this computer was awake, for use in timeouts. Read
+ * it several times per second: a gap of more than one second counts as one second.
  */
 export function awakeClock(now: () => number = () => performance.now()): () => number {
-  let lookedMs = now();
+  let lastReadMs = now();
   let awakeMs = 0;
   return () => {
     const atMs = now();
-    awakeMs += Math.min(atMs - lookedMs, gapMsMax);
-    lookedMs = atMs;
+    awakeMs += Math.min(atMs - lastReadMs, gapMsMax);
+    lastReadMs = atMs;
     return awakeMs;
   };
 }
 
-/** A timer that does not run while this process has no processor. */
+/** A timer that does not advance while this process gets no CPU time. */
 export type AwakeTimer = {
-  /** Milliseconds that have counted so far. */
+  /** Milliseconds counted so far. */
   readonly elapsedMs: () => number;
   readonly isOver: () => boolean;
   readonly clear: () => void;
 };
 
 /**
- * Waits in slices, of which each counts as long as it was meant to be. A plain timer fires as soon as
- * a stopped process runs again, before the answers that came meanwhile are read.
+ * Waits in slices, and counts each slice as its intended length. A plain timer would fire as soon as a
+ * suspended process resumes, before it reads the responses that arrived in the meantime.
  */
 export function awakeTimer(ms: number, fire?: () => void): AwakeTimer {
   const slices = Math.max(4, Math.ceil(ms / gapMsMax));
@@ -138,11 +141,14 @@ export function awakeTimer(ms: number, fire?: () => void): AwakeTimer {
   };
 }
 
-/** Places for so many at once; the others wait in the order in which they came. */
+/** A counting semaphore. Callers that find no free slot wait in arrival order. */
 export type Semaphore = {
-  /** Resolves to what gives the place back, to be called once. @throws the signal's reason */
+  /**
+   * Resolves to a function that releases the slot. Call it once.
+   * @throws the signal's reason
+   */
   readonly take: (signal?: AbortSignal) => Promise<() => void>;
-  /** How many hold a place or wait for one. */
+  /** The number of callers that hold a slot or are waiting for one. */
   readonly count: () => number;
 };
 
@@ -171,7 +177,7 @@ export function semaphore(countMax: number): Semaphore {
     try {
       await (signal === undefined ? turn : abortable(turn, signal));
     } catch (error) {
-      // The place may have come in the same moment.
+      // The slot may have been granted at the same moment.
       if (!waiting.delete(go)) give();
       throw error;
     }
@@ -180,39 +186,45 @@ export function semaphore(countMax: number): Semaphore {
   return { take, count: () => held + waiting.size };
 }
 
-/** Work of which so much runs at once. The first failure breaks off the rest. */
+/** Runs work with limited concurrency. The first failure aborts the rest. */
 export type BoundedWork = {
-  /** Returns when the work has begun. @throws the first failure */
+  /**
+   * Resolves once the work has started.
+   * @throws the first failure
+   */
   readonly add: (work: (signal: AbortSignal) => Promise<void>) => Promise<void>;
-  /** Returns when none runs. @throws the first failure */
+  /**
+   * Resolves once all work has ended.
+   * @throws the first failure
+   */
   readonly finish: () => Promise<void>;
 };
 
 export function boundedWork(countMax: number, signal: AbortSignal): BoundedWork {
-  const under = new Set<Promise<void>>();
+  const inFlight = new Set<Promise<void>>();
   const stop = new AbortController();
   const either = AbortSignal.any([signal, stop.signal]);
   return {
     add: async (work) => {
-      while (under.size >= countMax) await Promise.race(under);
+      while (inFlight.size >= countMax) await Promise.race(inFlight);
       stop.signal.throwIfAborted();
       const running = work(either)
         .catch((error: unknown) => stop.abort(error))
-        .finally(() => under.delete(running));
-      under.add(running);
+        .finally(() => inFlight.delete(running));
+      inFlight.add(running);
     },
     finish: async () => {
-      await Promise.all(under);
+      await Promise.all(inFlight);
       stop.signal.throwIfAborted();
     },
   };
 }
 
-/** Turns by name; names do not wait for one another. */
+/** Serializes work by name. Work under different names runs independently. */
 export type Turns = {
-  /** Runs `work` when all earlier work under this name has ended, well or badly. */
+  /** Runs `work` after all earlier work under this name has succeeded or failed. */
   readonly exclusive: (name: string, work: () => Promise<void>) => Promise<void>;
-  /** Waits for the latest work under a name so far, and fails as it did; null waits for all. */
+  /** Waits for the latest work under a name, and rejects if it did. Null waits for all names. */
   readonly settled: (name: string | null) => Promise<void>;
 };
 
@@ -235,10 +247,10 @@ export function turns(): Turns {
   return { exclusive, settled };
 }
 
-/** A signal that fires when the time set last is over. */
+/** A resettable deadline, with a signal that is aborted when it expires. */
 export type Deadline = {
   readonly signal: AbortSignal;
-  /** The signal fires this many milliseconds from now; an earlier setting is forgotten. */
+  /** Aborts the signal `ms` milliseconds from now, replacing any earlier setting. */
   readonly set: (ms: number) => void;
   readonly clear: () => void;
 };
@@ -253,16 +265,21 @@ export function deadline(): Deadline {
   const set = (ms: number): void => {
     clear();
     timer = setTimeout(() => controller.abort(new Error(`${Math.round(ms)} ms are over`)), ms);
-    // It guards work that keeps the process alive by itself, or is not worth it.
+    // The timer must not keep the process alive: the guarded work does that itself if it matters.
     timer.unref();
   };
   return { signal: controller.signal, set, clear };
 }
 
-/** Items after which other events get a turn. Small files are written several times faster in one go. */
+/**
+ * Items between two yields to the event loop. Small files are written several times faster in a batch.
+ */
 const itemsPerTurn = 256;
 
-/** Works on so many at a time. After a failure nothing more begins, and nothing outlives the call. */
+/**
+ * Runs `work` on up to `width` items at a time. After a failure no more items are started, and no work
+ * outlives the call.
+ */
 export async function eachOf<T>(
   some: readonly T[],
   width: number,

@@ -1,4 +1,4 @@
-/** Signatures and hashes by the host's native library, with the same results as the portable ones. */
+/** Signatures and hashes from the host's native library, with the same results as the portable code. */
 import {
   createHmac,
   createPrivateKey,
@@ -15,17 +15,17 @@ import { vrfProver, vrfVerify } from '../protocol/crypto/vrf.ts';
 import { type Recent, recent } from '../protocol/lru.ts';
 import { publicKeyBytes, seatCountMax, signatureBytes } from '../protocol/params.ts';
 
-/** Size of the key cache: one for each seat of the largest epoch, and as many for submitters. */
+/** Size of the key cache: one entry per seat of the largest epoch, and as many again for submitters. */
 const keyObjectCountMax = 2 * seatCountMax;
 /** DER prefixes of a raw Ed25519 key (RFC 8410): public and secret. */
-const publicFront = unhex('302a300506032b6570032100')!;
-const secretFront = unhex('302e020100300506032b657004220420')!;
+const publicPrefix = unhex('302a300506032b6570032100')!;
+const secretPrefix = unhex('302e020100300506032b657004220420')!;
 /** The neutral element: the only point of small order that can be R in a valid signature. */
 export const identity: Uint8Array = Uint8Array.of(1, ...new Uint8Array(31));
 
 const keyObjects: Recent<KeyObject> = recent(keyObjectCountMax);
 
-/** SHA-256 by the native library. */
+/** SHA-256 from the native library. */
 export function nativeSha256(bytes: Uint8Array): Uint8Array {
   // For short data, a string is three times as fast as a Buffer.
   const text = hash('sha256', bytes, 'binary');
@@ -34,16 +34,16 @@ export function nativeSha256(bytes: Uint8Array): Uint8Array {
   return digest;
 }
 
-/** Ed25519 and the VRF by one library. Secret keys have 32 bytes, as in RFC 8032. */
+/** Ed25519 and the VRF as implemented by one library. Secret keys have 32 bytes, as in RFC 8032. */
 export type CurveLibrary = CryptoSuite & {
   readonly signer: (secretKey: Uint8Array) => SeatKeys['sign'];
   readonly prover: (secretKey: Uint8Array) => SeatKeys['vrfProve'];
 };
 
 /**
- * What Node.js has by itself. The portable code validates keys and does all of the VRF.
+ * Uses only what is built into Node.js. The portable code validates keys and implements the VRF.
  *
- * Hosts differ on an R of small order: Node 24.21 refuses it, older versions compare it like any
+ * Hosts differ on an R of small order: Node 24.21 rejects it, while older versions compare it like any
  * other (nodejs/node#64026). For a key of prime order only one such R can be valid, so the portable
  * code handles that one, and every host gives the same result.
  */
@@ -56,9 +56,9 @@ export const hostLibrary: CurveLibrary = {
     const name = hex(publicKey);
     const known = keyObjects.get(name);
     if (known !== undefined) return verifyNatively(null, message, known, signature);
-    const der = Buffer.from(concatBytes(publicFront, publicKey));
+    const der = Buffer.from(concatBytes(publicPrefix, publicKey));
     const key = createPublicKey({ key: der, format: 'der', type: 'spki' });
-    // The key last: checking it costs many signatures.
+    // Validate the key last, because that costs as much as verifying many signatures.
     if (!verifyNatively(null, message, key, signature) || !validPublicKey(publicKey)) return false;
     keyObjects.set(name, key);
     return true;
@@ -73,12 +73,12 @@ export const hostLibrary: CurveLibrary = {
 
 let library = hostLibrary;
 
-/** Has {@link nativeSuite} and all {@link nativeKeys} of this process use a quicker library. */
-export function installCurveLibrary(quicker: CurveLibrary): void {
-  library = quicker;
+/** Makes {@link nativeSuite} and all {@link nativeKeys} in this process use a faster library. */
+export function installCurveLibrary(faster: CurveLibrary): void {
+  library = faster;
 }
 
-/** The suite of nodes and commands. */
+/** The crypto suite that nodes and commands use. */
 export const nativeSuite: CryptoSuite = {
   validKey: (publicKey) => library.validKey(publicKey),
   verify: (publicKey, message, signature) => library.verify(publicKey, message, signature),
@@ -136,7 +136,7 @@ export function nativeKeys(seed: Uint8Array): SeatKeys {
   return {
     publicKey: publicKeyOf(secrets.signing),
     vrfPublicKey: publicKeyOf(secrets.vrf),
-    // Keys are read before their node installs its library.
+    // Created lazily, because keys are read before their node installs its library.
     sign: (message) => {
       sign ??= library.signer(secrets.signing);
       return sign(message);
@@ -150,7 +150,7 @@ export function nativeKeys(seed: Uint8Array): SeatKeys {
 }
 
 function secretKeyObject(secretKey: Uint8Array): KeyObject {
-  const der = Buffer.from(concatBytes(secretFront, secretKey));
+  const der = Buffer.from(concatBytes(secretPrefix, secretKey));
   return createPrivateKey({ key: der, format: 'der', type: 'pkcs8' });
 }
 

@@ -1,16 +1,19 @@
 /** Default values that the help, the commands and the library share, so that each is stated once. */
 
-/** The accepted probability of a wrong result is 10 to the power of minus this. */
+/** The default accepted probability of a wrong result is 10^-n, where n is this exponent. */
 export const defaultLossExponent = 9;
 export const defaultLoss = `1e-${defaultLossExponent}`;
 
-/** Validators of a development or embedded network. */
+/** Number of validators in a development or embedded network. */
 export const defaultSeatCount = 7;
 
-/** Subtasks of a job, unless it has fewer items or more are cheaper. */
+/** Number of subtasks in a job, unless it has fewer items or more subtasks are cheaper. */
 export const defaultSubtaskCount = 256;
 
-/** The most that a job offers for fuel, as a multiple of the minimum fee. A busy network asks for up to 128. */
+/**
+ * The highest fee that a job offers, as a multiple of the minimum fee. A busy network asks for up to
+ * 128 times the minimum.
+ */
 export const defaultFeeFactor = 8n;
 
 /** The budget of a message, and the tokens of a new machine, as a multiple of the minimum fee. */

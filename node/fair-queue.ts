@@ -1,27 +1,24 @@
 /** A fair queue: the job that was served longest ago is served next. */
 /**
- * A queue of things, each belonging to a turn (a job). Within a turn, interrupted things come
- * before new ones, each group first come, first served.
+ * A queue of entries, each of which belongs to a turn (a job). Within a turn, interrupted entries come
+ * before new ones, and each group is first come, first served.
  *
- * Between two servings of one turn, every other turn that can be served is served once. So the
- * waiting time depends on the number of turns, not on how much they contain.
+ * Between two servings of one turn, every other turn that can be served is served once. The waiting
+ * time therefore depends on the number of turns, not on how many entries they contain.
  */
 export type FairQueue<T> = {
-  /** Adds a new thing. */
-  readonly add: (turn: string, thing: T) => void;
-  /** Adds an interrupted thing, which waits to be resumed. */
-  readonly stop: (turn: string, thing: T) => void;
-  /** Removes a thing; false if it was not waiting. */
-  readonly drop: (turn: string, thing: T) => boolean;
-  /**
-   * Removes and returns the next thing, among the turns that `serves` allows; null if there is
-   * none.
-   */
+  /** Adds a new entry. */
+  readonly add: (turn: string, entry: T) => void;
+  /** Adds an interrupted entry, which waits to be resumed. */
+  readonly stop: (turn: string, entry: T) => void;
+  /** Removes an entry; false if it was not waiting. */
+  readonly drop: (turn: string, entry: T) => boolean;
+  /** Removes and returns the next entry among the turns that `serves` allows; null if there is none. */
   readonly next: (serves: QueueReadiness) => T | null;
-  /** Number of new things: in total, and of one turn. */
+  /** Number of new entries in total, and in one turn. */
   readonly waitingCount: () => number;
   readonly waitingOf: (turn: string) => number;
-  /** Turns that have a new thing. */
+  /** The turns that have a new entry. */
   readonly waitingTurns: () => readonly string[];
   /** Removes everything. */
   readonly clear: () => readonly T[];
@@ -29,7 +26,7 @@ export type FairQueue<T> = {
 
 /** What can be served now. */
 export type QueueReadiness = {
-  /** Whether new things can be started, or only interrupted ones resumed. */
+  /** Whether new entries can be started, or only interrupted ones resumed. */
   readonly begin: boolean;
   readonly turn: (name: string) => boolean;
 };
@@ -49,36 +46,36 @@ export function rotation<T>(): FairQueue<T> {
   };
   const take = (turn: string, line: Line<T>, begin: boolean): T | null => {
     const from = line.stopped.size > 0 ? line.stopped : begin ? line.waiting : null;
-    for (const thing of from ?? []) {
-      from!.delete(thing);
+    for (const entry of from ?? []) {
+      from!.delete(entry);
       if (from === line.waiting) waiting -= 1;
       lines.delete(turn);
       if (line.waiting.size + line.stopped.size > 0) lines.set(turn, line);
-      return thing;
+      return entry;
     }
     return null;
   };
   return {
-    add: (turn, thing) => {
-      lineOf(turn).waiting.add(thing);
+    add: (turn, entry) => {
+      lineOf(turn).waiting.add(entry);
       waiting += 1;
     },
-    stop: (turn, thing) => {
-      lineOf(turn).stopped.add(thing);
+    stop: (turn, entry) => {
+      lineOf(turn).stopped.add(entry);
     },
-    drop: (turn, thing) => {
+    drop: (turn, entry) => {
       const line = lines.get(turn);
       if (line === undefined) return false;
-      const waited = line.waiting.delete(thing);
+      const waited = line.waiting.delete(entry);
       if (waited) waiting -= 1;
-      const dropped = waited || line.stopped.delete(thing);
+      const dropped = waited || line.stopped.delete(entry);
       if (line.waiting.size + line.stopped.size === 0) lines.delete(turn);
       return dropped;
     },
     next: (serves) => {
       for (const [turn, line] of lines) {
-        const thing = serves.turn(turn) ? take(turn, line, serves.begin) : null;
-        if (thing !== null) return thing;
+        const entry = serves.turn(turn) ? take(turn, line, serves.begin) : null;
+        if (entry !== null) return entry;
       }
       return null;
     },
@@ -87,10 +84,10 @@ export function rotation<T>(): FairQueue<T> {
     waitingTurns: () =>
       [...lines].filter(([, line]) => line.waiting.size > 0).map(([turn]) => turn),
     clear: () => {
-      const things = [...lines.values()].flatMap((line) => [...line.stopped, ...line.waiting]);
+      const entries = [...lines.values()].flatMap((line) => [...line.stopped, ...line.waiting]);
       lines.clear();
       waiting = 0;
-      return things;
+      return entries;
     },
   };
 }

@@ -1,12 +1,12 @@
-/** Makes folders, and makes changes of their entries survive a power failure. */
+/** Creates folders, and makes changes to their entries survive a power failure. */
 import { mkdir, open, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { systemCode, systemError } from './system-error.ts';
 
 /**
- * Makes a folder and its missing parents, durably; a folder that exists is left as it is.
- * Node's recursive `mkdir` never returns where an existing parent answers ENOENT, as /proc does.
- * @throws an error of the system, for `systemReason` and `systemRefusal`
+ * Durably creates a folder and its missing parents. An existing folder is left unchanged. This avoids
+ * Node's recursive `mkdir`, which never returns if an existing parent reports ENOENT, as /proc does.
+ * @throws a system error, suitable for `systemReason` and `systemRefusal`
  */
 export async function makeFolder(path: string, mode = 0o777): Promise<void> {
   const folder = resolve(path);
@@ -35,12 +35,12 @@ async function makeInParent(folder: string, mode: number): Promise<boolean> {
   return true;
 }
 
-/** Answers where a folder cannot be flushed: network and shared disks, folders that we cannot list. */
+/** Errors that mean a folder cannot be flushed: on network and shared disks, or if we cannot list it. */
 const notFlushable: readonly string[] = ['EINVAL', 'ENOTSUP', 'ENOSYS', 'EACCES', 'EPERM'];
 
 /** Makes a rename, link or removal in a folder survive a power failure, where the system can. */
 export async function flushFolder(path: string): Promise<void> {
-  if (process.platform === 'win32') return; // Its folders cannot be opened.
+  if (process.platform === 'win32') return; // Windows cannot open folders.
   try {
     const handle = await open(path, 'r');
     await handle.sync().finally(() => handle.close());

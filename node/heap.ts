@@ -2,11 +2,11 @@
 import { setFlagsFromString } from 'node:v8';
 
 const flags: Readonly<Record<string, string>> = {
-  // V8's own largest factor between full collections. With a small heap, the buffers of 8 MB of
-  // input otherwise cause two of them, which take a tenth of the job's time.
+  // V8's own maximum growth between full collections. With a small heap, the buffers for 8 MB of input
+  // otherwise cause two full collections, which take a tenth of the job's time.
   'heap-growing-percent': '--heap-growing-percent=300',
-  // After a large state is loaded, V8 would allocate each later node of the map as long-lived.
-  // Most die with the next block, and updates take a third longer that way.
+  // After a large state is loaded, V8 would allocate each later node of the map as long-lived. Most
+  // become garbage at the next block, so updates would take a third longer.
   'allocation-site-pretenuring': '--no-allocation-site-pretenuring',
 };
 

@@ -1,6 +1,6 @@
-/** Tells the addresses of this machine from others. */
+/** Recognizes loopback addresses. */
 
-/** Whether an address is only reachable from this machine. */
+/** Whether an address is reachable only from this computer. */
 export function isLoopback(host: string): boolean {
   return host === 'localhost' || host === '::1' || /^127(\.\d{1,3}){3}$/.test(host);
 }

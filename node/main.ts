@@ -59,7 +59,7 @@ import { verify } from './cli/commands/verify.ts';
 import { runProcess } from './cli/frame/frame.ts';
 import { tuneHeap } from './heap.ts';
 
-/** All commands, in the order of the help. Commands load large modules only when they run. */
+/** All commands, in the order shown in the help. Commands load large modules only when they run. */
 const commands = [
   sql,
   run,

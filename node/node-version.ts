@@ -1,4 +1,4 @@
-/** Refuses a Node that is too old for a library, which would otherwise fail on a missing function. */
+/** Rejects a Node version that is too old for a library, before a missing function makes it fail. */
 import { ProtocolError } from '../protocol/errors.ts';
 
 class OldNodeError extends ProtocolError<{ readonly code: 'NODE_TOO_OLD' }> {}
@@ -11,7 +11,7 @@ export function checkNodeVersion(
   version = (globalThis as WithProcess).process?.versions?.node,
 ): void {
   const [major = 0, minor = 0] = version?.split('.').map(Number) ?? [];
-  // Bundlers for pages leave the version out, or empty.
+  // Browser bundlers leave the version undefined or empty.
   if (major === 0 || major > 22 || (major === 22 && minor >= 18)) return;
   throw new OldNodeError(
     { code: 'NODE_TOO_OLD' },

@@ -9,17 +9,17 @@ export type { FoldFuel, Topic };
 /** Request/response protocols over streams. */
 export type StreamProtocol = 'sync' | 'blob' | 'places' | 'address';
 
-/** What a network calls. `judge` is pure and quick; the others must not throw. */
+/** Callbacks from the network. `judge` is pure and fast; the others must not throw. */
 export type NetworkHandlers = {
   readonly judge: (topic: Topic, bytes: Uint8Array, from: string) => Verdict;
   /**
-   * An accepted message, at least once, in any order.
-   * @param sentMs - When it was published, by its publisher's clock and word; left out if unknown.
+   * Delivers an accepted message, at least once and in any order.
+   * @param sentMs - The time of publication as claimed by the publisher's clock; omitted if unknown.
    */
   readonly heard: (topic: Topic, bytes: Uint8Array, from: string, sentMs?: number) => void;
   /**
-   * Answers a request. A rejection closes the stream; the asker gets an error.
-   * @param sent - Resolves when the response has been sent, or has been given up.
+   * Responds to a request. A rejection closes the stream, and the requester gets an error.
+   * @param sent - Resolves when the response has been sent or abandoned.
    */
   readonly answer: (
     protocol: StreamProtocol,
@@ -27,23 +27,23 @@ export type NetworkHandlers = {
     from: string,
     sent?: Promise<void>,
   ) => Promise<Uint8Array>;
-  /** The key of the seat that a peer has proved to have, or null. It does not wait for the peer. */
+  /** The key of the seat that a peer has proved it holds, or null. Does not wait for the peer. */
   readonly seatOf?: (peer: string) => Promise<string | null>;
 };
 
 /** Gossip and request/response. Never throws because a peer is missing. */
 export type Network = {
-  /** Text of the own peer id. */
+  /** This node's peer id as a string. */
   readonly self: string;
   readonly start: (handlers: NetworkHandlers) => Promise<void>;
   readonly stop: () => Promise<void>;
-  /** Announces once to whoever is reachable; nothing tells whether anybody heard. */
+  /** Broadcasts once to all reachable peers, with no confirmation of delivery. */
   readonly publish: (topic: Topic, bytes: Uint8Array) => void;
-  /** Peers connected now. */
+  /** The currently connected peers. */
   readonly peers: () => readonly string[];
   /**
-   * @param bytesMax - A longer answer is not read. The default is the limit of all responses.
-   * @throws NetworkError with a code, at the latest when `signal` fires.
+   * @param bytesMax - A longer response is not read. Defaults to the general response limit.
+   * @throws NetworkError with a code, at the latest when `signal` is aborted.
    */
   readonly request: (
     peer: string,
@@ -54,14 +54,14 @@ export type Network = {
   ) => Promise<Uint8Array>;
 };
 
-/** One change of a batch; `value` null deletes. */
+/** One change in a batch. A null `value` deletes the key. */
 export type StoreChange = {
   readonly bucket: Bucket;
   readonly key: Uint8Array;
   readonly value: Uint8Array | null;
 };
 
-/** Buckets of the one ordered store. Numbers are never used again for another meaning. */
+/** The buckets of the single ordered store. A number is never reused for another purpose. */
 export const buckets = {
   meta: 0,
   vote: 1,
@@ -81,22 +81,22 @@ export const buckets = {
   duty: 15,
   log: 16,
   batch: 17,
-  /** Verdicts on programs, which 0.1 kept; nothing reads them any more. */
+  /** Verdicts on programs, written by release 0.1. Nothing reads them anymore. */
   law: 18,
   name: 19,
   ended: 20,
-  /** What made the end of an epoch final, by its height, where that were blocks above it. */
+  /** Proof that an epoch's end is final, by its height, in cases where later blocks made it final. */
   overrun: 21,
-  /** Proofs of the seats that follow an epoch, by its number, where they are others. */
+  /** Proofs of the seats that succeed an epoch, by epoch number, in cases where the seats changed. */
   handover: 22,
-  /** Records of collections, in a database of their own. */
+  /** Records of collections, in a separate database. */
   collection: 23,
-  /** Where the items of a job lie in object stores: a content id, by the job's id. */
+  /** The location of a job's items in object stores: a content id, keyed by job id. */
   places: 24,
 } as const;
 export type Bucket = keyof typeof buckets;
 
-/** Characters of the name that a submitter may give a job. */
+/** Maximum length, in characters, of the name that a submitter may give a job. */
 export const jobNameMax = 100;
 
 /** An ordered key-value store with atomic batches. */
@@ -109,49 +109,52 @@ export type Store = {
     bucket: Bucket,
     options: { from?: Uint8Array; to?: Uint8Array; limit?: number; reverse?: boolean },
   ) => Promise<readonly (readonly [Uint8Array, Uint8Array])[]>;
-  /** Frees the space of deleted entries with `from <= key < to` now, and not some day. */
+  /** Immediately frees the space of deleted entries with `from <= key < to`. */
   readonly compact?: (bucket: Bucket, from: Uint8Array, to: Uint8Array) => Promise<void>;
   readonly close: () => Promise<void>;
 };
 
-/** Content-addressed bytes beside the store, verified on read, bounded by a quota. */
+/** Content-addressed blobs, kept outside the store, verified on read and bounded by a quota. */
 export type BlobStore = {
   readonly has: (cid: Uint8Array) => Promise<boolean>;
   /** Stores bytes and returns their CID. */
   readonly put: (bytes: Uint8Array) => Promise<Uint8Array>;
-  /** The whole blob, verified, or null when it is not here. @throws BLOB_CORRUPT */
+  /**
+   * The whole blob, verified, or null if it is not stored here.
+   * @throws BLOB_CORRUPT
+   */
   readonly read: (cid: Uint8Array) => Promise<Uint8Array | null>;
-  /** A file that holds exactly the verified blob, for handing over to a child, or null. */
+  /** The path of a file that holds exactly the verified blob, for passing to a child; or null. */
   readonly path: (cid: Uint8Array) => Promise<string | null>;
-  /** Keeps a blob from being evicted until it is released as often. */
+  /** Protects a blob from eviction until every pin has been released. */
   readonly pin: (cid: Uint8Array) => void;
   readonly release: (cid: Uint8Array) => void;
   readonly bytes: () => number;
   readonly close: () => Promise<void>;
 };
 
-/** Bytes in a file: all, or a part of it. */
+/** A whole file, or a byte range of it. */
 export type FileSource = {
   readonly kind: 'file';
   readonly path: string;
   readonly part?: { readonly start: number; readonly bytes: number };
-  /** Their content id, where it is known. */
+  /** The content id of these bytes, if known. */
   readonly cid?: Uint8Array;
 };
 
-/** Where an item lies in an object store: it is `head`, followed by a range of an object. */
+/** The location of an item in an object store. The item is `head` followed by a range of an object. */
 export type StoredPlace = {
-  /** The name of the object, `s3://…` or `https://…`. It selects a store, and is never dialled. */
+  /** The object's name, `s3://…` or `https://…`. It only selects a store and is never dialed. */
   readonly url: string;
   readonly start: number;
   readonly bytes: number;
-  /** What the range unpacks to if it is one frame of zstd; null if it is not packed. */
+  /** The decompressed size if the range is one zstd frame; null if it is not compressed. */
   readonly plainBytes: number | null;
-  /** The first line of a numbered item, which its file does not have; else empty. */
+  /** The first line of a numbered item, which is not in its file; otherwise empty. */
   readonly head: Uint8Array;
 };
 
-/** An item that whoever runs it fetches from a store, and checks against its content id. */
+/** An item that the process running it fetches from a store and checks against its content id. */
 export type StoredSource = {
   readonly kind: 'stored';
   readonly cid: Uint8Array;
@@ -167,33 +170,33 @@ export type ItemSource =
 /** Why a program failed on an item: part of the result that seats agree on. */
 export type FailureClass = 'trap' | 'bad-value' | 'out-of-fuel' | 'too-deep';
 
-/** Why a machine could not run a program: never part of a result, only a reason to abstain. */
+/** Why a computer could not run a program. Never part of a result, only a reason to abstain. */
 export type LocalFailureClass = 'timeout' | 'killed' | 'host-oom' | 'inadmissible' | 'unavailable';
 
-/** One subtask as a child runs it: `map` in the order of the plan, folded by its bracket. */
+/** One subtask as a child runs it: items are mapped and combined in the order that the plan gives. */
 export type SubtaskRun = {
   /** File with the program's bytes, which the sandbox admits before it runs them. */
   readonly programPath: string;
   readonly parameters: Uint8Array;
-  /** Items in index order of the subtask (place 0 is its first item). */
+  /** The subtask's items in index order, starting at position 0. */
   readonly items: readonly ItemSource[];
-  /** Postfix fold plan over places: a number >= 0 maps that item and pushes it, -1 combines two. */
+  /** Postfix fold plan over item positions: n >= 0 maps item n and pushes it, and -1 combines two. */
   readonly plan: readonly number[] | Int32Array;
   /**
-   * The seed of 32 bytes from which a program with `anw_encode` encodes the items; each then counts
-   * its whole limit. Without it they are mapped as they are.
+   * The 32-byte seed with which a program that has `anw_encode` encodes the items. Each item then
+   * counts as its whole fuel limit. Without a seed, the items are mapped unencoded.
    */
   readonly noise?: Uint8Array | undefined;
   /** Units of fuel that each item, and each combine, may use. */
   readonly fuel: {
     readonly item: bigint;
     readonly combine: bigint;
-    /** The sandbox gives up, as `timeout`, once the combines have used too much beside the items. */
+    /** Makes the sandbox fail with `timeout` once combines use too much fuel relative to the items. */
     readonly isRationed?: true;
   };
-  /** Whose turn it takes where several want the machine: a job's id. The program, if not given. */
+  /** The key for fair scheduling on this computer: a job's id. Defaults to the program. */
   readonly turn?: string;
-  /** Its place among the subtasks of a lane. */
+  /** Its index among the subtasks of a lane. */
   readonly at?: number;
 };
 
@@ -201,37 +204,38 @@ export type SubtaskOutcome =
   | {
       readonly kind: 'done';
       /**
-       * Per place: 0 not run, because it lies above the lowest failing one; 1 ok; 2 trap;
-       * 3 bad-value; 4 out-of-fuel; 5 too-deep.
+       * One state per item: 0 not run, because it comes after the first failing item; 1 ok; 2 trap; 3
+       * bad-value; 4 out-of-fuel; 5 too-deep.
        */
       readonly states: Uint8Array;
-      /** SHA-256 of each item's value, 32 bytes a place; zero where there is none. */
+      /** SHA-256 of each item's value, 32 bytes per item; zero if the item has no value. */
       readonly hashes: Uint8Array;
       /** SHA-256 of the value after each -1 of the plan, 32 bytes each; null when anything failed. */
       readonly folds: Uint8Array | null;
       /** The folded value; null when an item or a combine failed. */
       readonly value: Uint8Array | null;
       readonly combineFailed: boolean;
-      /** Fuel of all items up to the lowest failing one, which counts its whole limit. */
+      /** Fuel of all items up to the first failing one, which counts as its whole limit. */
       readonly mapFuel: bigint;
-      /** Most fuel of an item and of a combine, and that of all combines: 0 where none ran. */
+      /** The peak fuel of an item and of a combine, and the total of all combines; 0 if none ran. */
       readonly spent: {
         readonly itemMax: bigint;
         readonly combineMax: bigint;
         readonly combineSum: bigint;
-        /** Most bytes of memory that one instance had, for people only. */
+        /** The peak memory of one instance in bytes. Informational only. */
         readonly memoryBytesMax: number;
         /**
-         * Fuel of all calls, of failing ones what they used on this machine: for its own accounts
-         * only, engines need not agree in it.
+         * Fuel used by all calls. For failing calls this is the local count, on which engines may
+         * disagree, so use it only for local accounting.
          */
         readonly used?: bigint;
       };
-      /** Wall time of the slowest item, in milliseconds: for the person, never for the protocol. */
+      /** Wall time of the slowest item in milliseconds. For the user, never for the protocol. */
       readonly slowestItemMs: number;
       /**
-       * What this machine's engine says of the lowest failing item, or of the failing combine, and
-       * in which function: a line of at most 200 letters, for people only. Engines differ in it.
+       * The local engine's message for the first failing item or the failing combine, and the function
+       * in which it failed. One line of at most 1,100 characters, for display only. It varies between
+       * engines.
        */
       readonly said?: string;
     }
@@ -243,21 +247,21 @@ export type CallOutcome =
       readonly kind: 'ok';
       readonly value: Uint8Array;
       readonly wallMs: number;
-      /** Units that it used. */
+      /** The fuel that the call used. */
       readonly fuel: bigint;
     }
   | {
       readonly kind: 'failed';
       readonly class: FailureClass;
       readonly reason: string;
-      /** Its limit: what a failing call is charged. Of a fold, that of the combine that failed. */
+      /** The call's limit, which a failing call is charged. For a fold, the failing combine's limit. */
       readonly fuel: bigint;
-      /** What it used on this machine, as above; nobody knows where it is absent. */
+      /** The fuel that the call used on this computer, for local accounting; absent if unknown. */
       readonly used?: bigint;
     }
   | { readonly kind: 'local'; readonly class: LocalFailureClass; readonly reason: string };
 
-/** What `anw_check` is asked: whether an item has a value. */
+/** The arguments of `anw_check`, which tests whether a value is correct for an item. */
 export type CheckQuestion = {
   readonly parameters: Uint8Array;
   readonly item: ItemSource;
@@ -266,29 +270,30 @@ export type CheckQuestion = {
   readonly seed: Uint8Array;
 };
 
-/** The turn of a machine. Its entries may be read without need, and more than once. */
+/** The turn of a machine. Its entries may be read speculatively, and more than once. */
 export type TurnRun = Pick<SubtaskRun, 'programPath' | 'turn'> & {
   readonly input: TurnInput & { readonly hints?: readonly string[] };
-  /** Keys of entries that go with the request, because it will likely read them. */
+  /** Keys of entries to send with the request, because the turn will probably read them. */
   readonly ahead: readonly string[];
 };
 
-/** Runs programs in sandboxed children. Never rejects for what a program does. */
+/** Runs programs in sandboxed children. Never rejects because of what a program does. */
 export type Executor = {
   /** How many subtasks it can run at once; one if this is absent. */
   readonly width?: () => number;
   readonly runSubtask: (run: SubtaskRun, signal: AbortSignal) => Promise<SubtaskOutcome>;
   /**
-   * Runs subtasks that differ in items and plan alone, one after another: small ones take less time
-   * than their way to the sandbox and back. Returns at least one outcome; later subtasks may be left.
+   * Runs subtasks that differ only in items and plan, one after another. Batching helps because a
+   * small subtask takes less time than the round trip to the sandbox. Returns at least one outcome;
+   * later subtasks may be left unrun.
    */
   readonly runSubtasks?: (
     runs: readonly SubtaskRun[],
     signal: AbortSignal,
   ) => Promise<readonly SubtaskOutcome[]>;
   /**
-   * Left fold of values with `anw_combine`; empty values are the identity. A fold that is taken up
-   * again is given what is left of its fuel.
+   * Left fold of values with `anw_combine`; empty values are the identity. To resume a fold, pass the
+   * fuel that it has left.
    * @param fuel - Units that each combine, and all combines together, may use.
    */
   readonly fold: (
@@ -308,7 +313,7 @@ export type Executor = {
   ) => Promise<CallOutcome>;
   /**
    * `anw_count`: the number of items of a job without input. `value` is 8 bytes, big-endian.
-   * @param fuel - As for the next two: as much as a call may ever have, unless given.
+   * @param fuel - Defaults to the maximum for a call, here and in `sample` and `check`.
    */
   readonly count: (
     programPath: string,
@@ -316,14 +321,14 @@ export type Executor = {
     signal: AbortSignal,
     fuel?: bigint,
   ) => Promise<CallOutcome>;
-  /** `anw_sample`: a value by chance, from a seed of 32 bytes. */
+  /** `anw_sample`: a random value from a 32-byte seed. */
   readonly sample: (
     programPath: string,
     seed: Uint8Array,
     signal: AbortSignal,
     fuel?: bigint,
   ) => Promise<CallOutcome>;
-  /** `anw_check`: `value` is one byte, 1 where it holds, 0 where it is refuted. */
+  /** `anw_check`: `value` is one byte, 1 if the check passes and 0 if it fails. */
   readonly check: (
     programPath: string,
     question: CheckQuestion,
@@ -331,8 +336,8 @@ export type Executor = {
     fuel?: bigint,
   ) => Promise<CallOutcome>;
   /**
-   * Comes to `local` with `inadmissible` if this rewriter refuses the program. All other calls run
-   * what any rewriter admits.
+   * Returns `local` with class `inadmissible` if this rewriter rejects the program. All other calls
+   * run a program that any rewriter admits.
    */
   readonly admit?: (
     programPath: string,
@@ -340,7 +345,7 @@ export type Executor = {
     signal: AbortSignal,
     turn?: string,
   ) => Promise<CallOutcome>;
-  /** `anw_encode`, `anw_map` and `anw_decode` on one item, within one limit of fuel. */
+  /** `anw_encode`, `anw_map` and `anw_decode` on one item, under one shared fuel limit. */
   readonly mapEncoded?: (
     programPath: string,
     question: Omit<CheckQuestion, 'value'>,
@@ -348,11 +353,11 @@ export type Executor = {
     fuel: bigint,
   ) => Promise<CallOutcome>;
   /**
-   * All steps of a machine's turn: `value` is its encoded result, `fuel` that of its batches. It never
-   * comes to `failed`, and to `unavailable` if the sandbox can only run single steps.
+   * Runs all steps of a machine's turn. `value` is the encoded result, and `fuel` is the fuel of its
+   * batches. Never returns `failed`. Returns `unavailable` if the sandbox can only run single steps.
    */
   readonly runTurn?: (run: TurnRun, signal: AbortSignal) => Promise<CallOutcome>;
-  /** The same for the turns of a shared lane. */
+  /** Like `runTurn`, for the turns of a shared lane. */
   readonly runSharedLane?: (runs: readonly TurnRun[], signal: AbortSignal) => Promise<CallOutcome>;
   readonly close: () => Promise<void>;
 };
@@ -365,7 +370,7 @@ export type Files = {
   readonly remove: (path: string) => Promise<void>;
 };
 
-/** Milliseconds since 1970, and waking up. */
+/** The time in milliseconds since 1970, and a wake-up timer. */
 export type Clock = {
   readonly now: () => number;
   /** Calls back once at or after `at`; a new call replaces the old one. */

@@ -1,9 +1,9 @@
-/** Reads short texts as people save and paste them: keys, tokens, settings. */
+/** Reads short strings that users save or paste, such as keys, tokens and settings. */
 import { concatBytes, unhex } from '../protocol/brand.ts';
 import { InputError } from '../protocol/input/error.ts';
 import { TextReader } from '../protocol/input/text.ts';
 
-/** The text of a file in UTF-8 or UTF-16, with line feeds and without a mark; null for other bytes. */
+/** Decodes a UTF-8 or UTF-16 file, with LF line endings and no byte order mark; null for other bytes. */
 export function savedText(bytes: Uint8Array): string | null {
   const reader = new TextReader();
   try {
@@ -15,7 +15,7 @@ export function savedText(bytes: Uint8Array): string | null {
   }
 }
 
-/** Hexadecimal text in lower case, without `0x`, spaces, line ends and quotes around it. */
+/** Normalizes hexadecimal text: lowercase, without `0x`, whitespace or surrounding quotes. */
 export function bareDigits(text: string): string {
   return text
     .replace(/[\s\p{Cf}]/gu, '')
@@ -24,7 +24,7 @@ export function bareDigits(text: string): string {
     .replace(/^0x/, '');
 }
 
-/** So many bytes, in any such spelling; null for another text. */
+/** Parses exactly `length` bytes of hexadecimal, in any such spelling; null for any other string. */
 export function savedBytes(text: string, length: number): Uint8Array | null {
   const bytes = unhex(bareDigits(text));
   return bytes?.length === length ? bytes : null;

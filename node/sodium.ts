@@ -1,4 +1,4 @@
-/** Signatures and the VRF by libsodium, an optional addon, with the verdicts of the portable code. */
+/** Signatures and the VRF from libsodium, an optional addon, with the same verdicts as the portable code. */
 import { createRequire } from 'node:module';
 import { assert } from '../protocol/assert.ts';
 import { concatBytes, hex, sameBytes, unhex } from '../protocol/brand.ts';
@@ -15,7 +15,7 @@ import { recent } from '../protocol/lru.ts';
 import { publicKeyBytes, signatureBytes, vrfProofBytes } from '../protocol/params.ts';
 import { type CurveLibrary, identity } from './crypto.ts';
 
-/** What is used of `sodium-native`. A result is written into the first arguments; a refusal throws. */
+/** The parts of `sodium-native` that we use. They write results into their first arguments, or throw. */
 export type SodiumAddon = Readonly<
   Record<
     | 'crypto_sign_seed_keypair'
@@ -28,14 +28,14 @@ export type SodiumAddon = Readonly<
   > & { crypto_sign_verify_detached: (...bytes: Uint8Array[]) => boolean }
 >;
 
-/** Valid keys that are remembered: checking one costs as much as two signatures. */
+/** Size of the cache of valid keys. Validating a key costs as much as two signatures. */
 const knownKeyCountMax = 16_384;
 /** A point of order 8. */
 const torsion = unhex('26e8958fc2b227b045c3f489f2ef98f0d5dfac05d3c63339b13802886d53fc05')!;
 
 export const requireSodium = (): SodiumAddon => createRequire(import.meta.url)('sodium-native');
 
-/** Null where the addon is missing, is not built for this system, or verifies by another rule. */
+/** Null if the addon is missing, is not built for this system, or verifies by a different rule. */
 export function openSodium(load: () => SodiumAddon = requireSodium): CurveLibrary | null {
   return unlessRefused(() => {
     const addon = load();
@@ -51,7 +51,7 @@ function unlessRefused<T>(work: () => T): T | null {
   }
 }
 
-/** Arithmetic on encoded points. Products take points of prime order, and scalars below L. */
+/** Arithmetic on encoded points. Multiplication takes points of prime order and scalars below L. */
 function arithmetic(addon: SodiumAddon) {
   const result = (call: (...bytes: Uint8Array[]) => void, ...given: Uint8Array[]): Uint8Array => {
     const point = new Uint8Array(publicKeyBytes);
@@ -61,7 +61,7 @@ function arithmetic(addon: SodiumAddon) {
   return {
     add: (a: Uint8Array, b: Uint8Array) => result(addon.crypto_core_ed25519_add, a, b),
     subtract: (a: Uint8Array, b: Uint8Array) => result(addon.crypto_core_ed25519_sub, a, b),
-    // The addon refuses the identity, as a factor and as a product.
+    // The addon rejects the identity, both as an operand and as a product.
     times: (scalar: bigint, point: Uint8Array) =>
       scalar === 0n || sameBytes(point, identity)
         ? identity
@@ -73,7 +73,7 @@ function arithmetic(addon: SodiumAddon) {
   };
 }
 
-/** Some versions of libsodium accept an R with torsion, which K7 refuses. */
+/** Some versions of libsodium accept an R with torsion, which K7 rejects. */
 function isExact(addon: SodiumAddon): boolean {
   const { add, timesBase } = arithmetic(addon);
   // The secret scalar and the nonce are both 1.
@@ -88,14 +88,14 @@ function isExact(addon: SodiumAddon): boolean {
 }
 
 /**
- * No input is passed on to the portable code, which takes many times as long.
+ * Never falls back to the portable code, which is many times slower.
  * @see spec/protocol/crypto.md K4 to K14
  */
 function sodiumLibrary(addon: SodiumAddon): CurveLibrary {
   const { add, subtract, times, timesBase } = arithmetic(addon);
   const knownKeys = recent<true>(knownKeyCountMax);
 
-  /** A point times 1, 2, 4 and 8; null unless the bytes are its one encoding. */
+  /** A point multiplied by 1, 2, 4 and 8; null unless the bytes are its canonical encoding. */
   const doublings = (text: Uint8Array): readonly Uint8Array[] | null => {
     const points = [unlessRefused(() => add(text, identity))];
     if (points[0] === null || !sameBytes(points[0]!, text)) return null;
@@ -109,7 +109,7 @@ function sodiumLibrary(addon: SodiumAddon): CurveLibrary {
     }
     assert(false, '256 hashes in a row are no points: less likely than 2^-250');
   };
-  // The addon's own test of the order passes some points with torsion, up to libsodium 1.0.20.
+  // Up to libsodium 1.0.20, the addon's own order check accepts some points with torsion.
   const validKey = (key: Uint8Array): boolean => {
     if (key.length !== publicKeyBytes || sameBytes(key, identity)) return false;
     const name = hex(key);
@@ -125,7 +125,7 @@ function sodiumLibrary(addon: SodiumAddon): CurveLibrary {
       if (key.length !== publicKeyBytes || signature.length !== signatureBytes) return false;
       if (!sameBytes(signature.subarray(0, identity.length), identity))
         return addon.crypto_sign_verify_detached(signature, message, key) && validKey(key);
-      // The addon refuses each R of small order. This one can be valid.
+      // The addon rejects every R of small order, but the identity can be valid.
       const s = littleEndian(signature.subarray(identity.length));
       if (s >= order || !validKey(key)) return false;
       return sameBytes(timesBase(s), times(hashToScalar(identity, key, message), key));
@@ -137,7 +137,8 @@ function sodiumLibrary(addon: SodiumAddon): CurveLibrary {
       if (gammas === null || s >= order) return null;
       const c = littleEndian(challenge);
       const point = encodeToCurve(key, alpha);
-      // Gamma may have torsion, and eight times Gamma has none: the low bits of c are taken singly.
+      // Gamma may have torsion but 8 * Gamma has none, so the low three bits of c are handled one by
+      // one.
       let v = subtract(times(s, point), times(c >> 3n, gammas[3]!));
       for (const bit of [0, 1, 2]) if (challenge[0]! & (1 << bit)) v = subtract(v, gammas[bit]!);
       const u = subtract(timesBase(s), times(c, key));

@@ -1,10 +1,10 @@
-/** A set in rising order, so that a page of a long list costs no more than a page of a short one. */
+/** A sorted set, in which reading a page costs no more for a long list than for a short one. */
 
-/** Members after which a chunk is split in two. An insertion moves at most this many. */
+/** A chunk with more members is split in two, so an insertion moves at most this many. */
 const chunkCountMax = 512;
 
 export class SortedSet<T extends string | number> {
-  /** None is empty. */
+  /** No chunk is empty. */
   readonly #chunks: T[][] = [];
 
   get isEmpty(): boolean {
@@ -31,7 +31,7 @@ export class SortedSet<T extends string | number> {
     if (chunk.length === 0) this.#chunks.splice(number, 1);
   }
 
-  /** The members from `least` on, or all. The set must not change while they are read. */
+  /** Yields the members from `least` upward, or all members. Do not change the set while iterating. */
   *from(least?: T): Generator<T, void, undefined> {
     if (this.isEmpty) return;
     const first = least === undefined ? { number: 0, at: 0 } : this.#find(least);
@@ -42,7 +42,7 @@ export class SortedSet<T extends string | number> {
     }
   }
 
-  /** Where a member is, or belongs. */
+  /** The position of a member, or where it would be inserted. */
   #find(member: T): { readonly number: number; readonly chunk: T[]; readonly at: number } {
     const chunks = this.#chunks;
     const number = firstIndex(chunks.length - 1, (index) => chunks[index]!.at(-1)! >= member);
@@ -51,7 +51,7 @@ export class SortedSet<T extends string | number> {
   }
 }
 
-/** The lowest index below `end` from which on a condition holds, or `end`. */
+/** The lowest index below `end` at which a monotonic condition holds, or `end` if there is none. */
 function firstIndex(end: number, holds: (index: number) => boolean): number {
   let low = 0;
   let high = end;
@@ -63,7 +63,7 @@ function firstIndex(end: number, holds: (index: number) => boolean): number {
   return low;
 }
 
-/** Adds a member to the set with a name, or removes it. Empty sets are not kept. */
+/** Adds a member to the named set, or removes it. Empty sets are deleted. */
 export function noteMember<T extends string | number>(
   sets: Map<string, SortedSet<T>>,
   name: string,

@@ -32,7 +32,7 @@ const refusals: Readonly<Record<string, Refusal>> = {
   EMFILE: { code: 'SYSTEM_LIMIT', reason: 'this process may open no more files (ulimit -n)' },
   ENFILE: { code: 'SYSTEM_LIMIT', reason: 'this machine can open no more files' },
   ENOMEM: { code: 'SYSTEM_LIMIT', reason: 'this machine has no memory left for it' },
-  // Ours, where the system's own code would name a wrong cause.
+  // Our own codes, for cases where the system's code would suggest the wrong cause.
   ENOFOLDERS: { code: 'FILE_REFUSED', reason: 'the system lets no folder be made there' },
   EDEADLINK: {
     code: 'FILE_NOT_FOUND',
@@ -40,7 +40,7 @@ const refusals: Readonly<Record<string, Refusal>> = {
   },
 };
 
-/** An error in the form that Node gives to those of the system. */
+/** Creates an error with the same shape as Node's system errors. */
 export function systemError(code: string, syscall: string, path: string): NodeJS.ErrnoException {
   const message = `${path}: ${refusals[code]?.reason ?? code}`;
   return Object.assign(new Error(message), { code, syscall, path });
@@ -52,7 +52,7 @@ const noProcess: Refusal = {
   reason: 'this user may start no more processes (ulimit -u)',
 };
 
-/** System calls on open files, whose errors contain no path; neither do those of the network. */
+/** System calls on open files. Their errors contain no path, just like network errors. */
 const openFileCalls: readonly string[] = ['read', 'write', 'fsync', 'fdatasync', 'ftruncate'];
 
 /** The system's code of an error (`ENOSPC`, `LEVEL_LOCKED`) or of its cause, or ''. */
@@ -68,10 +68,10 @@ export function isMissing(error: unknown): boolean {
   return refusals[systemCode(error)]?.code === 'FILE_NOT_FOUND';
 }
 
-/** Why the system refused a file, as text; the system's own message if we have none. */
+/** Why a file operation failed, as text; the system's own message if we have none. */
 export function systemReason(error: unknown): string {
-  const said = error instanceof Error ? error.message : String(error);
-  return refusals[systemCode(error)]?.reason ?? said;
+  const ownMessage = error instanceof Error ? error.message : String(error);
+  return refusals[systemCode(error)]?.reason ?? ownMessage;
 }
 
 /** What the system refused, in one sentence; null for other errors. */

@@ -1,12 +1,10 @@
 /** Makes untrusted text safe to print: no control characters, limited length. */
-/**
- * A text without line breaks, escape sequences and bidirectional marks, truncated to `lengthMax`.
- */
+/** Removes line breaks, escape sequences and bidirectional marks, and truncates to `lengthMax`. */
 export function plainText(text: string, lengthMax: number): string {
   return cutText(text.replace(/[\p{Cc}\p{Cf}\u2028\u2029]+/gu, ' ').trim(), lengthMax);
 }
 
-/** A text of at most `lengthMax` units, with a mark where it was cut; never within a character. */
+/** Truncates a string to `lengthMax` code units with an ellipsis, never in the middle of a character. */
 export function cutText(text: string, lengthMax: number): string {
   if (text.length <= lengthMax) return text;
   return `${text.slice(0, lengthMax - 1).replace(/[\ud800-\udbff]$/, '')}…`;
@@ -20,7 +18,7 @@ export function spanText(ms: number): string {
   return minutes < 120 ? `${minutes} min` : `${Math.round(minutes / 60)} h`;
 }
 
-/** Maximum number of seats that are named in a text; the rest is counted. */
+/** Maximum number of seats that are listed in a message; the rest are only counted. */
 const seatsNamedMax = 24;
 
 /** `seat 3`, `seats 1, 3`, `seats 0, 1, … and 40 more`. */
@@ -64,12 +62,12 @@ export function nearestWord(written: string, words: readonly string[]): string |
   return best?.word ?? null;
 }
 
-/** The text itself if it is plain, otherwise in single quotes. */
+/** Quotes a string for the shell in single quotes, unless it needs no quoting. */
 export function shellWord(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
-/** Escapes what a terminal would obey, as JSON does: an answer stays the same JSON. */
+/** Escapes terminal control characters in JSON syntax, so that JSON output keeps its meaning. */
 export function withoutControls(line: string): string {
   return line.replace(
     /[\p{Cc}\p{Bidi_Control}]/gu,
@@ -86,7 +84,7 @@ export function utf8Text(bytes: Uint8Array): string | null {
   }
 }
 
-/** A stranger's text on one line, with its invisible characters written out. */
+/** Puts untrusted text on one line, with its invisible characters escaped. */
 export function oneLine(text: string): string {
   return text.replace(
     /[\p{C}\p{Default_Ignorable_Code_Point}]|[^\P{Z} ]/gu,

@@ -25,12 +25,12 @@ closeInheritedFiles();
 
 /** Maximum number of programs that stay open. */
 const programCountMax = 8;
-/** Paths that are remembered: some for each program and embedded node. */
+/** Number of cached paths: a few for each program and embedded node. */
 const pathCountMax = 1_024;
 
-/** Open programs by their hash: a client and each embedded node have a file of their own. */
+/** Open programs, keyed by hash because the client and each embedded node have their own file. */
 const programs = recent<OpenedProgram>(programCountMax);
-/** Hashes by path. A path always has the same program. */
+/** Hashes by path. A path always refers to the same program. */
 const digests = recent<string>(pathCountMax);
 let lastStepMs = 0;
 let stepIntervalMs = 5;
@@ -71,7 +71,7 @@ function compileBaseline(bytes: Uint8Array): Module {
   return new engine.Module(copy);
 }
 
-/** Opens a file and passes its size and a read function to `use`. `limit` may refuse its size. */
+/** Opens a file and passes its size and a read function to `use`. `limit` may reject the size. */
 function read<T>(
   path: string,
   limit: (bytes: number, path: string) => void,
@@ -165,7 +165,7 @@ const host: TaskHost = {
   },
 };
 
-/** Loaded when it is needed: most children never run a machine. */
+/** Loaded on demand, because most children never run a machine. */
 let turns: Promise<typeof import('./turn.ts')> | undefined;
 
 async function attempt(task: Task, parts: readonly ItemPart[]): Promise<TaskResult> {
@@ -184,13 +184,13 @@ async function attempt(task: Task, parts: readonly ItemPart[]): Promise<TaskResu
   }
 }
 
-let weighed = { bytes: 0, atMs: Number.NEGATIVE_INFINITY };
+let lastReading = { bytes: 0, atMs: Number.NEGATIVE_INFINITY };
 
-/** As of the last tenth of a second: asking the system costs as much as a small task. */
+/** Cached for 100 ms, because querying the operating system costs as much as a small task. */
 function residentBytes(): number {
   const atMs = performance.now();
-  if (atMs - weighed.atMs > 100) weighed = { bytes: process.memoryUsage.rss(), atMs };
-  return weighed.bytes;
+  if (atMs - lastReading.atMs > 100) lastReading = { bytes: process.memoryUsage.rss(), atMs };
+  return lastReading.bytes;
 }
 
 let parts: ItemPart[] = [];

@@ -15,12 +15,12 @@ export type RunVector = {
   readonly arguments: readonly string[];
   readonly fuel: string;
   readonly outcome: string;
-  /** The fuel that it used; null unless it is `ok`. */
+  /** The fuel that the run used; null unless the outcome is `ok`. */
   readonly used: string | null;
   /** The remaining fuel counter after running out; null otherwise. */
   readonly left: string | null;
   readonly value: string | null;
-  /** Whether the run is timed: it uses the slowest instructions for their fuel. */
+  /** Whether the run is timed. Timed runs use the instructions that are slowest per unit of fuel. */
   readonly timed?: true;
 };
 
@@ -54,13 +54,13 @@ export type EngineVectors = {
 
 /** The outcome of the test. */
 export type EngineReport = {
-  /** The first vector that fails on this machine; null if all pass. */
+  /** The first vector that fails on this computer; null if all pass. */
   readonly fault: {
     readonly vector: string;
     readonly expected: string;
     readonly found: string;
   } | null;
-  /** Maximum picoseconds of processor time for a unit of fuel in the timed runs. */
+  /** The highest CPU time per unit of fuel among the timed runs, in picoseconds. */
   readonly picosecondsPerFuel: number;
   readonly dearest: string;
 };
@@ -118,7 +118,7 @@ function shown({ outcome, used, left = null, value }: VectorAnswer): string {
   return parts.filter((part) => part !== null).join(', ');
 }
 
-/** An unexpected end of a run is a result as well. */
+/** Treats an unexpected exception as a result, too. */
 function attempt(find: () => VectorAnswer): VectorAnswer {
   try {
     return find();

@@ -1,4 +1,4 @@
-/** Type declarations of the WebAssembly engine, which otherwise come only with those of browsers. */
+/** Type declarations for the WebAssembly engine, which otherwise come only with the browser types. */
 /** A compiled program. */
 export type Module = { readonly [brand]: 'module' };
 declare const brand: unique symbol;

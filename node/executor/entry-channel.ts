@@ -1,22 +1,21 @@
 /**
- * How a sandbox process gets the entries of a machine amid a turn, without returning to its event loop.
+ * Lets a sandbox process read a machine's entries during a turn, without returning to its event loop.
  *
- * It writes the place of its turn and keys to its standard output, as a line of JSON, and
- * blocks on its standard input. The
- * parent answers with a length of 4 bytes and the serialized entries.
+ * The child writes the index of its turn and the keys to its standard output as one line of JSON, then
+ * blocks on its standard input. The parent responds with a 4-byte length and the serialized entries.
  */
 import { readSync, writeSync } from 'node:fs';
 import type { Readable, Writable } from 'node:stream';
 import { deserialize, serialize } from 'node:v8';
 import type { OwnedEntry } from '../../protocol/machine/value.ts';
 
-/** Keys of one question: as many as an update may write. */
+/** Maximum keys per request: as many as an update may write. */
 export const askedKeyCountMax = 64;
-/** `entryKeyBytesMax`, whose file needs packages that a child loads only for turns. */
+/** A copy of `entryKeyBytesMax`, whose file imports packages that a child loads only for turns. */
 const keyBytesMax = 80;
-/** JSON has at most six letters for a byte. */
+/** JSON needs at most six characters per byte. */
 const questionLengthMax = askedKeyCountMax * (6 * keyBytesMax + 4) + 8;
-/** Bytes of answers that a child has not read: above the largest one. */
+/** Maximum response bytes that a child may leave unread. This exceeds the largest response. */
 const unreadBytesMax = 32 * 1024 * 1024;
 
 export function isEntryKey(key: unknown): key is string {
@@ -24,7 +23,7 @@ export function isEntryKey(key: unknown): key is string {
   return key !== '' && Buffer.byteLength(key) <= keyBytesMax;
 }
 
-/** In the child. */
+/** Runs in the child: requests entries from the parent and blocks until they arrive. */
 export function askEntries(turn: number, keys: readonly string[]): readonly (OwnedEntry | null)[] {
   const question = Buffer.from(`${JSON.stringify([turn, ...keys])}\n`);
   for (let at = 0; at < question.length; ) at += writeSync(1, question, at);
@@ -42,8 +41,9 @@ function readAnswer(length: number): Buffer {
 }
 
 /**
- * In the parent. A child that was broken into may write anything: `refused` is told of that.
- * @param entryAt - Throws where the child has no turn.
+ * Runs in the parent. A compromised child may write anything, so `refused` is called on an invalid
+ * request.
+ * @param entryAt - Throws if the child is not running that turn.
  */
 export function serveEntries(
   questions: Readable,
@@ -52,7 +52,7 @@ export function serveEntries(
   refused: () => void,
 ): void {
   let line = '';
-  // The end of the child is reported by its exit.
+  // Ignore write errors: the child's exit event reports that it has ended.
   answers.on('error', () => undefined);
   questions.setEncoding('utf8').on('data', (text: string) => {
     line += text;

@@ -11,8 +11,8 @@ export const openFilesFolder: string | null =
 /** Standard input, output and error, and the channel to the parent. */
 const ownCount = 4;
 /**
- * File descriptors that are tried if the system does not list them; they are allocated from the
- * lowest.
+ * How many file descriptors to try if the system does not list them. Descriptors are allocated lowest
+ * first.
  */
 const triedCount = 1_024;
 

@@ -1,28 +1,28 @@
-/** Gives a used instance the state of a new one, which costs a small part of making a new one. */
+/** Resets a used instance to its initial state, which is much cheaper than creating a new one. */
 import { concatBytes, utf8 } from '../../protocol/brand.ts';
 import { reservedPrefix } from '../../protocol/wasm/abi.ts';
 import { Reader } from '../../protocol/wasm/reader.ts';
 import { Writer } from '../../protocol/wasm/writer.ts';
 import type { Exports, Global, Memory, Module } from './engine.ts';
 
-/** Pages of memory from which on a new instance is cheaper than overwriting all of an old one. */
+/** Above this many memory pages, creating a new instance is cheaper than overwriting an old one. */
 const pageCountMax = 32;
 const globalCountMax = 256;
-/** Exports that show the mutable globals of a program to the host. */
+/** Prefix of the exports that expose a program's mutable globals to the host. */
 const globalPrefix = `${reservedPrefix}global_`;
 
-/** A module whose instances can be renewed, and the names under which it exports its globals. */
+/** A module whose instances can be reset, and the names under which it exports its globals. */
 export type ResettableModule = { readonly bytes: Uint8Array; readonly globals: readonly string[] };
 
 /**
- * Exports everything that a call can change and that a host could not set otherwise.
+ * Exports all state that a call can change and that the host could not otherwise set.
  *
- * An admitted program has no imports and no instruction that changes a table (X42), so what its
- * instances can change is their memory, their mutable globals, and which data segments are dropped.
- * Returns null where that cannot be undone exactly: passive data that was dropped does not come back,
- * and JavaScript may change the bits of a NaN and cannot read vectors.
+ * An admitted program has no imports and no instruction that changes a table (X42). An instance can
+ * therefore change only its memory, its mutable globals, and which data segments are dropped. Returns
+ * null if those changes cannot be undone exactly: dropped passive data cannot be restored, and
+ * JavaScript may change the bits of a NaN and cannot read vectors.
  *
- * @param bytes - A rewritten module; its last two globals are fuel and depth, set before each call.
+ * @param bytes - A rewritten module. Its last two globals are fuel and depth, set before each call.
  */
 export function renewable(bytes: Uint8Array): ResettableModule | null {
   const reader = new Reader(bytes, 8);
@@ -51,10 +51,10 @@ function initialPages(section: Reader): number {
   return section.u32();
 }
 
-/** The kind of a data segment that is used by instructions, not when an instance is made. */
+/** The kind of data segment that is used by instructions rather than at instantiation. */
 const passive = 1;
 
-/** The kind of a data segment. */
+/** Reads a data segment and returns its kind. */
 function readData(reader: Reader): number {
   const kind = reader.u32();
   if (kind === 2) reader.u32();
@@ -63,7 +63,7 @@ function readData(reader: Reader): number {
   return kind;
 }
 
-/** The type of a mutable global, or null. */
+/** Reads a global and returns its type, or null if it is immutable. */
 function readGlobal(reader: Reader): number | null {
   const type = reader.byte();
   const isMutable = reader.byte() === 1;
@@ -97,11 +97,11 @@ function withExports(section: Reader, globals: readonly number[]): Uint8Array {
 
 /** Keeps one instance of a module between two calls. */
 type SharedInstance = {
-  /** The kept instance with the state of a new one; null if there is none. */
+  /** Returns the kept instance, reset to its initial state; null if there is none. */
   readonly take: () => Exports | null;
-  /** Remembers the state of a new instance, before it is used. */
+  /** Records the state of a new instance before it is used. */
   readonly begun: (exports: Exports) => void;
-  /** Keeps an instance, unless its memory has grown: it cannot shrink. Returns whether it did. */
+  /** Keeps an instance unless its memory has grown, since memory cannot shrink. True if kept. */
   readonly keep: (exports: Exports) => boolean;
 };
 
@@ -110,14 +110,17 @@ const renewals = new WeakMap<Module, SharedInstance>();
 /** Undefined for a module that needs a new instance for each call. */
 export const renewalOf = (module: Module): SharedInstance | undefined => renewals.get(module);
 
-/** Has calls of a module share an instance. @param globals - From {@link renewable}. */
+/**
+ * Makes the calls of a module share one instance.
+ * @param globals - From {@link renewable}.
+ */
 export function renewInstances(module: Module, globals: readonly string[]): void {
   renewals.set(module, sharedInstance(globals));
 }
 
 function sharedInstance(globals: readonly string[]): SharedInstance {
   let kept: Exports | null = null;
-  /** The state of a new instance: its memory without the zeros at the end, and its globals. */
+  /** The initial state of an instance: its memory without trailing zeros, and its globals. */
   let initial: { bytes: number; memory: Uint8Array; globals: (number | bigint)[] } | null = null;
   const memoryOf = ({ memory }: Exports): Uint8Array => new Uint8Array((memory as Memory).buffer);
   const globalOf = (exports: Exports, name: string): Global => exports[name] as Global;

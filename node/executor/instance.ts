@@ -10,7 +10,7 @@ import { renewalOf } from './instance-reset.ts';
 import { failureMessage } from './trap-message.ts';
 import { type FunctionNames, numbered, trapPlace } from './trap-place.ts';
 
-/** A failure of this machine, not of the program. */
+/** A failure of this computer, not of the program. */
 export class HostFailure extends Error {
   override readonly name = 'HostFailure';
   readonly class: LocalFailureClass;
@@ -60,7 +60,7 @@ export type CallResult =
   | { readonly ok: true; readonly value: Uint8Array; readonly fuel: bigint }
   | { readonly ok: false; readonly class: StepFailureClass; readonly reason: string };
 
-/** A failure of the program, which is the same on all machines. */
+/** A failure of the program, which is the same on all computers. */
 export class Failure extends Error {
   readonly class: StepFailureClass;
   /** The engine's stack trace; empty if the host detected the failure. */
@@ -169,7 +169,7 @@ function withInstance<T>(module: Module, fuelLeft: bigint, use: (instance: Insta
     if (error instanceof engine.LinkError || error instanceof TypeError)
       throw broken(error.message);
     if (!(error instanceof RangeError)) throw error;
-    // Too little memory on this machine; another one may have enough.
+    // This computer has too little memory; another one may have enough.
     mark('X33');
     throw new HostFailure('host-oom', error.message);
   } finally {
@@ -212,7 +212,7 @@ function enter(
   const call = exports[name];
   if (typeof call !== 'function') throw broken(`it exports no function ${name}`);
   let result: number | bigint | undefined;
-  let said = '';
+  let engineMessage = '';
   let frames = '';
   let returned = true;
   try {
@@ -224,7 +224,7 @@ function enter(
     }
     if (!(error instanceof engine.RuntimeError)) throw error;
     returned = false;
-    said = error.message;
+    engineMessage = error.message;
     frames = error.stack ?? '';
   }
   mark('X73');
@@ -234,18 +234,18 @@ function enter(
   if (outcome === 'host-oom')
     throw new HostFailure('host-oom', 'the machine had no memory for the program to grow by');
   const shown = name === startExport ? 'the start function' : name;
-  // A program that says what went wrong and where does not need the functions of its compiler.
+  // If the program reports what went wrong and where, omit the stack of compiled functions.
   const message = failureMessage(exports, { fuel, depth });
   const what = { trap: 'trapped', 'out-of-fuel': 'used up its fuel', 'too-deep': 'went too deep' };
   if (message !== '') throw new Failure(outcome, `${shown} ${what[outcome]}: ${message}`);
-  const detail = outcome === 'trap' ? `: ${said}` : '';
+  const detail = outcome === 'trap' ? `: ${engineMessage}` : '';
   throw new Failure(outcome, `${shown} ${what[outcome]}${detail}`, frames);
 }
 
 const sizeOf = (argument: Argument): number =>
   argument instanceof Uint8Array ? argument.length : argument.bytes;
 
-/** Copies an argument into the program and returns where. */
+/** Copies an argument into the program's memory and returns its pointer and length. */
 function lend(instance: Instance, argument: Argument): [number, number] {
   const { memory } = instance;
   const bytes = sizeOf(argument);
@@ -281,7 +281,7 @@ function copyResult(memory: Memory, result: bigint, bytesMax: number): Uint8Arra
 
 /**
  * Calls an export in a fresh instance; `read` converts its result to bytes.
- * @throws {@link HostFailure} if this machine could not run it.
+ * @throws {@link HostFailure} if this computer could not run it.
  * @see spec/protocol/execution.md X7, X23, X24, X27, X67, X68, X73, X93
  */
 export function callNumber(
@@ -330,8 +330,8 @@ function callOnce(
 }
 
 /**
- * Calls an export that returns bytes, at most `valueBytesMax`.
- * @throws {@link HostFailure} if this machine could not run it.
+ * Calls an export that returns at most `valueBytesMax` bytes.
+ * @throws {@link HostFailure} if this computer could not run it.
  * @see spec/protocol/execution.md X25, X26
  */
 export function callProgram(

@@ -21,7 +21,7 @@ import {
   type TaskResult,
 } from './task.ts';
 
-/** Subtasks as a child wants them. They differ in items and plans alone. */
+/** Packs subtasks into one task for a child. They may differ only in their items, plans and noise. */
 export function subtaskTask(runs: readonly SubtaskRun[]): SubtaskTask {
   const { programPath, parameters, fuel } = runs[0]!;
   return {
@@ -35,11 +35,11 @@ export function subtaskTask(runs: readonly SubtaskRun[]): SubtaskTask {
   };
 }
 
-/** Nothing runs: this only gives a busy machine a minute to open the program. */
+/** Admission runs no code. This fuel only gives a busy computer a minute to open the program. */
 const admitFuel = 2n ** 30n;
 
 /**
- * The single calls of an executor, each as a task.
+ * Implements an executor's single calls, each as one task.
  * @param place - Converts a path for the process that runs the task.
  */
 export function executorCalls(
@@ -76,21 +76,21 @@ export function executorCalls(
 }
 
 /**
- * Whether a result answers a task. A child that was broken into may say anything, and what it
- * says is the last thing that it can do.
+ * Whether a result is a valid reply to a task. A compromised child may send anything, and its reply is
+ * the last way in which it can do harm.
  */
 export function answers(task: Task, result: TaskResult): boolean {
   try {
     return isAnswer(task, result);
   } catch {
-    return false; // It lacks what every answer has.
+    return false; // A required field is missing.
   }
 }
 
 function isAnswer(task: Task, result: TaskResult): boolean {
   if (result.kind === 'local')
     return localClasses.includes(result.class) && typeof result.reason === 'string';
-  // What calls used is at most twice their limits: X93 lets a call be made again. F55 maps an item twice.
+  // Calls use at most twice their limits, because X93 lets a call be repeated. F55 maps an item twice.
   switch (task.kind) {
     case 'examine':
       return result.kind === 'examined';
@@ -112,7 +112,7 @@ function isAnswer(task: Task, result: TaskResult): boolean {
         failureClasses.includes(result.class) &&
         typeof result.reason === 'string' &&
         isUsed(result.used, 2n * all) &&
-        // What a fold has left for a combine may be less than any combine may use.
+        // The fuel that a fold has left for a combine may be less than the combine limit.
         (task.kind === 'fold' ? isUsed(result.fuel, each) : result.fuel === each)
       );
     }
@@ -149,14 +149,14 @@ function isSubtaskAnswer(task: SubtaskTask, count: number, result: SubtaskResult
   );
 }
 
-/** Letters of what a person is told of a failure: it may hold the standard error of a command. */
-const saidLengthMax = 1_100;
+/** Maximum characters in a failure message. It may include the standard error of a command. */
+const messageLengthMax = 1_100;
 
-/** Letters of why a machine could not run something: it may name an import and what to do. */
+/** Maximum characters in the reason for a local failure. It may name an import and a fix. */
 const reasonLengthMax = 1_000;
 
-/** A child's text as a line; one that was broken into may have sent any number of letters. */
-function toldLine(text: string, lengthMax = saidLengthMax): string {
+/** Sanitizes a child's text into one line. A compromised child may send text of any length. */
+function sanitizedLine(text: string, lengthMax = messageLengthMax): string {
   return plainText(text.slice(0, 4 * lengthMax), lengthMax);
 }
 
@@ -169,7 +169,7 @@ const localClasses: readonly LocalFailureClass[] = [
   'unavailable',
 ];
 
-/** Whether only places above the lowest failing one were passed over. */
+/** Whether the states are valid, and only items after the first failing one were skipped. */
 function coherent(states: Uint8Array): boolean {
   let failed = false;
   for (let place = 0; place < states.length; place++) {
@@ -180,9 +180,9 @@ function coherent(states: Uint8Array): boolean {
   return true;
 }
 
-/** At least one, of the first subtasks. */
+/** Returns the outcomes of the first subtasks of the task, at least one. */
 export function subtaskOutcomes(result: TaskResult): readonly SubtaskOutcome[] {
-  if (result.kind === 'local') return [toldLocal(result)];
+  if (result.kind === 'local') return [sanitizedLocal(result)];
   if (result.kind !== 'subtasks')
     return [{ kind: 'local', class: 'killed', reason: 'the child answered another question' }];
   return result.results.map(subtaskOutcome);
@@ -201,7 +201,7 @@ function subtaskOutcome(result: SubtaskResult): SubtaskOutcome {
     mapFuel,
     spent,
     slowestItemMs,
-    ...(said === null ? {} : { said: toldLine(said) }),
+    ...(said === null ? {} : { said: sanitizedLine(said) }),
   };
 }
 
@@ -218,17 +218,17 @@ export function callOutcome(result: TaskResult): CallOutcome {
     case 'examined':
       return { kind: 'local', class: 'killed', reason: 'the child answered another question' };
     case 'failed':
-      return { ...result, reason: toldLine(result.reason) };
+      return { ...result, reason: sanitizedLine(result.reason) };
     default:
-      return toldLocal(result);
+      return sanitizedLocal(result);
   }
 }
 
-function toldLocal<T extends Extract<TaskResult, { readonly kind: 'local' }>>(result: T): T {
-  return { ...result, reason: toldLine(result.reason, reasonLengthMax) };
+function sanitizedLocal<T extends Extract<TaskResult, { readonly kind: 'local' }>>(result: T): T {
+  return { ...result, reason: sanitizedLine(result.reason, reasonLengthMax) };
 }
 
-/** Bytes that are a Uint8Array and not one of its children, so that equal things look equal. */
+/** A view that is a plain Uint8Array and not a subclass, so that equal bytes compare as equal. */
 function plain({ buffer, byteOffset, byteLength }: Uint8Array): Uint8Array {
   return new Uint8Array(buffer, byteOffset, byteLength);
 }

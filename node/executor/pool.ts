@@ -1,20 +1,21 @@
 /**
- * The executor: runs programs of strangers in sandboxed child processes.
+ * The executor: runs untrusted programs in sandboxed child processes.
  *
- * It implements the interface `Executor` of `node/ports.ts`. A *task* (`task.ts`) is some subtasks,
- * one call of a program, or all steps of a machine for a job. A *turn* names the job that a task belongs to.
+ * It implements the `Executor` interface of `node/ports.ts`. A *task* (`task.ts`) is a group of
+ * subtasks, one call of a program, or all steps of a machine for a job. In this file, a *turn* is the
+ * scheduling key of a task: it names the job that the task belongs to.
  *
- * 1. `createExecutor` finds out what the machine can take away from a child (`sandbox.ts`), and
- *    runs the test vectors of the WebAssembly engine in one (`self-test.ts`).
- * 2. Tasks wait here by turn. Each gets a child for a *slice* of time; when another turn waits, the
- *    task is halted and continues later in the same child. A child costs as much as hundreds of short
- *    tasks, so more than one for each core are started only behind tasks that outlast a slice.
+ * 1. `createExecutor` detects which restrictions this computer can apply to a child (`sandbox.ts`),
+ *    and runs the test vectors of the WebAssembly engine in a child (`self-test.ts`).
+ * 2. Tasks are queued here by turn. Each gets a child for a time *slice*. If another turn is waiting,
+ *    the task is halted and later resumes in the same child. Starting a child costs as much as
+ *    hundreds of short tasks, so the pool exceeds one child per core only when tasks outlast a slice.
  * 3. `process.ts` starts a child, sends it one task at a time, and kills it when a task takes too
  *    long.
  * 4. In the child, `child.ts` compiles the program and `instance.ts` makes each call in a fresh
- *    instance. What comes back is validated again by the parent (`outcome.ts`).
+ *    instance. The parent validates the reply again (`outcome.ts`).
  *
- * A program that fails gives the same outcome on every machine; a failure of this machine is
+ * A program that fails gives the same outcome on every computer. A failure of this computer is
  * reported as `local` and never counts against the program.
  */
 import { statSync } from 'node:fs';
@@ -33,38 +34,40 @@ import { type ChildCommand, childCommand, type Hardening, probeHardening } from 
 import { testEngine } from './self-test.ts';
 import { type CallTask, callLimits, type Task, type TaskResult, type TaskTimeout } from './task.ts';
 
-/** Tasks that may wait for a child: in all, and of one turn, so that none fills the queue. */
+/** Maximum queued tasks in total, and per turn so that no single turn can fill the queue. */
 const queueCountMax = 65_536;
 const turnQueueCountMax = 8_192;
-/** Milliseconds that a task keeps its child while another turn wants it. */
+/** Milliseconds that a task may keep running while another turn is waiting. */
 const sliceMsDefault = 1_000;
-/** How long the test of an engine may take on a machine that does much else. */
+/** Timeout for the engine self-test, long enough for a heavily loaded computer. */
 const testGuard: TaskTimeout = { wallMs: 30_000, each: 'task' };
-/** Tasks that may be begun and halted. */
+/** Maximum number of tasks that have started and are halted. */
 const haltedCountMaxDefault = 8;
-/** Milliseconds in which a cancelled task may still end: a new child would take as long to start. */
+/** Milliseconds that a canceled task gets to finish. Starting a new child would take as long. */
 const graceMsDefault = 250;
-/** Milliseconds between two dismissals of spare children, which the next job may want again. */
+/** Milliseconds between sweeps that stop spare children, which the next job may still need. */
 const spareMs = 30_000;
-/** Milliseconds between two looks at the memory of a child: it cannot fill much in less. */
-const weighMs = 100;
+/** Milliseconds between checks of a child's memory. It cannot allocate much in less time. */
+const memoryCheckMs = 100;
 
 export type ExecutorOptions = {
-  /** Children that run at once; as many as the machine has cores unless given. */
+  /** Number of children that run at once. Defaults to the number of cores. */
   readonly children?: number;
   /** Directories that hold programs and items; they must exist. Children can read nothing else. */
   readonly readable: readonly string[];
-  /** Tasks after which a child is replaced, and the memory after which it is. */
+  /** A child is replaced after this many tasks, or once it uses more than this much memory. */
   readonly recycleTaskCount?: number;
   readonly recycleBytes?: number;
   readonly sliceMs?: number;
   readonly graceMs?: number;
-  /** Milliseconds that a call with that much fuel may take: {@link wallGuardMs} but for tests. */
+  /**
+   * The timeout in milliseconds for a call with this much fuel: {@link wallGuardMs}, except in tests.
+   */
   readonly guard?: (fuel: bigint) => number;
-  /** Children that may be halted amid a task, and bytes of memory that these hold together. */
+  /** Maximum number of children halted during a task, and their maximum total memory in bytes. */
   readonly haltedCountMax?: number;
   readonly haltedBytesMax?: number;
-  /** Told of each slice: of whose turn it is, and how it began or ended. */
+  /** Called when a slice starts or ends, with its turn and the kind of event. */
   readonly watch?: (event: SliceEvent) => void;
 };
 
@@ -73,22 +76,22 @@ export type SliceEvent = {
   readonly turn: string;
 };
 
-/** An executor that tells which processes it has. */
+/** An executor that exposes the ids of its child processes. */
 export type ChildPool = Required<Executor> & { readonly pids: () => readonly number[] };
 
 const stopped = (reason: string): TaskResult => ({ kind: 'local', class: 'killed', reason });
 
 /**
- * A quarter of the memory that this process may use, or 1 GiB if that is more, so that one large
- * task may wait; never more than half.
+ * A quarter of the memory that this process may use, but at least 1 GiB so that one large task can be
+ * halted, and never more than half.
  */
 export function defaultHaltedBytesMax(): number {
-  // A container has less than its machine. Without a limit the system names none, or a vast one.
+  // A container may have less than its host. Without a limit, the system reports none or a huge one.
   const bytes = Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
   return Math.max(bytes / 4, Math.min(bytes / 2, 1024 ** 3));
 }
 
-/** By path, which always has the same program. */
+/** Cached by path, since a path always refers to the same program. */
 const openingFuels = recent<bigint>(1_024);
 
 function openingFuelAt(path: string): bigint {
@@ -99,7 +102,7 @@ function openingFuelAt(path: string): bigint {
     openingFuels.set(path, fuel);
     return fuel;
   } catch {
-    return 0n; // The child says why it cannot be read.
+    return 0n; // The child will report why the file cannot be read.
   }
 }
 
@@ -112,17 +115,17 @@ function commandFor(hardening: Hardening, readable: readonly string[]): ChildCom
 }
 
 /**
- * Starts an executor. Nothing of it is left running after `close`, or after this process.
+ * Starts an executor. No child keeps running after `close`, or after this process exits.
  *
- * Tasks of different turns share the children in slices: a task whose slice is over is halted as
- * soon as another turn has a task that could run, and goes on when its turn comes again. A halted
- * task keeps its child, so that nothing of it has to be copied, a crash or a cancel of one job
- * touches no other, and even a single long item gives way.
+ * Tasks of different turns share the children in time slices. A task whose slice has expired is halted
+ * as soon as another turn has a runnable task, and resumes when its turn is next served. A halted task
+ * keeps its child. As a result no state has to be copied, a crash or cancellation of one job affects
+ * no other job, and even a single long item can be preempted.
  *
- * The first executor of a process shows that this machine's engine does what all engines do.
+ * The first executor in a process tests that this computer's engine follows the specification.
  *
- * @throws ExecutorError `EXECUTOR_START` when no child can be started on this machine,
- * `EXECUTOR_ENGINE` when its engine disagrees with the specification or is slower than its guard.
+ * @throws ExecutorError `EXECUTOR_START` if no child can be started on this computer, or
+ * `EXECUTOR_ENGINE` if its engine disagrees with the specification or is slower than its guard allows.
  */
 export async function createExecutor(options: ExecutorOptions): Promise<ChildPool> {
   const command = commandFor(await probeHardening(), options.readable);
@@ -138,7 +141,7 @@ export async function createExecutor(options: ExecutorOptions): Promise<ChildPoo
     throw error;
   }
   const call = async (task: CallTask, signal: AbortSignal, turn = task.programPath) => {
-    // A fold may be long and yet go on: each combine is watched by itself.
+    // A long fold may still be making progress, so the timeout applies to each combine separately.
     const each = task.kind === 'fold' ? 'step' : 'task';
     const wallMs = guard(callLimits(task).each + openingFuelAt(task.programPath));
     return callOutcome(await submit(task, { wallMs, each }, signal, turn));
@@ -166,7 +169,8 @@ export async function createExecutor(options: ExecutorOptions): Promise<ChildPoo
       isShared,
       turns,
       entry: (turn, key) => runs[turn]!.input.owner.entry(key),
-      // The last batch begins while less than the fuel of one is used, and so does the last turn.
+      // The last batch starts while less than one batch's fuel is used. The same holds for the last
+      // turn.
       fuel: 2n * batchFuelMax + (isShared ? laneFuelUsedMax : 0n),
     };
     const timeout: TaskTimeout = { wallMs: guard(batchFuelMax), each: 'step' };
@@ -195,14 +199,14 @@ type Pool = {
   readonly close: () => Promise<void>;
 };
 
-/** A task that somebody waits for. */
+/** A task whose caller is waiting for the result. */
 type Waiting = {
   readonly task: Task;
   readonly guard: TaskTimeout;
   readonly turn: string;
-  /** Answers; a second answer is not heard. */
+  /** Delivers the result. Later calls are ignored. */
   readonly settle: (result: TaskResult) => void;
-  /** Where it was begun; null before that. */
+  /** The child in which the task started; null until then. */
   member: Member | null;
 };
 
@@ -237,7 +241,7 @@ function openPool(command: ChildCommand, places: number, options: ExecutorOption
     watch({ kind: 'halted', turn: member.task!.turn });
   };
 
-  /** Those that wait in memory must leave room for those that run: the largest one goes. */
+  /** Kills the largest halted tasks until they leave enough memory for running tasks. */
   const boundMemory = (): void => {
     const held = all()
       .filter(({ halted }) => halted)
@@ -253,7 +257,7 @@ function openPool(command: ChildCommand, places: number, options: ExecutorOption
     }
   };
 
-  /** Takes a halted or running task from its child, and the child from us. */
+  /** Drops a child's halted or running task, and removes the child from the pool. */
   const release = (member: Member): void => {
     const { task } = member;
     if (task !== null) order.drop(task.turn, task);
@@ -261,7 +265,7 @@ function openPool(command: ChildCommand, places: number, options: ExecutorOption
     crew.dismiss(member);
   };
 
-  /** Nobody waits for its task any more. */
+  /** Called when the caller of a child's task has stopped waiting for it. */
   const abandon = (member: Member): void => {
     clearTimeout(member.slice);
     if (member.long) release(member);
@@ -270,7 +274,7 @@ function openPool(command: ChildCommand, places: number, options: ExecutorOption
 
   const isHeavy = (member: Member): boolean => {
     const nowMs = performance.now();
-    if (nowMs - member.weighedMs < weighMs) return false;
+    if (nowMs - member.weighedMs < memoryCheckMs) return false;
     member.weighedMs = nowMs;
     return member.process.residentBytes() > recycleBytes;
   };
@@ -283,7 +287,7 @@ function openPool(command: ChildCommand, places: number, options: ExecutorOption
     const result = await member.process.run(waiting.task, waiting.guard);
     order.drop(waiting.turn, waiting);
     clearTimeout(member.slice);
-    // It may have said the last word just before it was halted.
+    // The child may have sent its result just before it was halted.
     if (member.halted) member.process.goOn();
     member.halted = false;
     member.long = false;
@@ -296,7 +300,7 @@ function openPool(command: ChildCommand, places: number, options: ExecutorOption
     pump();
   };
 
-  /** Gives a place to what came next: its own child back, or one that is idle. */
+  /** Gives a slot to the next task: resumes its own child, or starts it in an idle child. */
   const serve = (waiting: Waiting): void => {
     const { member } = waiting;
     if (member === null) return void begin(idle()[0]!, waiting);
@@ -312,13 +316,13 @@ function openPool(command: ChildCommand, places: number, options: ExecutorOption
       const begin = idle().length > 0;
       const next = running().length < places ? order.next({ ...anybody, begin }) : null;
       if (next !== null) serve(next);
-      else if (!relieve(begin)) break;
+      else if (!preempt(begin)) break;
     }
-    engage();
+    startChildren();
   };
 
-  /** Gives the place of one whose slice is over to another turn, if one could run. */
-  const relieve = (begin: boolean): boolean => {
+  /** Gives the slot of a task whose slice has expired to another turn, if one is runnable. */
+  const preempt = (begin: boolean): boolean => {
     for (const member of running()) {
       if (!member.overdue) continue;
       const own = member.task!.turn;
@@ -332,13 +336,13 @@ function openPool(command: ChildCommand, places: number, options: ExecutorOption
     return false;
   };
 
-  /** Turns that wait and have no child. */
+  /** The number of turns that are waiting and have no child. */
   const newcomerCount = (): number => {
     const busy = new Set(all().map(({ task }) => task?.turn));
     return order.waitingTurns().filter((turn) => !busy.has(turn)).length;
   };
-  /** Starts a child for each place that is wanted, and for newcomers that long tasks hold up. */
-  const engage = (): void => {
+  /** Starts a child for each vacant slot that is needed, and for new turns blocked by long tasks. */
+  const startChildren = (): void => {
     const vacant = Math.min(order.waitingCount(), places - idle().length - running().length);
     const soonFree = all().filter(({ long }) => !long).length;
     const lacking = soonFree < places ? Math.min(newcomerCount(), places) - soonFree : 0;
@@ -347,11 +351,11 @@ function openPool(command: ChildCommand, places: number, options: ExecutorOption
   };
   const trimming = setInterval(() => {
     if (newcomerCount() > 0) return;
-    // One may stay beside those that are busy, so that the next short task begins at once.
+    // Keep one idle child beside the busy ones, so that the next short task starts immediately.
     const spare = Math.max(places - running().length, 1);
     for (const surplus of idle().slice(spare)) crew.dismiss(surplus);
   }, spareMs).unref();
-  // A machine that starts no child answers each task, instead of trying for ever.
+  // If no child can be started, each task fails instead of retrying forever.
   const newcomerOnly = { begin: true, turn: () => true };
 
   const crew = gatherCrew(command, places + haltedCountMax, pump);
@@ -392,37 +396,37 @@ function openPool(command: ChildCommand, places: number, options: ExecutorOption
   return { crew, submit, close };
 }
 
-/** A child and what it is at. */
+/** A child process and its scheduling state. */
 export type Member = {
   readonly process: SandboxProcess;
-  /** What it was given and has not ended, running or halted. */
+  /** Its current task, whether running or halted. */
   task: Waiting | null;
-  /** It waits for its turn, halted where the system can do that. */
+  /** The child is waiting for its next slice, suspended if the system supports that. */
   halted: boolean;
-  /** Its slice is over: it goes on only because nobody else wants its place. */
+  /** Its slice has expired, and it keeps running only because no other turn needs its slot. */
   overdue: boolean;
   /** Its task has outlasted a slice. */
   long: boolean;
   slice: NodeJS.Timeout | undefined;
   taskCount: number;
-  /** When its memory was last looked at. */
+  /** When its memory use was last checked. */
   weighedMs: number;
 };
 
 export type PoolState = {
   readonly members: ReadonlySet<Member>;
-  /** Children that come up and are not members yet. */
+  /** The number of children that are still starting and are not members yet. */
   readonly starting: () => number;
-  /** Starts a child if there may be one more; `failed` is told when none came up. */
+  /** Starts a child if the limit allows. `failed` is called if it fails and no other child exists. */
   readonly start: (failed: (error: Error) => void) => boolean;
   readonly dismiss: (member: Member) => void;
   /** Starts one child. @throws {@link ExecutorError} */
   readonly startFirst: () => Promise<void>;
-  /** Kills all; resolves when none is left. */
+  /** Kills all children, and resolves when all have exited. */
   readonly close: () => Promise<void>;
 };
 
-/** No children yet. `changed` is called when one has come or gone. */
+/** Creates an empty set of children. `changed` is called when a child starts or exits. */
 export function gatherCrew(
   command: ChildCommand,
   countMax: number,
@@ -432,7 +436,7 @@ export function gatherCrew(
   const leaving = new Set<SandboxProcess>();
   let starting = 0;
   let closed = false;
-  /** How many the machine let us have when it refused one more; until one of them ends. */
+  /** After a failed start, this limit drops to the number of children until one of them exits. */
   let granted = countMax;
 
   const dismiss = (member: Member): void => {

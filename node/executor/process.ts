@@ -18,22 +18,22 @@ import {
   type TaskTimeout,
 } from './task.ts';
 
-/** Milliseconds that a child may take to come up on a busy machine. */
+/** Milliseconds that a child may take to start on a busy computer. */
 const startMsMax = 30_000;
 const stepMsMax = 250;
-const complaintCharactersMax = 2_000;
+const stderrCharactersMax = 2_000;
 
 export type ExecutorErrorDetail =
   | { readonly code: 'EXECUTOR_START'; readonly reason: string }
   | {
       readonly code: 'EXECUTOR_ENGINE';
-      /** Name of what was tried, in spec/vectors/execution.json. */
+      /** The name of the failing test vector in spec/vectors/execution.json. */
       readonly vector: string;
       readonly expected: string;
       readonly found: string;
     };
 
-/** The machine cannot run sandboxed children, or its engine is not like others. */
+/** This computer cannot run sandboxed children, or its engine does not follow the specification. */
 export class ExecutorError extends ProtocolError<ExecutorErrorDetail> {
   constructor(detail: ExecutorErrorDetail, options?: ErrorOptions) {
     super(detail, describe(detail), options);
@@ -58,28 +58,31 @@ export function startError(reason: string, options?: ErrorOptions): ExecutorErro
 
 export type SandboxProcess = {
   readonly pid: number;
-  /** Resolves when the child listens. @throws {@link ExecutorError} */
+  /**
+   * Resolves when the child is ready for tasks.
+   * @throws {@link ExecutorError}
+   */
   readonly ready: Promise<void>;
-  /** Resolves when the child is gone. */
+  /** Resolves when the child has exited. */
   readonly exited: Promise<void>;
-  /** Runs one task; never two at once. Never rejects. Times in a result leave out the halts. */
+  /** Runs one task, never two at once. Never rejects. Times in the result exclude time spent halted. */
   readonly run: (task: Task, guard: TaskTimeout) => Promise<TaskResult>;
   /**
-   * Halts the child wherever it is, also amid an item, and its guard's time with it. Where the
-   * system cannot halt a process, it runs on beside the others.
+   * Suspends the child, even in the middle of an item, and pauses its timeout. If the system cannot
+   * suspend a process, the child keeps running alongside the others.
    */
   readonly halt: () => void;
   readonly goOn: () => void;
-  /** Bytes that the child holds, if the system tells; else those after its last task. */
+  /** The child's current memory in bytes if the system reports it, otherwise as of its last task. */
   readonly residentBytes: () => number;
-  /** Whether the child said that a new one would be better. */
+  /** Whether the child asked to be replaced. */
   readonly worn: () => boolean;
-  /** Whether the child is gone or was told to go. */
+  /** Whether the child has exited or has been killed. */
   readonly lost: () => boolean;
   readonly kill: () => void;
 };
 
-/** All children of this process: none may outlive it. */
+/** All children of this process. None may outlive it. */
 const alive = new Set<ChildProcess>();
 process.on('exit', () => {
   for (const child of alive) child.kill('SIGKILL');
@@ -91,7 +94,7 @@ type Pending = {
   readonly watch: WallWatch;
 };
 
-/** Windows knows no signal that halts. */
+/** Windows has no signal that suspends a process. */
 const canHalt = process.platform !== 'win32';
 
 const local = (failure: 'timeout' | 'killed', reason: string): TaskResult => ({
@@ -109,10 +112,10 @@ export function startProcess({ command, args }: ChildCommand): SandboxProcess {
     serialization: 'advanced',
   });
   alive.add(child);
-  offerToTheSystem(child.pid);
-  let complaint = '';
+  raiseOomScore(child.pid);
+  let stderrTail = '';
   child.stderr!.on('data', (text: Buffer) => {
-    complaint = (complaint + text.toString()).slice(-complaintCharactersMax);
+    stderrTail = (stderrTail + text.toString()).slice(-stderrCharactersMax);
   });
   let pending: Pending | null = null;
   let residentBytes = 0;
@@ -131,7 +134,7 @@ export function startProcess({ command, args }: ChildCommand): SandboxProcess {
     const gone = (reason: string, options?: ErrorOptions): void => {
       alive.delete(child);
       clearTimeout(startTimer);
-      const last = complaint.trim();
+      const last = stderrTail.trim();
       fail(startError(last === '' ? reason : `${reason}: ${last}`, options));
       pending?.settle(local('killed', last === '' ? reason : `${reason}: ${last}`));
       resolve();
@@ -180,16 +183,16 @@ export function startProcess({ command, args }: ChildCommand): SandboxProcess {
           const ranMs = watch.stop();
           pending = null;
           keepAlive(child, false);
-          const sound = answers(task, result);
-          if (!sound) child.kill('SIGKILL');
+          const isValid = answers(task, result);
+          if (!isValid) child.kill('SIGKILL');
           resolve(
-            sound
+            isValid
               ? timed(result, ranMs)
               : local('killed', 'invalid reply from the sandbox process'),
           );
         },
       };
-      // A sign of progress costs both processes as much as a small item.
+      // A progress message costs both processes as much as a small item.
       const stepMs = Math.min(guard.wallMs / 32, stepMsMax);
       void send(child, { kind: 'task', task, stepMs }, (reason) =>
         pending?.settle(local('killed', reason)),
@@ -197,13 +200,13 @@ export function startProcess({ command, args }: ChildCommand): SandboxProcess {
     });
   const lost = (): boolean => child.killed || child.exitCode !== null || child.signalCode !== null;
   const signal = (name: 'SIGSTOP' | 'SIGCONT'): boolean => {
-    // Not `child.kill`, after which the child would count as killed. Its number is still its own:
-    // only with the event that sets `exitCode` is it given back.
+    // Not `child.kill`, which would mark the child as killed. The pid still belongs to the child,
+    // because it is released only with the event that sets `exitCode`.
     if (!canHalt || lost() || child.pid === undefined) return false;
     try {
       return process.kill(child.pid, name);
     } catch {
-      return false; // It is going just now.
+      return false; // The child is exiting.
     }
   };
 
@@ -222,22 +225,22 @@ export function startProcess({ command, args }: ChildCommand): SandboxProcess {
     worn: () => worn,
     lost,
     kill: () => {
-      // Who waits for its end must not be left alone by the event loop.
+      // Keep the event loop alive for callers that are waiting for the child to exit.
       child.ref();
       child.kill('SIGKILL');
     },
   };
 }
 
-/** An idle child must not keep its parent from ending: it ends with the channel. */
+/** An idle child must not keep its parent alive. The child exits when the channel closes. */
 function keepAlive(child: ChildProcess, needed: boolean): void {
   const parts = [child, child.channel, ...(child.stdio.slice(0, 3) as (Socket | null)[])];
   for (const part of parts) needed ? part?.ref() : part?.unref();
 }
 
 /**
- * Sends a task, the items of a subtask in parts before it. A million paths in one message would
- * hold this process for a second.
+ * Sends a task, preceded by its items in parts. A million paths in one message would block this
+ * process for a second.
  */
 async function send(
   child: ChildProcess,
@@ -256,13 +259,13 @@ async function send(
   for (let first = 0; first < items.length; first += partItemCount) {
     if (first > 0) await immediate();
     const part = items.slice(first, first + partItemCount);
-    // With absolute paths: a child has a directory of its own.
+    // Use absolute paths, because the child has a different working directory.
     post({ kind: 'items', part: packItems(part, resolve) });
   }
   post({ ...whole, task: { ...task, items: [] } });
 }
 
-/** What a child says of its times includes its halts: it cannot know of them. */
+/** Caps the times that a child reports, which include halts because the child cannot detect them. */
 function timed(result: TaskResult, ranMs: number): TaskResult {
   if (result.kind === 'subtasks') {
     const results = result.results.map((one) => {
@@ -273,17 +276,17 @@ function timed(result: TaskResult, ranMs: number): TaskResult {
   return result.kind === 'value' ? { ...result, wallMs: Math.min(result.wallMs, ranMs) } : result;
 }
 
-/** Has Linux end a child before this process where memory runs out: a task is lost, not the node. */
-function offerToTheSystem(pid: number | undefined): void {
+/** Makes Linux kill the child first when memory runs out, so that a task is lost and not the node. */
+function raiseOomScore(pid: number | undefined): void {
   if (process.platform !== 'linux' || pid === undefined) return;
   try {
     writeFileSync(`/proc/${pid}/oom_score_adj`, '1000');
   } catch {
-    // It is gone already, or this system keeps such files from us: then the largest is ended.
+    // The child has exited, or the system denies access. Linux then kills the largest process.
   }
 }
 
-/** Bytes of memory that a process holds, where the system has a file that says so. */
+/** The resident memory of a process in bytes; null if the system has no /proc file for it. */
 function residentNow(pid: number | undefined): number | null {
   try {
     const [, kilobytes] = /^VmRSS:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))!;
@@ -294,8 +297,8 @@ function residentNow(pid: number | undefined): number | null {
 }
 
 /**
- * Milliseconds that a process has had a processor, where the system has a file that says so: there,
- * Linux counts in hundredths of a second.
+ * The CPU time of a process in milliseconds; null if the system has no /proc file for it. Linux
+ * reports it in hundredths of a second.
  */
 function processorMs(pid: number | undefined): number | null {
   try {
@@ -308,7 +311,7 @@ function processorMs(pid: number | undefined): number | null {
   }
 }
 
-/** {@link processorMs} as it was at most `ageMsMax` ago: a look costs as much as a small item. */
+/** {@link processorMs}, cached for up to `ageMsMax`, because a read costs as much as a small item. */
 type ProcessorClock = (ageMsMax: number) => number | null;
 
 function processorClock(pid: number | undefined): ProcessorClock {
@@ -320,21 +323,21 @@ function processorClock(pid: number | undefined): ProcessorClock {
   };
 }
 
-/** How often in a row a time goes on because the child had no processor: it may also just hang. */
-const lackCountMax = 16;
+/** Maximum consecutive timeout extensions for a child that got no CPU time, since it may be hung. */
+const extensionCountMax = 16;
 
 type WallWatch = {
-  /** Tells of progress. */
+  /** Records progress. */
   readonly step: () => void;
   readonly halt: () => void;
   readonly goOn: () => void;
-  /** Ends the watch and gives the milliseconds that passed outside of halts. */
+  /** Stops the watch and returns the elapsed milliseconds, excluding halts. */
   readonly stop: () => number;
 };
 
 /**
- * Calls `expired` once the guard's time has passed without the progress that it asks for. Time in
- * which the child had no processor, because the machine was asleep or busy, is none.
+ * Calls `expired` once the guard's time has passed without the required progress. Time in which the
+ * child got no CPU, because the computer was asleep or busy, does not count.
  * @see spec/protocol/execution.md X74
  */
 function watchWall(
@@ -343,29 +346,29 @@ function watchWall(
   expired: () => void,
 ): WallWatch {
   let steps = 0;
-  let lacks = 0;
-  // One look for several tasks and steps makes the time at most so much shorter.
+  let extensions = 0;
+  // Sharing one reading among several tasks and steps shortens the timeout by at most this much.
   const ageMsMax = wallMs / 16;
-  /** What the child had of the processor when the time began. */
+  /** The child's CPU time when the timeout started. */
   let hadMs = workedMs(ageMsMax);
   let stopped = false;
   let halted = false;
-  /** Of the time at hand: when it began, or went on, and how long it may still be. */
+  /** When the current interval started or resumed, and how much of it remains. */
   let sinceMs = performance.now();
   let leftMs = wallMs;
-  /** Milliseconds before the time at hand. */
+  /** Milliseconds of running time before the current interval. */
   let ranMs = 0;
   let timer: NodeJS.Timeout | undefined;
   const look = (): void => {
     const seen = steps;
-    // This process may have been busy itself: what the child has said meanwhile is read first.
+    // This process may itself have been busy, so first read what the child has sent in the meantime.
     setImmediate(() => {
       if (stopped || halted) return;
       if (each === 'step' && steps !== seen) return;
       const hasMs = workedMs(0);
       const lackMs = hasMs === null ? 0 : wallMs - (hasMs - (hadMs ?? 0));
-      if (lackMs <= wallMs / 8 || lacks === lackCountMax) return expired();
-      lacks += 1;
+      if (lackMs <= wallMs / 8 || extensions === extensionCountMax) return expired();
+      extensions += 1;
       pass();
       leftMs = lackMs;
       arm();
@@ -388,7 +391,7 @@ function watchWall(
       if (each !== 'step') return;
       pass();
       leftMs = wallMs;
-      lacks = 0;
+      extensions = 0;
       hadMs = workedMs(ageMsMax);
       arm();
     },

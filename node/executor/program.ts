@@ -28,7 +28,7 @@ import { functionNames } from './trap-place.ts';
 /** An admitted, rewritten and compiled program. */
 export type OpenedProgram = Callable & {
   readonly exports: ProgramExports;
-  /** Why rewriter 1 refuses it; absent if that admits it. */
+  /** Why rewriter 1 rejects the program; absent if rewriter 1 admits it. */
   readonly firstRefusal?: ProgramErrorDetail | undefined;
 };
 
@@ -36,7 +36,7 @@ export type OpenedProgram = Callable & {
 const seedBytes = 32;
 
 /**
- * Admits a program by any rewriter, rewrites and compiles it; takes seconds for the largest.
+ * Admits a program under any rewriter, then rewrites and compiles it. The largest take seconds.
  * @param compileBaseline - Compiles a module without optimization, if the host supports it.
  * @throws {@link HostFailure} `inadmissible`, with the code and the reason.
  * @see spec/protocol/execution.md X75
@@ -59,8 +59,8 @@ export function openProgram(
 }
 
 /**
- * Whoever runs a program for a job or a machine asks this first.
- * @throws {@link HostFailure} `inadmissible` if it needs a later rewriter.
+ * Call this before running a program for a job or a machine.
+ * @throws {@link HostFailure} `inadmissible` if the program needs a later rewriter.
  */
 export function requireRewriter(program: OpenedProgram, rewriter: number): OpenedProgram {
   const { firstRefusal } = program;
@@ -108,7 +108,7 @@ export function mapItem(
 }
 
 /**
- * Encodes an item, maps it and decodes the value: each in an instance of its own, within one limit.
+ * Encodes an item, maps it and decodes the value, each in its own instance and under one shared limit.
  * @see spec/protocol/four.md F54
  */
 export function mapEncoded(
@@ -139,8 +139,8 @@ export function mapEncoded(
 }
 
 /**
- * Maps an item as a seat does if the program encodes. What differs from seed to seed must not reach a
- * claim: neither the fuel, nor whether and how the encoding fails.
+ * Maps an item as a seat does for a program that encodes its items. Nothing that depends on the seed
+ * may affect a claim: not the fuel used, and not whether or how the encoding fails.
  * @see spec/protocol/four.md F55
  */
 export function mapWithNoise(
@@ -241,7 +241,7 @@ export function sample(program: OpenedProgram, seed: Uint8Array, fuel: bigint): 
   return callProgram(program, { name: 'anw_sample', arguments: [], seed, valueBytesMax, fuel });
 }
 
-/** The question for `anw_check`: whether a value is correct for an item. */
+/** The arguments of `anw_check`, which tests whether a value is correct for an item. */
 export type Question = {
   readonly parameters: Uint8Array;
   readonly item: Item;
@@ -273,7 +273,7 @@ export function check(
   );
 }
 
-// Admission of a program as in every sandbox: our own limits, the engine's validation, the ABI.
+// Program admission, as every sandbox performs it: our own limits, the engine's validation, the ABI.
 
 type Rejection = Extract<Admission, { readonly kind: 'rejected' }>;
 
@@ -283,7 +283,7 @@ export type ProgramAdmission =
   | Rejection;
 
 /**
- * Makes all checks of a program before it runs. Never throws.
+ * Runs all checks on a program before it is executed. Never throws.
  * @see spec/protocol/execution.md X75
  */
 export function judgeProgram(bytes: Uint8Array, rewriter = rewriterVersion): ProgramAdmission {
@@ -297,10 +297,10 @@ export function judgeProgram(bytes: Uint8Array, rewriter = rewriterVersion): Pro
   return admission.kind === 'rejected' ? admission : (made as Rejection);
 }
 
-/** The refusals of rewriter 1 that rewriter 2 may not share. */
+/** The rejections by rewriter 1 that may not apply under rewriter 2. */
 const widened = /^PROGRAM_(TOO_LARGE|LIMIT|UNKNOWN_EXPORT)$/;
 
-/** The judgement of rewriter 1; or that of rewriter 2, with the reason why the first refused. */
+/** The verdict of rewriter 1, or else that of rewriter 2 with the reason why rewriter 1 rejected it. */
 export function judgeForAny(
   bytes: Uint8Array,
 ): ProgramAdmission & { readonly firstRefusal?: ProgramErrorDetail } {

@@ -36,7 +36,7 @@ export type TaskHost = {
   /** Calls `use` with an item: the index of a generated one, or its bytes. */
   readonly withItem: (item: TaskItem, use: (item: Item) => CallResult) => CallResult;
   readonly sha256: (bytes: Uint8Array) => Uint8Array;
-  /** Called after each step, as a sign of life. */
+  /** Called after each step, as a heartbeat. */
   readonly step: () => void;
   /** Processor time in nanoseconds, from an arbitrary start. */
   readonly workedNs: () => bigint;
@@ -65,7 +65,7 @@ export function runTask(task: ProgramTask, items: TaskItems, host: TaskHost): Ta
   return { kind: 'failed', class: failure, reason, fuel, used };
 }
 
-/** Converts an exception to the reason why this machine could not run a task. */
+/** Converts an exception to the reason why this computer could not run a task. */
 export function localFailure(error: unknown): TaskResult {
   if (error instanceof HostFailure)
     return { kind: 'local', class: error.class, reason: error.message };
@@ -77,8 +77,9 @@ export function localFailure(error: unknown): TaskResult {
 }
 
 /**
- * Fuel used by calls of which one failed, for accounting on this machine. Inside a loop the fuel is in
- * a local variable, which a trap loses; then each nanosecond of processor time counts as one unit.
+ * The fuel used by a series of calls in which one failed, for local accounting. Inside a loop the fuel
+ * is held in a local variable, which a trap loses, so each nanosecond of CPU time counts as one unit
+ * if that gives more.
  */
 function usedAtMost(most: bigint, workedNs: bigint): bigint {
   const used = larger(takeUsedFuel(), workedNs);
@@ -87,7 +88,7 @@ function usedAtMost(most: bigint, workedNs: bigint): bigint {
 
 const larger = (a: bigint, b: bigint): bigint => (a > b ? a : b);
 
-/** Milliseconds and bytes of values after which no further subtask of a task is begun. */
+/** A task starts no more subtasks after this many milliseconds, or this many bytes of values. */
 const togetherMsMax = 200;
 const togetherBytesMax = 8 * 1024 * 1024;
 
@@ -166,7 +167,7 @@ function runSubtask(
   return { ...result, slowestItemMs, said: said.item ?? said.combine ?? null };
 }
 
-/** What is hashed to the seed of an item: the seed of its subtask, and its place there. */
+/** The bytes that are hashed into an item's seed: the seed of its subtask, and its index in it. */
 function placed(noise: Uint8Array, place: number): Uint8Array {
   return Uint8Array.of(...noise, place >> 24, place >> 16, place >> 8, place);
 }

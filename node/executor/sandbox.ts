@@ -1,4 +1,4 @@
-/** The command that starts a sandbox process, with the restrictions that this machine supports. */
+/** The command that starts a sandbox process, with the restrictions that this computer supports. */
 import { execFile } from 'node:child_process';
 import { existsSync, realpathSync } from 'node:fs';
 import { findPackageJSON } from 'node:module';
@@ -38,7 +38,7 @@ function locate(name: string): string | null {
   return places.map((place) => `${place}/${name}`).find(existsSync) ?? null;
 }
 
-/** Adds a program to `wrapper`; null if that does not work on this machine. */
+/** Adds a program to `wrapper`; null if that does not work on this computer. */
 async function extend(
   wrapper: readonly string[],
   name: string,
@@ -94,7 +94,7 @@ async function probeWrapping(): Promise<Omit<Hardening, 'engineFlags'>> {
 
 let probed: Promise<Hardening> | null = null;
 
-/** The restrictions that this machine supports; probed once per process. */
+/** The restrictions that this computer supports; probed once per process. */
 export function probeHardening(): Promise<Hardening> {
   probed ??= probe();
   return probed;

@@ -1,4 +1,4 @@
-/** Refuses a machine whose WebAssembly engine does not give the specified results. */
+/** Checks that this computer's WebAssembly engine gives the specified results. */
 import { readFile } from 'node:fs/promises';
 import { guardPicosecondsPerFuel } from '../../protocol/params.ts';
 import type { EngineReport, EngineVectors } from './engine-vectors.ts';
@@ -12,7 +12,7 @@ export async function readVectors(): Promise<EngineVectors> {
   return JSON.parse(await readFile(vectorsFile, 'utf8')) as EngineVectors;
 }
 
-/** The fault of an engine; null if there is none. */
+/** The error for a faulty engine; null if the engine passed. */
 export function engineError({
   fault,
   picosecondsPerFuel,
@@ -27,13 +27,16 @@ export function engineError({
 
 let tested: Promise<EngineReport> | null = null;
 
-/** The outcome of the test; null before it. @throws as {@link testEngine} */
+/**
+ * The outcome of the test; null if it has not run.
+ * @throws the same errors as {@link testEngine}
+ */
 export function engineReport(): Promise<EngineReport> | null {
   return tested;
 }
 
 /**
- * Tests the engine of this machine once per process; `run` lets a child do it.
+ * Tests this computer's engine once per process. `run` executes the test in a child.
  * @throws ExecutorError `EXECUTOR_ENGINE`; `EXECUTOR_START` if no child could run the test.
  */
 export function testEngine(run: (task: Task) => Promise<TaskResult>): Promise<EngineReport> {

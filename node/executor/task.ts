@@ -12,11 +12,11 @@ export type SubtaskTask = {
   readonly kind: 'subtasks';
   readonly programPath: string;
   readonly parameters: Uint8Array;
-  /** Those of the first subtask, then those of the next. Empty for a child: parts went before. */
+  /** The items of all subtasks, in order. Empty in the child, which receives them earlier in parts. */
   readonly items: readonly ItemSource[];
-  /** One a subtask. */
+  /** One plan per subtask. */
   readonly plans: readonly Int32Array[];
-  /** Likewise: the noise seed, or null for a subtask whose items are mapped as they are. */
+  /** One noise seed per subtask, or null for a subtask whose items are mapped unencoded. */
   readonly noises?: readonly (Uint8Array | null)[];
   readonly fuel: { readonly item: bigint; readonly combine: bigint; readonly isRationed?: true };
 };
@@ -26,10 +26,10 @@ export type Task =
   | SubtaskTask
   | CallTask
   | MachineTask
-  /** Shows whether the engine does what all engines do. */
+  /** Tests whether the engine follows the specification. */
   | { readonly kind: 'examine'; readonly vectors: EngineVectors };
 
-/** The turn of a machine, or those of a shared lane. */
+/** The turn of one machine, or the turns of a shared lane. */
 export type MachineTask = {
   readonly kind: 'machine';
   readonly isShared: boolean;
@@ -38,13 +38,13 @@ export type MachineTask = {
     readonly input: Omit<SharedTurn, 'owner'> & { readonly owner: Omit<Owner, 'entry'> };
     readonly ahead: readonly (readonly [key: string, entry: OwnedEntry | null])[];
   }[];
-  /** Most fuel that all its batches can have used. */
+  /** The maximum fuel that all its batches can use. */
   readonly fuel: bigint;
-  /** Null for a child, which asks its parent (`entry-channel.ts`). */
+  /** Null in the child, which asks its parent instead (`entry-channel.ts`). */
   readonly entry: ((turn: number, key: string) => OwnedEntry | null) | null;
 };
 
-/** A task that comes to one value. */
+/** A task that produces one value. */
 export type CallTask = FoldTask | SingleTask;
 
 type FoldTask = {
@@ -54,7 +54,7 @@ type FoldTask = {
   readonly fuel: FoldFuel;
 };
 
-/** A task that is one call, and all that belongs to it. */
+/** A task that is a single call, with its arguments. */
 type SingleTask = { readonly programPath: string; readonly fuel: bigint } & (
   | { readonly kind: 'render'; readonly parameters: Uint8Array; readonly value: Uint8Array }
   | { readonly kind: 'count'; readonly parameters: Uint8Array }
@@ -76,7 +76,7 @@ type SingleTask = { readonly programPath: string; readonly fuel: bigint } & (
     }
 );
 
-/** Units that a whole task may use, and that a single call of it may. */
+/** The fuel limits of a whole task and of each call in it. */
 export function callLimits(task: CallTask): { readonly all: bigint; readonly each: bigint } {
   return task.kind === 'fold'
     ? { all: task.fuel.fold, each: combineLimit(task.fuel) }
@@ -85,13 +85,15 @@ export function callLimits(task: CallTask): { readonly all: bigint; readonly eac
 
 export { placeStates } from '../../protocol/execution/evaluate.ts';
 
-/** Most fuel of an item and of a combine, that of all combines, most bytes of an instance. */
+/**
+ * The peak fuel of an item and of a combine, the total fuel of combines, and the peak instance memory.
+ */
 export type TaskUsage = {
   readonly itemMax: bigint;
   readonly combineMax: bigint;
   readonly combineSum: bigint;
   readonly memoryBytesMax: number;
-  /** Fuel of all calls, of failing ones what this engine counted. */
+  /** Fuel used by all calls. For failing calls, this is the local engine's count. */
   readonly used: bigint;
 };
 
@@ -108,61 +110,61 @@ type FailedResult = {
   readonly reason: string;
   /** Limit of the call that failed. */
   readonly fuel: bigint;
-  /** What all calls used, as this engine counted. */
+  /** Fuel used by all calls, as counted by the local engine. */
   readonly used: bigint;
 };
 
-/** What a subtask came to. */
+/** The result of a subtask. */
 export type SubtaskResult = {
-  /** One of {@link placeStates} a place. */
+  /** One of {@link placeStates} per item. */
   readonly states: Uint8Array;
-  /** 32 bytes a place. */
+  /** 32 bytes per item. */
   readonly hashes: Uint8Array;
-  /** 32 bytes a combine, or null. */
+  /** 32 bytes per combine, or null. */
   readonly folds: Uint8Array | null;
   readonly value: Uint8Array | null;
   readonly combineFailed: boolean;
   readonly mapFuel: bigint;
   readonly spent: TaskUsage;
   readonly slowestItemMs: number;
-  /** Of the lowest failing item, or else of the failing combine. */
+  /** The message of the failing item with the lowest index, or else of the failing combine. */
   readonly said: string | null;
 };
 
-/** What a task came to, as a child tells it. */
+/** The result of a task, as reported by the child. */
 export type TaskResult =
-  /** Of the first subtasks: the child may leave later ones for another task. */
+  /** Results of the first subtasks. The child may leave later subtasks for another task. */
   | { readonly kind: 'subtasks'; readonly results: readonly SubtaskResult[] }
   | ValueResult
   | FailedResult
   | { readonly kind: 'examined'; readonly report: EngineReport }
   | { readonly kind: 'local'; readonly class: LocalFailureClass; readonly reason: string };
 
-/** What a child is told: all parts of a subtask's items in order, then the task. */
+/** Messages to a child: all parts of a task's items in order, then the task itself. */
 export type ParentMessage =
   | { readonly kind: 'items'; readonly part: ItemPart }
-  /** `stepMs`: the least time between two signs of progress. */
+  /** `stepMs` is the minimum time between two progress messages. */
   | { readonly kind: 'task'; readonly task: Task; readonly stepMs: number };
 
-/** Places of one part; the last part of a subtask may have fewer. */
+/** Items per part. The last part may have fewer. */
 export const partItemCount = 8_192;
 
-/** An item as a child finds it: a file, a part of one, or the index of a generated item. */
+/** An item as the child sees it: a file, a range of a file, or the index of a generated item. */
 export type TaskItem = string | bigint | FilePart;
 
-/** Some bytes of a file that holds many items. */
+/** A byte range of a file that holds many items. */
 export type FilePart = { readonly path: string; readonly start: number; readonly bytes: number };
 
-/** Some items of a subtask, packed: a million paths would not fit into a child's heap. */
+/** Some items of a subtask in compact form, because a million paths would not fit in a child's heap. */
 export type ItemPart = {
-  /** Per place the index of a generated item, or -1 for one in a file. */
+  /** For each item, its index if it is generated, or -1 if it is in a file. */
   readonly indices: Int32Array;
-  /** Per place the number of its file, and where it begins there. */
+  /** For each item, the number of its file and its offset in that file. */
   readonly files: Uint32Array;
   readonly starts: Uint32Array;
-  /** Per place its bytes, or -1 for the whole file. */
+  /** For each item, its length in bytes, or -1 for the whole file. */
   readonly lengths: Int32Array;
-  /** Per file where its path ends in `paths`. */
+  /** For each file, the offset in `paths` at which its path ends. */
   readonly ends: Uint32Array;
   /** The paths as UTF-8, one after another. */
   readonly paths: Uint8Array;
@@ -194,7 +196,7 @@ export function packItems(items: readonly ItemSource[], place: (path: string) =>
   return { indices, files, starts, lengths, ends, paths: Buffer.concat(paths) };
 }
 
-/** The item at a place. */
+/** The item at a given index. */
 export function itemAt(parts: readonly ItemPart[], place: number): TaskItem {
   const part = parts[Math.floor(place / partItemCount)]!;
   const at = place % partItemCount;
@@ -211,7 +213,7 @@ export function itemAt(parts: readonly ItemPart[], place: number): TaskItem {
   return bytes < 0 ? path : { path, start: part.starts[at]!, bytes };
 }
 
-/** What a child says. `step` feeds the wall guard. */
+/** Messages from a child. `step` reports progress to the wall-clock guard. */
 export type ChildMessage =
   | { readonly kind: 'ready' }
   | { readonly kind: 'step' }
@@ -219,9 +221,9 @@ export type ChildMessage =
       readonly kind: 'end';
       readonly result: TaskResult;
       readonly residentBytes: number;
-      /** It goes on more slowly than a new one would. */
+      /** The child now runs more slowly than a new one would. */
       readonly worn: boolean;
     };
 
-/** How long a task may take: in all, or from one sign of progress to the next. */
+/** The timeout of a task: either in total, or between two progress messages. */
 export type TaskTimeout = { readonly wallMs: number; readonly each: 'task' | 'step' };

@@ -3,13 +3,13 @@ import { depthLimit } from '../../protocol/wasm/outcome.ts';
 import { type Exports, engine, type Global } from './engine.ts';
 
 /**
- * The exported global with the address of two 32-bit numbers: address and length of a UTF-8 text.
+ * The exported global that points to two 32-bit numbers: the address and length of a UTF-8 string.
  * Length 0 means that there is no message.
  */
 const messageExport = 'trap_message';
 /**
- * The exported function that returns such a text as `pointer << 32 | length`, called after a
- * failure. An interpreter can tell at which line of its program a call ran out of fuel.
+ * The exported function that returns such a string as `pointer << 32 | length`. It is called after a
+ * failure, so that an interpreter can report the line at which its program ran out of fuel.
  */
 const explainExport = 'explain_trap';
 /** Fuel for that function: some tens of milliseconds at most. */
@@ -28,8 +28,8 @@ export function trapMessage({ memory, [messageExport]: global }: Exports): strin
 }
 
 /**
- * What a program says about its failure, by its function or its global; empty if nothing.
- * @param counters - Those of the instance; they are the same afterwards.
+ * A program's own failure message, from its function or its global; empty if there is none.
+ * @param counters - The instance's fuel and depth counters, which are restored afterwards.
  */
 export function failureMessage(
   exports: Exports,
@@ -66,7 +66,7 @@ function addressOf(global: Global): number | null {
   try {
     return typeof global.value === 'number' ? global.value >>> 0 : null;
   } catch {
-    // Scripts cannot read a vector.
+    // JavaScript cannot read a vector global.
     return null;
   }
 }

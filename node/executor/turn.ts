@@ -1,4 +1,4 @@
-/** Runs whole turns of machines in a sandbox process, which loads this file with its first turn. */
+/** Runs whole turns of machines in a sandbox process, which loads this file for its first turn. */
 import { utf8 } from '../../protocol/brand.ts';
 import { recent } from '../../protocol/lru.ts';
 import { encodedTurns } from '../../protocol/machine/shared-lane.ts';
@@ -8,18 +8,21 @@ import { render } from './program.ts';
 import type { TaskHost } from './run-task.ts';
 import type { MachineTask, TaskResult } from './task.ts';
 
-/** Entries that are held at once: a turn may read more than the heap has room for. */
+/** Maximum number of cached entries, because a turn may read more than fits in the heap. */
 const heldCountMax = 4 * askedKeyCountMax;
-/** Bytes of an answer above which it is not searched for keys. */
-const lookedAtBytesMax = 65_536;
+/** Program outputs larger than this many bytes are not searched for keys. */
+const scannedBytesMax = 65_536;
 
-/** The value is the encoded result. @throws errors that `localFailure` converts */
+/**
+ * The returned value is the encoded result.
+ * @throws errors that `localFailure` converts
+ */
 export function runMachineTask({ turns, isShared }: MachineTask, host: TaskHost): TaskResult {
   const startMs = performance.now();
   // Turns run one after another, so only the entries of one are held.
   let at = -1;
   let held = recent<OwnedEntry | null>(1);
-  /** The last answers of the program since the parent was asked. */
+  /** The program's latest outputs since the last request to the parent. */
   let outputs: Uint8Array[] = [];
   const entry = (turn: number, key: string): OwnedEntry | null => {
     if (turn !== at) {
@@ -44,14 +47,14 @@ export function runMachineTask({ turns, isShared }: MachineTask, host: TaskHost)
     const { turn, input, fuel } = next.value;
     const called = render(host.programAt(turns[turn]!.programPath), utf8(''), input, fuel);
     host.step();
-    if (called.ok && called.value.length <= lookedAtBytesMax) outputs.push(called.value);
+    if (called.ok && called.value.length <= scannedBytesMax) outputs.push(called.value);
     if (outputs.length > askedKeyCountMax) outputs.shift();
     next = steps.next(called.ok ? { ...called, kind: 'ok' } : { ...called, kind: 'failed' });
   }
   return { kind: 'value', ...next.value, wallMs: performance.now() - startMs };
 }
 
-/** Keys that an answer needs or writes. A guess, so that their entries come together. */
+/** Guesses the keys that an output needs or writes, so that their entries are fetched together. */
 function keysIn(output: Uint8Array): readonly string[] {
   try {
     const { need = [], writes = [] } = JSON.parse(textOf(output));
