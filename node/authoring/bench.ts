@@ -39,7 +39,7 @@ export type BenchedItem = {
 
 export type Bench = Estimate & {
   readonly benched: readonly BenchedItem[];
-  /** Of successful items; null if there are none. */
+  /** Statistics of the successful items; null if there are none. */
   readonly item: {
     readonly fuel: Spread<bigint>;
     readonly ms: Spread<number>;
@@ -50,7 +50,7 @@ export type Bench = Estimate & {
   /** Throughput of one sandbox. */
   readonly itemsPerSecond: number | null;
   readonly bytesPerSecond: number | null;
-  /** Why this machine could not continue; null if it could. */
+  /** Why this computer could not continue; null if it could. */
   readonly unrun: string | null;
   /** Milliseconds after which the measurement was aborted; null if it finished. */
   readonly stoppedMs: number | null;
@@ -79,8 +79,9 @@ const runCount = 3;
 const repeatMsMax = 500;
 
 /**
- * Measures a few items. Stops at the first one that fails: the job would fail, too, and other items
- * may take just as long. @throws ClientError as `anwansi run` does, ITEM_OUT_OF_RANGE
+ * Measures a few items. Stops at the first one that fails, because the job would fail too and other
+ * items may take just as long.
+ * @throws ClientError as `anwansi run` does, ITEM_OUT_OF_RANGE
  */
 export async function benchProgram(
   given: SandboxedProgram,
@@ -127,14 +128,14 @@ async function benchItem(
   const source = await items.source(index);
   const fuel = { item, combine };
   const bytes = source.kind === 'file' ? statSync(source.path).size : null;
-  let quickest: BenchedItem | null = null;
+  let fastest: BenchedItem | null = null;
   for (let run = 0; run < runCount; run++) {
     const outcome = await executor.runSubtask(
       { programPath, parameters, items: [source], plan: [0], fuel },
       signal,
     );
     // An aborted run does not invalidate earlier ones.
-    if (outcome.kind === 'local') return quickest ?? `${outcome.class}: ${outcome.reason}`;
+    if (outcome.kind === 'local') return fastest ?? `${outcome.class}: ${outcome.reason}`;
     const { slowestItemMs: ms, mapFuel, spent, said = null } = outcome;
     const state = placeStates[outcome.states[0]!]!;
     const failure = state === 'ok' ? null : (state as FailureClass);
@@ -149,30 +150,30 @@ async function benchItem(
       ms,
       memoryBytes: spent.memoryBytesMax,
     };
-    if (quickest === null || ms < quickest.ms) quickest = found;
+    if (fastest === null || ms < fastest.ms) fastest = found;
     if (found.class !== null || ms > repeatMsMax) break;
   }
-  return quickest!;
+  return fastest!;
 }
 
 function summary(
   items: JobItems,
   benched: readonly BenchedItem[],
 ): Pick<Bench, 'item' | 'nanosecondsPerFuel' | 'itemsPerSecond' | 'bytesPerSecond'> {
-  const sound = benched.filter((item) => item.class === null);
-  const bytes = sound.reduce((sum, item) => sum + (item.bytes ?? 0), 0);
-  const ms = sound.reduce((sum, item) => sum + item.ms, 0);
-  const fuel = sound.reduce((sum, item) => sum + item.fuel, 0n);
-  if (sound.length === 0 || ms === 0)
+  const succeeded = benched.filter((item) => item.class === null);
+  const bytes = succeeded.reduce((sum, item) => sum + (item.bytes ?? 0), 0);
+  const ms = succeeded.reduce((sum, item) => sum + item.ms, 0);
+  const fuel = succeeded.reduce((sum, item) => sum + item.fuel, 0n);
+  if (succeeded.length === 0 || ms === 0)
     return { item: null, nanosecondsPerFuel: null, itemsPerSecond: null, bytesPerSecond: null };
   return {
     item: {
-      fuel: spread(sound.map((item) => item.fuel)),
-      ms: spread(sound.map((item) => item.ms)),
-      memoryBytes: spread(sound.map((item) => item.memoryBytes)),
+      fuel: spread(succeeded.map((item) => item.fuel)),
+      ms: spread(succeeded.map((item) => item.ms)),
+      memoryBytes: spread(succeeded.map((item) => item.memoryBytes)),
     },
     nanosecondsPerFuel: (ms * 1e6) / Number(fuel),
-    itemsPerSecond: (sound.length * 1_000) / ms,
+    itemsPerSecond: (succeeded.length * 1_000) / ms,
     bytesPerSecond: items.bytes === null ? null : (bytes * 1_000) / ms,
   };
 }

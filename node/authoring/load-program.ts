@@ -25,7 +25,7 @@ export async function loadProgram(
   program: string,
   resolvePath: (path: string) => string,
 ): Promise<Program> {
-  // A user's own `bank` comes first.
+  // A user's own `bank` takes precedence over the example.
   if (program === 'bank' && !existsSync(resolvePath(program))) return loadBank();
   const file = await programFile(program, resolvePath);
   const name = basename(file, '.wasm');
@@ -49,7 +49,7 @@ export async function loadProgram(
   return { name, bundled: file === bundledProgram(name), ...parts };
 }
 
-/** Builds an example that comes as a source. */
+/** Builds an example that ships as source code. */
 export async function buildExample(name: string): Promise<Uint8Array> {
   const { openProject } = await import('./project.ts');
   const { buildProgram } = await import('./build.ts');
@@ -58,7 +58,7 @@ export async function buildExample(name: string): Promise<Uint8Array> {
 
 let bank: Promise<Program> | undefined;
 
-/** The example of a table. It comes as a source, since its module holds a JavaScript engine. */
+/** The example table program. It ships as source because its module contains a JavaScript engine. */
 function loadBank(): Promise<Program> {
   bank ??= (async () => {
     const bytes = await buildExample('bank');
@@ -68,7 +68,7 @@ function loadBank(): Promise<Program> {
   return bank;
 }
 
-/** For a module that is too large to be read, as commands are with their debugging information. */
+/** Checks a module that is too large to load, as WASI commands with debug information are. */
 async function importsWasi(file: string): Promise<boolean> {
   const head = await buffer(createReadStream(file, { end: 65_535 })).catch(() => null);
   return head?.includes('wasi_snapshot_preview1') === true;
@@ -96,7 +96,7 @@ export function bundledProgram(name: string): string {
   return join(programsFolder, name, `${name}.wasm`);
 }
 
-/** The example programs that come built. */
+/** The example programs that ship prebuilt. */
 export async function exampleNames(): Promise<string[]> {
   const names: string[] = [];
   for (const name of await readdir(programsFolder).catch(() => []))
@@ -105,8 +105,8 @@ export async function exampleNames(): Promise<string[]> {
 }
 
 /**
- * The file of a program: that of an example program, of a folder with program.json, or a path. If a
- * name could be an example program or such a folder, it is refused.
+ * Resolves a program to its file. The program is an example's name, a folder with program.json, or a
+ * path. A name that matches both an example and such a folder is rejected.
  * @throws ClientError PROGRAM_NOT_FOUND, PROGRAM_AMBIGUOUS; AuthoringError if the folder was not built
  */
 export async function programFile(

@@ -13,7 +13,7 @@ import { draftUpdate, MachineError, unpacking } from '../program/machine.ts';
 
 export type SendTerms = Pick<Message, 'tokens' | 'budget' | 'reply'>;
 
-/** Its functions throw MachineError for what the ledger refuses, and Unexpected for what is too large. */
+/** Its functions throw MachineError if the ledger refuses, and Unexpected if a value is too large. */
 export type LocalAccount = {
   readonly apply: (update: Update) => void;
   readonly send: (to: string, method: string, data: unknown, terms: SendTerms) => Promise<void>;

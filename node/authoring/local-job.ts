@@ -16,7 +16,7 @@ export type LocalJob =
       readonly orders: number;
       readonly result: Uint8Array;
     }
-  /** The program failed, as it would on every machine. */
+  /** The program failed, as it would on every computer. */
   | {
       readonly kind: 'failed';
       readonly where: string;
@@ -24,12 +24,12 @@ export type LocalJob =
       /** One of the items `first..end-1` failed; null if the failure was not in an item. */
       readonly items: { readonly first: number; readonly end: number } | null;
     }
-  /** This machine could not run it. */
+  /** This computer could not run it. */
   | { readonly kind: 'unrun'; readonly where: string; readonly reason: string }
   /** Two orders gave different values. */
   | { readonly kind: 'disordered'; readonly where: string };
 
-/** Fuel limit of one call: that of measured items, which is seconds of work. */
+/** Fuel limit of one call. It equals the limit for measured items, which is seconds of work. */
 export const callFuelMax = 2n ** 33n;
 /** Maximum number of subtasks of a local job. */
 const subtaskMax = 8;

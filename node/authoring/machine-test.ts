@@ -1,4 +1,4 @@
-/** Tests the program of a machine in a world in memory: the real ledger, without blocks or seats. */
+/** Tests a machine's program against the real ledger code, in memory and without blocks or seats. */
 import { readFile } from 'node:fs/promises';
 import { fees } from '../../contracts-sim/fees.ts';
 import { utf8 } from '../../protocol/brand.ts';
@@ -33,10 +33,13 @@ import { localAccount } from './local-account.ts';
 import type { Case } from './project.ts';
 import { differenceText, type TestedCase } from './test-case.ts';
 
-/** Tokens of the machine, and of each message's budget. */
+/** The machine's starting balance, and the budget of each message, in tokens. */
 const tokens = 2_000n;
 
-/** Sends each line of the input, `[@NAME] [$TOKENS] METHOD [JSON]` or `+SECONDS`, and compares the answers. */
+/**
+ * Sends each input line, `[@NAME] [$TOKENS] METHOD [JSON]` or `+SECONDS`, and compares the answers
+ * with the expected ones.
+ */
 export async function testMachine(
   sandboxed: SandboxedProgram,
   { name, inputPath, expected }: Case,
@@ -80,7 +83,10 @@ export async function testMachine(
   return { ...failed(differenceText(differing.expected, differing.found)), differing };
 }
 
-/** A value that cannot be sent is a fault of the test, not an answer. @throws SyntaxError */
+/**
+ * A value that cannot be sent is an error in the test, not an answer.
+ * @throws SyntaxError
+ */
 function lineValue(json: string | undefined): unknown {
   try {
     return typedValue(json || 'null');
@@ -89,7 +95,7 @@ function lineValue(json: string | undefined): unknown {
   }
 }
 
-/** Lines that are not empty, of a text from any editor; null for other bytes. */
+/** The non-empty lines of a text file saved by any editor; null if the bytes are not text. */
 function linesOf(bytes: Uint8Array): readonly string[] | null {
   const lines = savedText(bytes)?.split('\n');
   return lines?.map((line) => line.trim()).filter((line) => line !== '') ?? null;
@@ -98,7 +104,7 @@ function linesOf(bytes: Uint8Array): readonly string[] | null {
 /** A world at time 0 with one account, which holds `machine`, `machine.admin` and the endpoint `me`. */
 async function openWorld(sandboxed: SandboxedProgram) {
   const nonce = hash('dev', 'machine test');
-  // The last rules whose turns run without blocks. A step sees the same under later ones.
+  // The last rules version whose turns run without blocks. Later versions look the same to a step.
   const genesis = devGenesis({ seats: 4, nonce, timeMs: 0, version: 3 });
   const rules = ledgerRules(genesis, nativeSuite, fees);
   let ledger = machineLedger(
@@ -113,7 +119,7 @@ async function openWorld(sandboxed: SandboxedProgram) {
   const own = localAccount(() => ledger, account);
   const send = (to: string, method: string, data: unknown, brought = 0n): Promise<void> =>
     own.send(to, method, data, { tokens: brought, budget: tokens, reply: replyTo(account, '') });
-  /** Runs until all is idle, which the budgets see to. */
+  /** Runs until everything is idle. The budgets guarantee that this ends. */
   const run = async (): Promise<void> => {
     for (;;) {
       drawRandom(ledger, nonce, () => true);

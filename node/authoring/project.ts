@@ -1,14 +1,14 @@
 /**
  * Creates and reads projects: the folder of a program with its settings, sources and tests.
  *
- * A *project* is what an author works in: `program.json`, a source folder, and test cases. The
- * commands under `anwansi program` use this folder:
+ * A *project* is the folder that an author works in: `program.json`, a source folder, and test cases.
+ * The `anwansi program` commands are built on the files here:
  *
  * - `build.ts` compiles a project with one of `languages/`, or with `javascript/`, and appends its
  *   manifest. `stamp.ts` detects a build that is older than its sources.
  * - `test-case.ts` runs a test case as a whole job in the local sandbox (`local-job.ts`), in several
- *   orders. `machine-test.ts` does so for the program of a machine, `table-test.ts` for that of a
- *   table, whose law `table-check.ts` checks.
+ *   orders. `machine-test.ts` runs the tests of a machine's program, and `table-test.ts` runs the
+ *   tests of a table's program. `table-check.ts` checks the law for table programs.
  * - `bench.ts` measures fuel, time and memory.
  * - `load-program.ts` finds the module that a command names, and `workspace.ts` gives it a sandbox.
  */
@@ -71,7 +71,7 @@ const projectSchema = z.strictObject({
 export type Project = {
   readonly folder: string;
   readonly recipe: BuildSettings;
-  /** Its tests are messages, not jobs. */
+  /** Whether it is a machine's program, whose tests are messages rather than jobs. */
   readonly isMachine: boolean;
   /** The built program. */
   readonly target: string;
@@ -134,7 +134,7 @@ async function whyUnread(folder: string): Promise<string> {
 
 const programsFolder = fileURLToPath(new URL('../../programs/', import.meta.url));
 
-/** What each kind of template reads. */
+/** The program.json settings for each kind of template. */
 const reads = {
   lines: { input: { kind: 'lines' } },
   table: { input: { kind: 'rows', columns: { site: 'text', amount: 'number' } } },
@@ -160,7 +160,7 @@ export async function beginProject(
   const draft = `${folder}.new-${process.pid}`;
   await makeFolder(dirname(folder));
   try {
-    // Otherwise `cp` would make it, recursively.
+    // Otherwise `cp` would create it with a recursive mkdir.
     await makeFolder(draft);
     const template = {
       lines: language,
@@ -170,7 +170,7 @@ export async function beginProject(
     }[kind];
     await cp(join(programsFolder, `template-${template}`), draft, { recursive: true });
     const shared = join(programsFolder, `shared-${language}`, 'source');
-    // Files of the template take precedence. Some languages share none.
+    // The template's files take precedence. Some languages have no shared files.
     for (const file of await readdir(shared).catch(() => []))
       await cp(join(shared, file), join(draft, 'source', file), { force: false });
     const { prepare } = await languages[language].compiler();
@@ -205,12 +205,13 @@ export type Case = {
   readonly expected: Uint8Array | null;
 };
 
-/** The tests of a project, and files in their folder that belong to none. */
+/** The tests of a project, and the files in the test folder that belong to no test. */
 export type Cases = { readonly cases: readonly Case[]; readonly strays: readonly string[] };
 
 /**
- * The tests of a project by name: NAME.expected, and optionally NAME.input and NAME.json with the
- * parameters. @throws AuthoringError PROGRAM_NO_TESTS
+ * Reads a project's tests, sorted by name. A test is NAME.expected, optionally with NAME.input and
+ * with parameters in NAME.json.
+ * @throws AuthoringError PROGRAM_NO_TESTS
  */
 export async function readCases({ tests }: Project): Promise<Cases> {
   const files = new Set<string>();

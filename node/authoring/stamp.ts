@@ -34,7 +34,7 @@ function sha256(bytes: Uint8Array): string {
 export async function sourcesHash(project: Project): Promise<string> {
   const hash = createHash('sha256');
   for (const { name, path, isFile, bytes } of await sourceFiles(project)) {
-    // Only the name of something that is not a file, such as a broken link.
+    // For anything that is not a file, such as a broken link, only the name is hashed.
     hash.update(`${name}\0${isFile ? bytes : 'none'}\0`);
     if (isFile) for await (const chunk of createReadStream(path)) hash.update(chunk as Uint8Array);
   }
@@ -101,7 +101,7 @@ export type SourceFile = {
   /** Relative to the project. */
   readonly name: string;
   readonly path: string;
-  /** False for what cannot be read completely: a pipe, a device, a broken link. */
+  /** False for anything that cannot be read completely: a pipe, a device, a broken link. */
   readonly isFile: boolean;
   readonly bytes: number;
   readonly mtimeMs: number;

@@ -1,8 +1,8 @@
 /**
- * Checks that the step of a table keeps nothing in a variable.
+ * Checks that a table's step function keeps no state in variables between messages.
  *
- * Which keys share a call follows from the other rows and messages, so such a step has results that
- * its author cannot foresee.
+ * Which keys share a call depends on the other rows and messages, so a step that keeps state has
+ * results that its author cannot predict.
  */
 
 import { hash } from '../../protocol/crypto/hash.ts';
@@ -29,21 +29,21 @@ import {
 } from './table-test.ts';
 
 export type TableCheck = {
-  /** The messages that steps got in batches that did not fail. */
+  /** The number of messages that steps received in successful batches. */
   readonly messages: number;
-  /** The most fuel of a call with one message; null without any. */
+  /** The highest fuel of a call with one message; null if there was no such call. */
   readonly fuel: bigint | null;
   readonly failures: readonly string[];
-  /** Each way to run the batches, and the first result that is not the usual one. */
+  /** Each way of running the batches, with the first result that differs from the normal run. */
   readonly ways: readonly { readonly way: string; readonly difference: string | null }[];
 };
 
 /** The lines of a call: its header, and each row with its messages. */
 type CallLines = { readonly head: string; readonly rows: readonly (readonly string[])[] };
-/** Calls the program. It gives the lines of each row's answer; null if there is no whole answer. */
+/** Calls the program and returns the answer lines for each row; null if the answer is incomplete. */
 type RowCaller = (rows: CallLines['rows']) => TableWork<string[][] | null>;
 
-/** Answers each call of some work by other calls. */
+/** Wraps table work so that each of its calls is answered by differently grouped calls. */
 function* regrouped<T>(
   work: TableWork<T>,
   answer: (rows: CallLines['rows'], call: RowCaller) => TableWork<string[][] | null>,
@@ -88,7 +88,7 @@ function callLines(input: Uint8Array): CallLines {
   return { head: head!, rows };
 }
 
-/** The last line of each is its row, as the host would write it. */
+/** Splits an answer by row. Each group ends with its row, formatted as the host would write it. */
 function answerLines(answer: Uint8Array): string[][] | null {
   const rows: string[][] = [[]];
   try {
@@ -104,7 +104,7 @@ function answerLines(answer: Uint8Array): string[][] | null {
   return rows.pop()!.length === 0 ? rows : null;
 }
 
-/** Gives each of the first messages a call of its own. */
+/** Gives each of the first `count` messages its own call. */
 function apart(count: number) {
   let left = count;
   return function* (rows: CallLines['rows'], call: RowCaller): TableWork<string[][] | null> {
@@ -131,7 +131,7 @@ function apart(count: number) {
   };
 }
 
-/** Shuffles the rows of each call, and runs them twice in it: even a single message then follows another. */
+/** Shuffles the rows of each call and runs them twice, so that even a lone message follows another. */
 function shuffledTwice(seed: string) {
   const random = stream(hash('dev', `table check ${seed}`));
   return function* (rows: CallLines['rows'], call: RowCaller): TableWork<string[][] | null> {
@@ -144,12 +144,15 @@ function shuffledTwice(seed: string) {
   };
 }
 
-/** Of several steps that fail, the pages decide which one is named: so only the fact counts. */
+/** If several steps fail, the page layout decides which is reported, so only note that one failed. */
 async function resultLines({ failure, refusals, rows }: TestedBatch): Promise<readonly string[]> {
   return failure === null ? [...refusals, ...(await rows())] : ['a failure'];
 }
 
-/** @param runs - The most messages that get a call of their own. @throws TableHostError */
+/**
+ * @param runs - The maximum number of messages that get their own call.
+ * @throws TableHostError
+ */
 export async function checkTable(
   sandbox: TableSandbox,
   batches: readonly TestBatch[],
@@ -167,12 +170,12 @@ export async function checkTable(
     'in pages of 2 rows': { limits: { rows: 2, bytes: 65_536 } },
     'in pages of 64 rows': { limits: { rows: 64, bytes: 32_768 } },
   };
-  const usual = await runBatches(sandbox, batches);
+  const baseline = await runBatches(sandbox, batches);
   const ways: TableCheck['ways'][number][] = [];
   for (const [way, variation] of Object.entries(variations)) {
     let difference: string | null = null;
     for (const [at, tested] of (await runBatches(sandbox, batches, variation)).entries()) {
-      const other = firstOtherLine(await resultLines(usual[at]!), await resultLines(tested));
+      const other = firstOtherLine(await resultLines(baseline[at]!), await resultLines(tested));
       if (other === null) continue;
       difference = `the batch at line ${batches[at]!.first} gives ${other[1]}, and otherwise ${other[0]}`;
       break;
@@ -180,9 +183,9 @@ export async function checkTable(
     ways.push({ way, difference });
   }
   return {
-    messages: usual.reduce((sum, { messages }) => sum + messages, 0),
+    messages: baseline.reduce((sum, { messages }) => sum + messages, 0),
     fuel,
-    failures: usual.flatMap(({ failure }, at) =>
+    failures: baseline.flatMap(({ failure }, at) =>
       failure ? failureText(batches[at]!, failure) : [],
     ),
     ways,

@@ -61,7 +61,10 @@ const expectedLine = z.union([
   z.strictObject({ key: z.string().nullable().default(null), failed: z.string() }),
 ]);
 
-/** Gives each line that is no comment to `take`; an empty one as undefined. @throws AuthoringError PROGRAM_TEST_FILE */
+/**
+ * Passes each non-comment line to `take`, and an empty line as undefined.
+ * @throws AuthoringError PROGRAM_TEST_FILE
+ */
 function readLines(file: string, bytes: Uint8Array, take: (data: unknown, line: number) => void) {
   const wrong = (reason: string) => new AuthoringError({ code: 'PROGRAM_TEST_FILE', file, reason });
   const lines = savedText(bytes)?.split('\n');
@@ -74,7 +77,10 @@ function readLines(file: string, bytes: Uint8Array, take: (data: unknown, line: 
     }
 }
 
-/** The lines are described in programs/template-step/README.md. @throws AuthoringError PROGRAM_TEST_FILE */
+/**
+ * Parses the line format described in programs/template-step/README.md.
+ * @throws AuthoringError PROGRAM_TEST_FILE
+ */
 export function readBatches(file: string, bytes: Uint8Array): readonly TestBatch[] {
   const batches: TestBatch[] = [];
   let writer: Uint8Array = new Uint8Array(32);
@@ -112,13 +118,13 @@ export function readBatches(file: string, bytes: Uint8Array): readonly TestBatch
 
 /** How one batch of a test ended. */
 export type TestedBatch = {
-  /** Its line is that of the file, and its detail says where the program stopped. */
+  /** Its `line` refers to the test file, and its `detail` says where the program stopped. */
   readonly failure: TableFailure | null;
   /** As lines of `{"key","refused"}`. */
   readonly refusals: readonly string[];
-  /** The messages that steps got, in all rounds. */
+  /** The number of messages that steps received, over all rounds. */
   readonly messages: number;
-  /** The table after it, as lines of `{"key","value"}` in the order of the keys. */
+  /** The table after the batch, as `{"key","value"}` lines in key order. */
   readonly rows: () => Promise<readonly string[]>;
 };
 
@@ -138,7 +144,10 @@ function* allRows(root: Uint8Array): TableWork<readonly string[]> {
     .map(({ line, end }) => rowLine(line.slice(1, end), line.slice(end + 1, -1)));
 }
 
-/** Applies batches to an empty table, with the highest limits that a writer can set. @throws TableHostError */
+/**
+ * Applies batches to an empty table, with the highest limits that a writer can set.
+ * @throws TableHostError
+ */
 export async function runBatches(
   sandbox: TableSandbox,
   batches: readonly TestBatch[],
@@ -194,7 +203,7 @@ export function failureText(
   return `the batch at line ${first} fails with ${code}${place}${detail && `: ${detail}`}`;
 }
 
-/** Two lists of lines where they first differ; null if they are the same. */
+/** The first pair of lines in which two lists differ; null if the lists are equal. */
 export function firstOtherLine(
   one: readonly string[],
   other: readonly string[],
@@ -204,7 +213,7 @@ export function firstOtherLine(
   return null;
 }
 
-/** As the results of a run are written: refusals and failures, then rows by their keys. */
+/** Reads expected results in the order of a run's output: refusals and failures, then rows by key. */
 function readExpected(file: string, bytes: Uint8Array): readonly string[] {
   const events: string[] = [];
   const rows: { key: string; text: string }[] = [];
@@ -220,7 +229,7 @@ function readExpected(file: string, bytes: Uint8Array): readonly string[] {
   return [...events, ...rows.sort((a, b) => compareKeys(a.key, b.key)).map(({ text }) => text)];
 }
 
-/** Runs the batches of the input, and compares their refusals, their failures and the rows in the end. */
+/** Runs the input's batches, and compares their refusals, failures and final rows with the expected. */
 export async function testTable(
   sandbox: TableSandbox,
   { name, inputPath, expected }: Case,

@@ -55,7 +55,7 @@ export async function testCase(
     opened.signal.throwIfAborted();
     // The files of the test are invalid.
     if (error instanceof ClientError || error instanceof InputError)
-      return failed(caseWords(error, one));
+      return failed(caseMessage(error, one));
     throw error;
   });
   const passed = { state: 'passed', fault: null, differing: null } as const;
@@ -69,7 +69,7 @@ const failed = (fault: string, differing: ResultDifference | null = null): Fault
 });
 
 /** Rewords an error about the input or parameters for the files of a test. */
-function caseWords(error: ClientError | InputError, { name }: Case): string {
+function caseMessage(error: ClientError | InputError, { name }: Case): string {
   switch (error.code) {
     case 'PARAMETERS_NOT_JSON':
     case 'PARAMETERS_TOO_LONG':
@@ -111,7 +111,7 @@ async function faultOf(
   return againSmaller(sandboxed, smaller, result, seed, tried);
 }
 
-/** The same lines in smaller items: with a longer input, each line end could be a boundary. */
+/** Reruns the same lines as smaller items, since any line end could be a boundary in a longer input. */
 async function againSmaller(
   sandboxed: SandboxedProgram,
   smaller: Items,
@@ -187,8 +187,8 @@ const fromMax = 32;
 const wholeMax = 48;
 
 /**
- * Describes the difference without a full stop: short results completely, else the first byte that
- * differs, its line, and the bytes around it.
+ * Describes the difference, without a final period. Short results are shown in full. For longer ones
+ * it gives the first byte that differs, its line, and the bytes around it.
  */
 export function differenceText(expected: Uint8Array, found: Uint8Array): string {
   if (Math.max(expected.length, found.length) <= wholeMax)

@@ -38,7 +38,7 @@ type Place = {
 };
 
 /**
- * Opens a program in a sandbox. The clean-ups remove it with its files.
+ * Opens a program in a sandbox. The exit handlers remove the sandbox and its files.
  * @throws ClientError as `anwansi run` does, ExecutorError
  */
 export async function sandboxProgram(
@@ -75,7 +75,7 @@ export type OpenedInput = {
   readonly items: Items;
   /** Notes about the input for the submitter. */
   readonly notes: readonly string[];
-  /** Which line of a table has its titles. */
+  /** Describes which line of a table is its header row. */
   readonly reading?: string | null;
 };
 
@@ -131,8 +131,8 @@ function fileItems(paths: readonly string[], files: Files): Items {
 const smallerMax = 16;
 
 /**
- * Splits an input of one item into several smaller ones. If a program cuts at line ends, its result
- * must not depend on which ones. Null for other kinds of cut, or a single line.
+ * Splits a single-item input into several smaller items. If a program's input is cut at line ends, its
+ * result must not depend on which ones. Returns null for other cut rules, or for a single line.
  */
 export async function smallerItems(
   { program, files }: SandboxedProgram,
@@ -166,17 +166,17 @@ export type Estimate = {
   readonly limits: FuelLimits;
   /** Estimated fuel of one execution of all items; null if no item returned a value. */
   readonly fuel: bigint | null;
-  /** Where combines are paid: the terms that `run` would choose, and those for another network. */
+  /** If combines are paid: the terms that `run` would choose, and the terms for another network size. */
   readonly paid?: PaidTerms;
   readonly paidOn?: (network: NetworkSize) => PaidTerms;
 };
 
 type NetworkSize = Pick<DrawPlan, 'seats' | 'lanesMax'>;
 
-/** That of `dev`. */
+/** The size of the `dev` network. */
 const defaultNetworkSize: NetworkSize = { seats: 7, lanesMax: 2 };
 
-/** The estimate for a network with these rules, and by default of the size of `dev`. */
+/** The estimate for a network with these rules. The size defaults to that of `dev`. */
 export function underRules(
   estimate: Estimate,
   wished: Partial<FuelLimits>,
@@ -201,28 +201,28 @@ export function underRules(
 export async function estimateJob(
   sandboxed: SandboxedProgram,
   inputPaths: InputPaths,
-  wished: Partial<FuelLimits>,
+  requested: Partial<FuelLimits>,
   only: number | null = null,
 ): Promise<Estimate> {
   const opened = await openItems(sandboxed, inputPaths);
   if (opened.items.count === 0)
     throw new ClientError({ code: 'INPUT_MISSING', program: sandboxed.program.name });
   const items = sizedItems(opened.items);
-  if (only === null) return estimateItems(opened, items, wished);
+  if (only === null) return estimateItems(opened, items, requested);
   if (only >= items.count)
     throw new ClientError({ code: 'ITEM_OUT_OF_RANGE', item: only, items: items.count });
   // A single item does not allow an estimate for all.
-  return { ...(await estimateItems(opened, { ...items, only: [only] }, wished)), fuel: null };
+  return { ...(await estimateItems(opened, { ...items, only: [only] }, requested)), fuel: null };
 }
 
 /** Runs a few items, or those in `only`, and estimates what the whole job needs. */
 export async function estimateItems(
   { sandboxed, notes, reading = null }: Omit<OpenedInput, 'items'>,
   items: JobItems,
-  wished: Partial<FuelLimits> = {},
+  requested: Partial<FuelLimits> = {},
 ): Promise<Estimate> {
-  const measured = await measureJob(sandboxed, items, wished);
-  const limits = chooseLimits(wished, measured);
+  const measured = await measureJob(sandboxed, items, requested);
+  const limits = chooseLimits(requested, measured);
   const fuel = expectedFuel(measured, items);
   return { sandboxed, notes, reading, items, measured, limits, fuel };
 }

@@ -1,4 +1,4 @@
-/** Bundles the author's files to one script, and records which line each part of it is from. */
+/** Bundles the author's files into one script, and records the source line of each part. */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { isBuiltin } from 'node:module';
@@ -12,11 +12,11 @@ export type Bundle = {
   /** An ES module without imports. */
   readonly code: string;
   readonly exports: readonly string[];
-  /** The files that it is made of, relative to `folder`. */
+  /** The files that went into it, relative to `folder`. */
   readonly files: readonly string[];
   /**
-   * Where its parts are from: four numbers for each part, its line and column, and the index of its
-   * file and the line there, which is 0 in packages. Each is the difference to that of the part before,
+   * A compact source map with four numbers per part: its line and column, the index of its source
+   * file, and its source line, which is 0 for packages. Each number is a delta from the previous part,
    * except for the first column of a line.
    */
   readonly pieces: readonly number[];
@@ -25,7 +25,7 @@ export type Bundle = {
   readonly start: BundleStart;
 };
 
-/** @throws AuthoringError PROGRAM_BUILD_FAILED with places in the author's files, PROGRAM_PROJECT */
+/** @throws AuthoringError PROGRAM_BUILD_FAILED with locations in the author's files, PROGRAM_PROJECT */
 export async function bundle(source: string, entry: string, isTable = false): Promise<Bundle> {
   if (!existsSync(join(source, entry))) throw sourceless(source, entry);
   const folder = resolve(source);
@@ -36,7 +36,8 @@ export async function bundle(source: string, entry: string, isTable = false): Pr
       `the program of a table exports a step: write "export function step(row, message, context) {…"`,
     );
   if (isTable || !plain.exports.includes('step') || plain.exports.includes('map')) return plain;
-  // Other programs do not change with the checks of kinds.
+  // Include the kind checks only if they are used, so that changing them does not alter other
+  // programs.
   const hasKinds = plain.exports.includes('valueKinds');
   const kinds = hasKinds ? await readFile(kindsLibrary, 'utf8') : '';
   const contents = `${await readFile(machineLibrary, 'utf8')}${kinds}
@@ -55,8 +56,8 @@ function startOf(contents: string, folder: string): BundleStart {
 }
 
 /**
- * A script with `combine` and `render` alone, without the packages that they do not use. Null for a
- * machine, and if a file is imported only for its effects, on which they might rely.
+ * A script with only `combine` and `render`, without the packages that they do not use. Returns null
+ * for a machine, or if a file is imported only for side effects on which they might rely.
  */
 export async function valueBundle(whole: Bundle, entry: string): Promise<Bundle | null> {
   const { folder, exports } = whole;
@@ -72,9 +73,10 @@ export function isOfPackage(path: string): boolean {
 }
 
 /**
- * Keeps `sideEffects` and `type` of a package.json above the author's files from changing the program:
- * esbuild applies them only to files that it has resolved itself. Packages keep their own.
- * @param ofPackages - What to assume of the packages that the author's files import.
+ * Prevents `sideEffects` and `type` in a package.json above the author's files from changing the
+ * program. This works because esbuild applies them only to files that it resolves itself. Packages
+ * keep their own settings.
+ * @param ofPackages - What to assume about the packages that the author's files import.
  */
 function ownFiles(ofPackages?: { readonly sideEffects: boolean }): Plugin {
   return {
@@ -102,7 +104,10 @@ function ownFiles(ofPackages?: { readonly sideEffects: boolean }): Plugin {
   };
 }
 
-/** Bundles the same files with further options. @throws AuthoringError PROGRAM_BUILD_FAILED */
+/**
+ * Bundles the same files with additional options.
+ * @throws AuthoringError PROGRAM_BUILD_FAILED
+ */
 export async function rebundle(
   { folder, start }: Pick<Bundle, 'folder' | 'start'>,
   more: Pick<
@@ -119,21 +124,23 @@ export async function rebundle(
       bundle: true,
       write: false,
       format: 'esm',
-      // No built-in modules, and of a package the files for a web worker, which has no page either.
+      // No built-in modules. From packages, use the web worker build, since a worker has no DOM
+      // either.
       platform: 'browser',
       mainFields: ['browser', 'module', 'main'],
       conditions: ['worker', 'module'],
       target: 'es2023',
-      // A program cannot wait.
+      // A program cannot await.
       supported: { 'top-level-await': false },
-      // The program contains its text.
+      // The program embeds its own source text.
       minifyWhitespace: true,
       legalComments: 'none',
       // The engine and source maps count columns in different units, except in ASCII.
       charset: 'ascii',
       sourcemap: 'external',
       sourcesContent: false,
-      // Settings of a folder above would change the program. An empty one keeps esbuild from looking.
+      // A tsconfig in a parent folder would change the program. An empty one stops esbuild from
+      // searching.
       tsconfigRaw: {},
       plugins: [ownFiles()],
       logLevel: 'silent',
@@ -163,29 +170,31 @@ export async function rebundle(
   }
 }
 
-/** What esbuild says, with the place, and in our words where it means options that an author cannot set. */
+/** Formats an esbuild message with its location. Rewords it if it suggests options that authors lack. */
 function messageText({ text, location }: Message, folder: string): string {
   const [, missing = ''] = /^Could not resolve "(.*)"/.exec(text) ?? [];
   const isInstallable = /^[@\w]/.test(missing);
-  const said = text.startsWith('Top-level await')
+  const explanation = text.startsWith('Top-level await')
     ? 'a program cannot wait, so leave await out'
     : isBuiltin(missing)
       ? `there is no ${missing}: a program has no files, no network and no clock`
       : `${text}${isInstallable ? `: run npm install ${packageOf(missing)} in the folder of the program` : ''}`;
-  if (location === null) return said;
+  if (location === null) return explanation;
   const file = relative(folder, resolve(folder, location.file));
   const mark = `${' '.repeat(location.column)}^`;
-  return `${file}:${location.line}: ${said}\n  ${location.lineText}\n  ${mark}`;
+  return `${file}:${location.line}: ${explanation}\n  ${location.lineText}\n  ${mark}`;
 }
 
-/** The package of a module's name, such as `@a/b` of `@a/b/c.js`. */
+/** The package part of a module specifier, such as `@a/b` for `@a/b/c.js`. */
 function packageOf(name: string): string {
   return name.split('/', name.startsWith('@') ? 2 : 1).join('/');
 }
 
 const digits = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/';
 
-/** The numbers of one segment of a source map: base64, five bits a digit, the sign in the lowest. */
+/**
+ * Decodes one source map segment: Base64 VLQ, with five bits per digit and the sign in the lowest bit.
+ */
 function segmentNumbers(segment: string): number[] {
   const numbers: number[] = [];
   let value = 0;
@@ -202,15 +211,15 @@ function segmentNumbers(segment: string): number[] {
 }
 
 /**
- * The pieces of a source map, without the segments that continue a line of the source. The lines of
- * packages are left out: they may be hundreds of thousands, and the program contains its pieces.
+ * Converts a source map to pieces, dropping segments that continue the same source line. Lines of
+ * packages are omitted, because there may be hundreds of thousands and the program embeds the pieces.
  */
 function piecesOf(mappings: string, isPackage: readonly boolean[]): number[] {
   const pieces: number[] = [];
   // Lines of a source map count from 0.
   let file = 0;
   let line = 1;
-  let told = { row: 0, column: 0, file: -1, line: 0 };
+  let previous = { row: 0, column: 0, file: -1, line: 0 };
   for (const [row, segments] of mappings.split(';').entries()) {
     let column = 0;
     for (const segment of segments.split(',').filter((text) => text !== '')) {
@@ -218,12 +227,12 @@ function piecesOf(mappings: string, isPackage: readonly boolean[]): number[] {
       column += columns;
       file += files;
       line += lines;
-      const isNewRow = row !== told.row;
+      const isNewRow = row !== previous.row;
       const shown = isPackage[file] ? 0 : line;
-      if (file === told.file && shown === told.line && (!isNewRow || shown === 0)) continue;
-      const before = isNewRow ? 0 : told.column;
-      pieces.push(row - told.row, column - before, file - told.file, shown - told.line);
-      told = { row, column, file, line: shown };
+      if (file === previous.file && shown === previous.line && (!isNewRow || shown === 0)) continue;
+      const before = isNewRow ? 0 : previous.column;
+      pieces.push(row - previous.row, column - before, file - previous.file, shown - previous.line);
+      previous = { row, column, file, line: shown };
     }
   }
   return pieces;

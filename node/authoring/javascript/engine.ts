@@ -9,12 +9,12 @@ import { type Exports, engine as host } from '../../executor/engine.ts';
 import { type LinkableEngine, prepareEngine } from '../../linker/link.ts';
 import { generous } from '../../linker/tree.ts';
 
-/** QuickJS, as WebAssembly, with the C functions that quickjs-emscripten calls it by. */
+/** QuickJS as WebAssembly, with the C functions through which quickjs-emscripten calls it. */
 const enginePackage = '@jitl/quickjs-wasmfile-release-sync';
 
 /**
- * The C stack lies between the engine's data and its heap. The published engine has 5 MiB of it,
- * and every call of a program would pay for each page.
+ * The C stack sits between the engine's data and its heap. The published engine has a 5 MiB stack, and
+ * every call of a program would pay for each of its pages.
  */
 const publishedStackBytes = 5 * 2 ** 20;
 export const stackBytes = 2 ** 19;
@@ -22,26 +22,26 @@ export const stackBytes = 2 ** 19;
 /** The engine, ready to be linked to a program. */
 export type OpenedEngine = {
   readonly linkable: LinkableEngine;
-  /** Indexes of its functions, by their names in C. */
+  /** Indexes of its functions, by their C names. */
   readonly functions: ReadonlyMap<string, number>;
   /** Where its stack ends and its heap begins. */
   readonly heapAt: number;
 };
 
-/** Code that takes the place of an import. */
+/** Stubs that replace imports. */
 const trap = [0x00];
 const nothing: readonly number[] = [];
 /** `f64.const 0` */
 const zero = [0x44, 0, 0, 0, 0, 0, 0, 0, 0];
-/** The field `tm_gmtoff` of its second argument becomes 0: every time is in UTC. */
+/** Sets the `tm_gmtoff` field of its second argument to 0, so that all times are in UTC. */
 const localTime = [0x20, 1, 0x41, 0, 0x36, 2, 36];
-/** `memory.grow` costs a million units whatever it adds: so 128 pages at once, or what is needed. */
+/** `memory.grow` costs a million units whatever it adds, so grow by at least 128 pages at once. */
 const grow = [
   // pages missing = (bytes + 65535 >> 16) - memory.size
   ...[0x20, 0, 0x41, 0xff, 0xff, 0x03, 0x6a, 0x41, 16, 0x76, 0x3f, 0, 0x6b, 0x22, 0],
-  // the larger one of both: it, if it is greater than 128
+  // max(pages missing, 128)
   ...[0x41, 0x80, 0x01, 0x20, 0, 0x41, 0x80, 0x01, 0x4b, 0x1b],
-  // memory.grow(it) != -1
+  // memory.grow(pages) != -1
   ...[0x40, 0, 0x41, 0x7f, 0x47],
 ];
 
@@ -49,7 +49,7 @@ type Loaded = Readonly<Record<string, (...values: (number | string)[]) => number
 
 let opened: Promise<OpenedEngine> | undefined;
 
-/** @throws Error if the package is missing, or is another version than the one that is expected. */
+/** @throws Error if the package is missing or is not the expected version. */
 export function openEngine(): Promise<OpenedEngine> {
   return (opened ??= readEngine());
 }
@@ -59,12 +59,12 @@ async function readEngine(): Promise<OpenedEngine> {
   const bytes = new Uint8Array(await readFile(require.resolve(`${enginePackage}/wasm`)));
   const module = new host.Module(bytes);
   const names = functionImports(bytes);
-  /** The imports that were called since it was emptied. */
-  let asked: string[] = [];
+  /** The imports that have been called since this list was last cleared. */
+  let called: string[] = [];
   const recording = Object.fromEntries(
     names.map((name) => {
       const record = (): number => {
-        asked.push(name);
+        called.push(name);
         return 0;
       };
       return [name, record];
@@ -80,14 +80,14 @@ async function readEngine(): Promise<OpenedEngine> {
       receive(new host.Instance(module, { a: { ...theirs.a, ...recording } }));
     },
   });
-  // The name of a function of a module is its index, says the JavaScript API of WebAssembly.
+  // The WebAssembly JavaScript API specifies that an exported function's name is its index.
   const functions = new Map<string, number>();
   for (const [name, value] of Object.entries(loaded))
     if (/^_(QTS_|malloc$|free$)/.test(name)) functions.set(name.slice(1), Number(value.name));
   const importsOf = (call: () => unknown): string[] => {
-    asked = [];
+    called = [];
     call();
-    return [...new Set(asked)];
+    return [...new Set(called)];
   };
   const context = loaded._QTS_NewContext!(loaded._QTS_NewRuntime!(), 0);
   const evaluate = evaluator(loaded, context);
@@ -114,7 +114,8 @@ function functionImports(bytes: Uint8Array): string[] {
   reader.each((entry) => {
     entry.name();
     const name = entry.name();
-    // Kind 0 is a function, with its type; the only other one is the memory, with its limits.
+    // Kind 0 is a function, followed by its type. The only other import is the memory, with its
+    // limits.
     const isFunction = entry.byte() === 0;
     if (isFunction) names.push(name);
     else entry.byte();
@@ -124,7 +125,7 @@ function functionImports(bytes: Uint8Array): string[] {
   return names;
 }
 
-/** Evaluates a script in the engine as its loader runs it. */
+/** Returns a function that evaluates a script in the engine, as started by its own loader. */
 function evaluator(loaded: Loaded, context: number) {
   const call = loaded.cwrap as unknown as (
     name: string,
@@ -136,7 +137,9 @@ function evaluator(loaded: Loaded, context: number) {
   return (source: string): number => run(context, source, source.length, 'probe.js', 0, 0);
 }
 
-/** The engine with a smaller stack. Where that ends and the heap begins stands in three places. */
+/**
+ * Shrinks the engine's stack. The address where the stack ends and the heap begins occurs three times.
+ */
 function shrinkStack(bytes: Uint8Array): { smaller: Uint8Array; heapAt: number } {
   const changed = Buffer.from(bytes);
   const { sections } = parseModule(changed, generous, 'any');

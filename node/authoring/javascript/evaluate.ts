@@ -1,4 +1,4 @@
-/** Evaluates a bundle in the engine, and returns the memory as it is then. */
+/** Evaluates a bundle in the engine, and returns a snapshot of the engine's memory. */
 import { readFile } from 'node:fs/promises';
 import { assert } from '../../../protocol/assert.ts';
 import { depthExport, fuelExport } from '../../../protocol/wasm/abi.ts';
@@ -11,7 +11,10 @@ import type { Bundle } from './bundle.ts';
 import { type OpenedEngine, stackBytes } from './engine.ts';
 import { type GlueAddresses, stackReserveBytes } from './glue.ts';
 
-/** The script that the build evaluates, and one that calls evaluate. With both, `now` combines and renders. */
+/**
+ * `now` is evaluated during the build, and `later` during calls. If both are set, `now` provides
+ * combine and render.
+ */
 export type Scripts = { readonly now: Bundle | null; readonly later: Bundle | null };
 
 export type ScriptSetting = {
@@ -25,7 +28,7 @@ export type ScriptSetting = {
   /** Whether the author encodes items and decodes values. */
   readonly encodes: boolean;
   readonly polyfills: string;
-  /** Globals that the script uses, and those of them whose absence no `catch` may hide. */
+  /** The globals that the script uses, and the subset whose absence a `catch` must not hide. */
   readonly used: readonly string[];
   readonly needed: readonly string[];
 };
@@ -33,21 +36,21 @@ export type ScriptSetting = {
 export type Evaluated = {
   readonly memory: Uint8Array;
   readonly addresses: GlueAddresses;
-  /** The used globals that do not exist, each with its reason or an empty text. */
+  /** The used globals that do not exist, each with a reason or an empty string. */
   readonly missing: Readonly<Record<string, string>>;
   readonly warnings: readonly string[];
 };
 
-/** Fuel for the statements outside of functions: a few seconds. */
+/** Fuel for the top-level statements: a few seconds of work. */
 const evaluationFuel = 2n ** 34n;
 
 /**
- * Pages that a call finds free: each costs 2,000 units of fuel at the start of every call, but
- * adding any number of them during a call costs a million.
+ * Free pages available to a call. Each costs 2,000 units of fuel at the start of every call, but
+ * adding any number of pages during a call costs a million.
  */
 const sparePages = 16;
 
-/** What the language has, by the bits of `QTS_NewContext`. */
+/** The enabled language features, as the bit flags of `QTS_NewContext`. */
 const intrinsics = [
   'BaseObjects',
   'Date',
@@ -63,7 +66,7 @@ const intrinsics = [
   'BigInt',
 ].reduce((flags, _, bit) => flags | (1 << bit), 0);
 
-/** What the engine calls the scripts in its stack traces. */
+/** The names of the scripts in the engine's stack traces. */
 const nowTitle = 'program.js';
 const laterTitle = 'later.js';
 
@@ -71,7 +74,7 @@ const prelude = new URL('../../../programs/javascript/prelude.js', import.meta.u
 
 type EngineFunction = (...values: number[]) => number;
 
-/** @throws AuthoringError PROGRAM_BUILD_FAILED with what the author's code threw */
+/** @throws AuthoringError PROGRAM_BUILD_FAILED with the error that the author's code threw */
 export async function evaluate(
   { linkable, functions, heapAt }: OpenedEngine,
   { now, later }: Scripts,
@@ -99,7 +102,7 @@ export async function evaluate(
   const withText = <T>(text: string, use: (at: number, length: number) => T): T => {
     const { at, length } = keepText(text);
     const made = use(at, length);
-    // Free memory is part of the program, and costs nothing if it is empty.
+    // Freed memory is part of the program too, and takes no space if it is zeroed.
     new Uint8Array(memory.buffer).fill(0, at, at + length);
     c.free!(at);
     return made;
@@ -121,7 +124,7 @@ export async function evaluate(
     c.QTS_FreeValuePointer!(context, key);
     return value;
   };
-  /** Calls a function of the prelude; an exception is the second value. */
+  /** Calls a function of the prelude. Returns its result and its exception, if any. */
   const call = (value: number, ...given: readonly number[]): readonly [number, number] => {
     const view = new DataView(memory.buffer);
     for (const [at, one] of given.entries()) view.setUint32(operands + 4 * at, one, true);
@@ -135,7 +138,7 @@ export async function evaluate(
     return [result, c.QTS_ResolveException!(context, result)];
   };
 
-  // Before the prelude takes away `Math.random`, by which polyfills name their own keys.
+  // Run these before the prelude removes `Math.random`, which polyfills use to name their own keys.
   assert(run('polyfills.js', polyfills, false)[1] === 0, 'the polyfills are right');
   const [plainKit, broken] = run('prelude.js', await readFile(prelude, 'utf8'), false);
   assert(broken === 0, 'the prelude is right');
@@ -146,7 +149,7 @@ export async function evaluate(
   const failed = (reason: string) => buildFailed(`the evaluation of ${entry}`, reason);
   const textOf = (name: string, ...given: readonly number[]): string =>
     readText(c.QTS_GetString!(context, call(property(kit, name), ...given)[0]));
-  /** A result, or the author's exception. */
+  /** Returns the result, or throws the author's exception as a build error. */
   const orFail = ([value, thrown]: readonly [number, number]): number => {
     if (thrown === 0) return value;
     throw failed(textOf('explain', thrown));
@@ -196,7 +199,7 @@ export async function evaluate(
           ],
         };
   const image = new Uint8Array(memory.buffer);
-  // What calls left on the stack says nothing.
+  // Clear the leftovers of earlier calls from the stack.
   image.fill(0, heapAt - stackBytes, heapAt);
   return {
     memory: image,

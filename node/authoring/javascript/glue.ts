@@ -1,4 +1,4 @@
-/** The functions that a network calls, in WebAssembly: they pass texts to functions of the prelude. */
+/** The WebAssembly functions that a network calls, which pass strings to the functions of the prelude. */
 
 import type { OwnFunction } from '../../linker/link.ts';
 import { stackBytes } from './engine.ts';
@@ -16,7 +16,7 @@ export type GlueAddresses = {
   readonly operands: number;
   /** The functions of the prelude, by their names. */
   readonly functions: ReadonlyMap<string, number>;
-  /** The text of a script that some functions evaluate before they call the author's. */
+  /** The source of a script that some functions evaluate before they call the author's code. */
   readonly script: {
     readonly at: number;
     readonly length: number;
@@ -32,8 +32,7 @@ export type GlueAddresses = {
 const thrownAt = 16;
 
 /**
- * The engine throws an exception when its stack is full up to this reserve, which remains for the
- * message about it.
+ * The engine throws when only this much stack is left. The reserve is for building the error message.
  */
 export const stackReserveBytes = 2 ** 16;
 const explainStackBytes = stackBytes - 2 ** 12;
@@ -60,13 +59,13 @@ const store = (address: number, value: Code): Code => [...constant(address), ...
 const add: Code = [0x6a];
 const subtract: Code = [0x6b];
 const unreachable: Code = [0x00];
-/** `then` if the value on the stack is not 0; `otherwise` if it is. */
+/** Runs `then` if the value on the stack is not 0, or `otherwise` if it is 0. */
 const when = (then: Code): Code => [0x04, 0x40, ...then, 0x0b];
 const unless = (otherwise: Code): Code => [0x45, ...when(otherwise)];
 
 /**
- * The functions of the ABI, with `explain_trap`.
- * @param indexes - Of the engine's functions, by their names.
+ * Generates the functions of the ABI, and `explain_trap`.
+ * @param indexes - The indexes of the engine's functions, by name.
  */
 export function glue(
   indexes: ReadonlyMap<string, number>,
@@ -76,7 +75,7 @@ export function glue(
     ...values.flat(),
     ...[0x10, ...unsigned(indexes.get(name)!)],
   ];
-  /** Calls a function of the prelude; its result is an address in `to`. */
+  /** Calls a function of the prelude, and stores the address of its result in the local `to`. */
   const callPrelude = (name: string, values: readonly Code[], to: number): Code => [
     ...values.flatMap((value, at) => store(operands + 4 * at, value)),
     ...call(
@@ -86,7 +85,7 @@ export function glue(
     ),
     ...set(to),
   ];
-  /** What was thrown is a trap. */
+  /** Traps if the call threw an exception. */
   const orTrap = (result: number, thrown: number): Code => [
     ...call('QTS_ResolveException', constant(context), get(result)),
     ...tee(thrown),
@@ -94,7 +93,7 @@ export function glue(
   ];
   const loadScript = (name: string, to: number, thrown: number): Code => {
     if (script?.callers.includes(name) !== true) return [];
-    // Without detection of its kind, as a module.
+    // Evaluate it as a module, without detecting its kind.
     const given = [context, script.at, script.length, script.title, 0, 1].map(constant);
     return [
       ...[...call('QTS_Eval', ...given), ...set(to), ...orTrap(to, thrown)],
@@ -102,7 +101,7 @@ export function glue(
     ];
   };
   const textAt = (pointer: number): Code => call('QTS_NewString', constant(context), get(pointer));
-  /** Returns a text as `pointer << 32 | length`. It ends with a byte of 0. */
+  /** Returns a NUL-terminated string as `pointer << 32 | length`. */
   const returnText = (value: number, end: number): Code => [
     ...call('QTS_GetString', constant(context), get(value)),
     ...tee(value),
@@ -110,7 +109,7 @@ export function glue(
     ...unless(unreachable),
     ...get(value),
     ...set(end),
-    // block loop: leave at a byte of 0, else go on behind it
+    // block loop: exit at a zero byte, otherwise advance to the next byte
     ...[0x02, 0x40, 0x03, 0x40],
     ...[...get(end), 0x2d, 0, 0, 0x45, 0x0d, 1],
     ...[...get(end), ...constant(1), ...add, ...set(end), 0x0c, 0],
@@ -159,12 +158,12 @@ export function glue(
       code: [
         ...loadScript('count', 2, 3),
         ...[...callPrelude('count', [textAt(parameters)], 2), ...orTrap(2, 3)],
-        // A whole number, as the prelude has checked.
+        // The prelude has checked that this is an integer.
         ...[...call('QTS_GetFloat64', constant(context), get(2)), 0xb0],
       ],
     },
     {
-      // An item is its own number.
+      // An item's content is its own index.
       name: 'anw_item',
       parameters: [i32, i32, i64],
       results: [i64],
@@ -184,7 +183,7 @@ export function glue(
       results: [i32],
       locals: 1,
       code: [
-        // The host's bytes become a text, which ends with a byte of 0.
+        // The host's bytes will be read as a string, so add a terminating zero byte.
         ...call('malloc', [...get(0), ...constant(1), ...add]),
         ...[...tee(1), ...unless(unreachable)],
         ...[...get(1), ...get(0), ...add, ...constant(0), 0x3a, 0, 0, ...get(1)],
@@ -201,7 +200,7 @@ export function glue(
       results: [i64],
       locals: 2,
       code: [
-        // Calls that were too deep left little of the stack: what is kept free serves here.
+        // After a stack overflow little stack is left, so use the reserve.
         ...call('QTS_RuntimeSetMaxStackSize', constant(runtime), constant(explainStackBytes)),
         ...load(thrownAt),
         ...[0x04, 0x40, ...callPrelude('explain', [load(thrownAt)], 0)],

@@ -1,25 +1,26 @@
 /**
- * Programs in JavaScript and TypeScript.
+ * Builds programs from JavaScript and TypeScript.
  *
- * A program is a WebAssembly module without imports, so it contains an engine: QuickJS, as the npm
- * package `@jitl/quickjs-wasmfile-release-sync` publishes it. No compiler for C is needed.
+ * A program is a WebAssembly module without imports, so it must contain an engine: QuickJS, as
+ * published in the npm package `@jitl/quickjs-wasmfile-release-sync`. No C compiler is needed.
  *
- * 1. `bundle.ts` makes one script of the author's files with esbuild, which also removes types.
- * 2. `engine.ts` opens the published engine. `node/linker/` replaces its imports by a few
- *    instructions, and brings its functions within the limits of programs.
- * 3. `evaluate.ts` starts the engine, evaluates the prelude (`programs/javascript/prelude.js`) and
- *    the script, and keeps the memory. So a call does not start an engine or parse a source; it
- *    continues where the build stopped.
- * 4. `glue.ts` adds the functions of the ABI, which pass texts to the prelude, and that calls the
+ * 1. `bundle.ts` bundles the author's files into one script with esbuild, which also strips types.
+ * 2. `engine.ts` opens the published engine. `node/linker/` replaces its imports with a few
+ *    instructions, and makes its functions fit the limits for programs.
+ * 3. `evaluate.ts` starts the engine, evaluates the prelude (`programs/javascript/prelude.js`) and the
+ *    script, and snapshots the memory. A call therefore does not start an engine or parse source code;
+ *    it continues where the build stopped.
+ * 4. `glue.ts` adds the functions of the ABI. They pass strings to the prelude, which calls the
  *    author's functions.
  *
- * `module.ts` takes steps 2 to 4. Before the script, it adds the web APIs (`polyfills.ts`) that the
+ * `module.ts` performs steps 2 to 4. Before the script, it adds the web APIs (`polyfills.ts`) that the
  * script mentions (`names.ts`).
  *
- * A script with a `map` alone turns files into files; `programs/javascript/files.js` adds the rest.
- * Likewise `noise.js`, for a script that encodes its items, and `table.js`, for the step of a table.
+ * A script that has only a `map` turns files into files, and `programs/javascript/files.js` supplies
+ * the rest. Similarly, `noise.js` supports a script that encodes its items, and `table.js` supports
+ * the step of a table.
  *
- * The module also carries the script as text, for the readers of its receipts. The same sources and
+ * The module also carries the script as text, for readers of its receipts. The same sources and
  * versions give the same bytes.
  */
 import { writeFile } from 'node:fs/promises';

@@ -1,4 +1,4 @@
-/** Makes the WebAssembly module of a script: the engine, with the evaluated script in its memory. */
+/** Builds the WebAssembly module for a script: the engine, with the evaluated script in its memory. */
 import { programBytesMax } from '../../../protocol/params.ts';
 import { type DataPiece, link, pageBytes } from '../../linker/link.ts';
 import { type BuildOptions, buildFailed, type ProgramSources } from '../languages/compiler.ts';
@@ -13,8 +13,8 @@ import { polyfillScript } from './polyfills.ts';
 const moduleBytesMax = programBytesMax - 1_024;
 
 /**
- * A script with large tables, such as the vocabulary of a tokenizer, takes ten times its size once it
- * is evaluated. If that exceeds the size of a program, the module keeps the text, and calls evaluate it.
+ * A script with large tables, such as a tokenizer's vocabulary, grows tenfold when it is evaluated. If
+ * that exceeds the size limit for programs, the module stores the source and calls evaluate it.
  * @throws AuthoringError PROGRAM_BUILD_FAILED
  */
 export async function scriptModule(
@@ -51,7 +51,7 @@ export async function scriptModule(
   const module = linked(whole);
   if (module.length <= moduleBytesMax) return module;
 
-  // Outside ASCII, columns are counted differently; short lines keep the places of errors right.
+  // Columns are counted differently outside ASCII, so short lines keep error locations accurate.
   const later = await rebundle(bundled, { charset: 'utf8', lineLimit: 500 });
   const values = isTable ? null : await valueBundle(bundled, entry);
   const mixed = values === null ? null : linked(await evaluated({ now: values, later }));
@@ -76,10 +76,10 @@ function encodes({ exports }: Bundle, entry: string, takesFiles: boolean): boole
   return true;
 }
 
-/** Zeros that are worth a new piece: a piece takes about as many bytes. */
+/** The shortest run of zeros worth starting a new piece for. A piece has about this much overhead. */
 const gapMin = 16;
 
-/** All that is not 0 in a memory. */
+/** The nonzero regions of a memory. */
 function pieces(memory: Uint8Array): DataPiece[] {
   const found: DataPiece[] = [];
   for (let at = 0; at < memory.length; ) {

@@ -1,18 +1,18 @@
-/** Finds the globals that a script uses, and warns of those that programs lack. */
+/** Finds the globals that a script uses, and warns about any that programs do not have. */
 import { readFile } from 'node:fs/promises';
 import { SourceMap } from 'node:module';
 import { join } from 'node:path';
 import { type Bundle, isOfPackage, rebundle } from './bundle.ts';
 import { polyfillNames } from './polyfills.ts';
 
-/** Globals of Node and of pages that are looked for in packages, too. */
+/** Node and browser globals that are searched for in packages as well as in the author's files. */
 const hostNames = [
   ...['Buffer', 'process', 'Intl', 'crypto', 'performance', 'fetch', 'XMLHttpRequest', 'WebSocket'],
   ...['setTimeout', 'setInterval', 'setImmediate', 'queueMicrotask', 'WebAssembly', 'WeakRef'],
   ...['Blob', 'ReadableStream', 'TransformStream', 'AbortController', 'DOMParser', 'document'],
 ];
 
-/** Methods that differ from those of Node, and how. */
+/** Methods that behave differently than in Node, and how. */
 const methodWarnings: Readonly<Record<string, string>> = {
   localeCompare: 'compares by code point, so that "Z" comes before "a"',
   toLocaleString: 'knows no locales: numbers get no groups of digits',
@@ -20,28 +20,28 @@ const methodWarnings: Readonly<Record<string, string>> = {
   rawJSON: 'is missing from JSON',
 };
 
-/** Words that the language or the bundler gives a meaning. */
+/** Words that have a special meaning to the language or the bundler. */
 const ownWords = new Set(
   `break case catch class const continue debugger default delete do else enum export extends false
   finally for function if import in instanceof new null return super switch this throw true try typeof
   var void while with await yield let static implements interface package private protected public
   undefined NaN Infinity require module exports arguments eval __proto__`.split(/\s+/),
 );
-/** Different words of the author's files that are looked at; a file of data may have far more. */
+/** Maximum number of distinct words examined in the author's files. A data file may have far more. */
 const wordCountMax = 20_000;
 
 /** The first use of a name in a file. */
 type NameUse = { readonly name: string; readonly file: string; readonly line: number };
 
 export type UsedNames = {
-  /** Globals, and properties that may be those of `globalThis`. */
+  /** Globals, and properties that may belong to `globalThis`. */
   readonly mentioned: ReadonlySet<string>;
-  /** Uses of globals in files that do not ask for their `typeof`. */
+  /** Uses of globals in files that do not test them with `typeof`. */
   readonly unguarded: readonly NameUse[];
   readonly methods: readonly NameUse[];
 };
 
-/** Bundles the script again with a mark on each name that no declaration binds. */
+/** Finds the used names by bundling the script again, with a marker on each undeclared name. */
 export async function usedNames(bundled: Bundle): Promise<UsedNames> {
   const words = new Set([...polyfillNames, ...hostNames]);
   for (const file of bundled.files.filter((one) => !isOfPackage(one) && /\.[cm]?[jt]s$/.test(one)))
@@ -79,13 +79,13 @@ export async function usedNames(bundled: Bundle): Promise<UsedNames> {
 }
 
 function sourceOf({ folder }: Bundle, file: string): Promise<string> {
-  // The entry of a machine is no file.
+  // A machine's entry module is generated and has no file.
   return readFile(join(folder, file), 'utf8').catch(() => '');
 }
 
 /**
- * The globals whose absence must fail a call even inside `try`: those that the author's files use,
- * and whose existence nothing in the script asks for.
+ * The globals whose absence must fail a call even inside `try`. These are the globals that the
+ * author's files use and that the script never tests for existence.
  */
 export function neededNames({ unguarded }: UsedNames, { code }: Bundle): string[] {
   const own = new Set(unguarded.filter(({ file }) => !isOfPackage(file)).map(({ name }) => name));
@@ -94,7 +94,7 @@ export function neededNames({ unguarded }: UsedNames, { code }: Bundle): string[
   return [...own];
 }
 
-/** @param missing - The names that do not exist, each with its reason or an empty text. */
+/** @param missing - The names that do not exist, each with a reason or an empty string. */
 export function nameWarnings(
   { unguarded, methods }: UsedNames,
   missing: Readonly<Record<string, string>>,

@@ -15,7 +15,7 @@ export const polyfillNames: readonly string[] = Object.values(polyfills).flat();
 
 const folder = fileURLToPath(new URL('../../../programs/javascript/', import.meta.url));
 
-/** A script that defines those of some names that have a polyfill; empty if none has. */
+/** A script that defines each of these names that has a polyfill; empty if none has one. */
 export async function polyfillScript(names: ReadonlySet<string>): Promise<string> {
   const files = Object.entries(polyfills).filter(([, own]) => own.some((name) => names.has(name)));
   if (files.length === 0) return '';
@@ -25,7 +25,7 @@ export async function polyfillScript(names: ReadonlySet<string>): Promise<string
     bundle: true,
     write: false,
     format: 'iife',
-    // The files for browsers expect the very APIs that these provide.
+    // The browser builds of these packages expect the very APIs that they are meant to provide.
     platform: 'neutral',
     mainFields: ['module', 'main'],
     target: 'es2023',

@@ -8,8 +8,8 @@ import { AuthoringError } from '../../program/error.ts';
 import { type Compiler, runTool, sourceless } from './compiler.ts';
 
 /**
- * The folder in the sources that makes a program a typed one: its author writes `map(item)` and
- * `combine(a, b)`. Without it, an author writes the functions of the ABI.
+ * The source folder that marks a program as typed: its author writes `map(item)` and `combine(a, b)`.
+ * Without it, the author writes the functions of the ABI.
  */
 const typedFolder = 'anwansi';
 // The published package has a compiled file with the same name.
@@ -23,7 +23,7 @@ export const assemblyScript: Compiler = {
     if (!existsSync(join(source, entry))) throw sourceless(source, entry);
     const isTyped = existsSync(join(source, typedFolder));
     const options = ['-O3', '--converge', '--runtime', 'stub'];
-    // Programs have no imports, so `abort` becomes a trap; that of a typed program tells why.
+    // Programs have no imports, so `abort` becomes a trap. In a typed program it also reports why.
     if (isTyped) options.push('--lib', typedFolder, '--use', 'abort=anwansiAbort');
     else options.push('--noAssert', '--use', 'abort=');
     // Enough memory for the first table: growing costs more than a small item.
@@ -65,7 +65,7 @@ export function findAssemblyScript(source: string): {
   });
 }
 
-/** Whether a program in a folder could be built without a further install. */
+/** Whether a program in this folder could be built without installing anything. */
 export function hasAssemblyScript(folder: string): boolean {
   return editorSettings(folder) !== null;
 }

@@ -1,4 +1,4 @@
-/** Compiles programs from C, with the clang and the linker of this machine. */
+/** Compiles C programs with the locally installed clang and linker. */
 import { realpathSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { basename, delimiter, dirname, isAbsolute, join } from 'node:path';

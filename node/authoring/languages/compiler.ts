@@ -1,4 +1,4 @@
-/** What every language of programs has in common: its sources, its options, how a tool is run. */
+/** What all program languages share: source descriptions, build options, and running a tool. */
 import { execFile } from 'node:child_process';
 import { accessSync, constants, statSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
@@ -34,7 +34,7 @@ export type BuildOptions = {
   readonly environment?: Readonly<Record<string, string | undefined>>;
   /** Called with a line about each tool that is used. */
   readonly tell?: (line: string) => void;
-  /** Called with what the author should know about a program that is built all the same. */
+  /** Called with warnings that do not stop the build. */
   readonly warn?: (line: string) => void;
 };
 
@@ -56,7 +56,10 @@ export type Compiler = {
 /** Timeout for a tool, in milliseconds. */
 const toolMsMax = 120_000;
 
-/** Runs a tool on this machine. @throws AuthoringError PROGRAM_BUILD_FAILED with what it printed */
+/**
+ * Runs a local tool.
+ * @throws AuthoringError PROGRAM_BUILD_FAILED with the tool's output
+ */
 export async function runTool(
   compiler: string,
   command: string,
@@ -75,7 +78,7 @@ export async function runTool(
 /** Timeout for a compiler to print its version. */
 const versionMsMax = 10_000;
 
-/** The version that a compiler prints, in brackets; empty if it prints nothing. */
+/** The version that a compiler prints, in parentheses; empty if it prints nothing. */
 export async function versionOf(
   command: string,
   env: NodeJS.ProcessEnv = process.env,
@@ -94,14 +97,14 @@ export function isExecutable(path: string): boolean {
   }
 }
 
-/** Maximum length of what a failed compiler printed. */
-const saidMax = 8_192;
+/** Maximum length kept of a failed compiler's output. */
+const outputLengthMax = 8_192;
 
 export function buildFailed(compiler: string, said: string): AuthoringError {
   return new AuthoringError({
     code: 'PROGRAM_BUILD_FAILED',
     compiler,
-    said: said.slice(0, saidMax),
+    said: said.slice(0, outputLengthMax),
   });
 }
 

@@ -1,21 +1,21 @@
 /**
  * The languages that programs are written in.
  *
- * A language has a name, as in `program new --lang NAME` and in `program.json`, and one row here:
+ * A language has a name, as used in `program new --lang NAME` and in `program.json`, and one row here:
  *
- * - `template-NAME` and `shared-NAME` of `programs/` (or the folders that the row names) are what
- *   `program new` copies;
- * - `entry` is the file in `source/` at which an author begins;
- * - its compiler makes a WebAssembly module of the sources. `build.ts` appends the manifest and
+ * - `program new` copies `template-NAME` and `shared-NAME` from `programs/` (or the folders that the
+ *   row names).
+ * - `entry` is the file in `source/` where an author starts.
+ * - Its compiler turns the sources into a WebAssembly module. `build.ts` appends the manifest and
  *   checks that a network would admit the result.
  *
- * This file is small, since every start of the command line reads it; a compiler is loaded when it
- * is needed.
+ * This file is kept small because the command line loads it at every start. Compilers are loaded on
+ * demand.
  */
 import type { Compiler } from './compiler.ts';
 
 type LanguageRow = {
-  /** What it is, for the help. */
+  /** A description for the help text. */
   readonly title: string;
   readonly entry: string;
   readonly compiler: () => Promise<Compiler>;

@@ -1,4 +1,4 @@
-/** Compiles programs from Rust, with a rustc of this machine; cargo and crates are not used. */
+/** Compiles Rust programs with a locally installed rustc; cargo and crates are not used. */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
@@ -26,10 +26,10 @@ export const rust: Compiler = {
     options.push('-Copt-level=3', '-Clto=fat', '-Ccodegen-units=1');
     // An overflow traps, with its line, instead of giving a wrong result.
     options.push('-Coverflow-checks=on');
-    // A stack for some thousand nested calls, and memory for a small item: each page costs fuel.
+    // Enough stack for a few thousand nested calls and memory for a small item. Each page costs fuel.
     const link = ['-zstack-size=262144', '--initial-memory=1048576', '--max-memory=268435456'];
     options.push(...[...link, '--demangle'].map((option) => `-Clink-arg=${option}`));
-    // Messages name the files of the project and of the library, but not where they are.
+    // Messages name the project's and the library's files, but not their location on disk.
     options.push(`--remap-path-prefix=${cwd}/=`, `--remap-path-prefix=${root}=/rust`);
     const rest = signal === undefined ? {} : { signal };
     try {
@@ -44,7 +44,7 @@ export const rust: Compiler = {
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** What rustc sees: where it finds its linker, and what rustup needs to choose a toolchain. */
+/** The environment for rustc: where to find its linker, and what rustup needs to pick a toolchain. */
 function environmentOf(rustc: string, environment: Environment): Record<string, string> {
   const env: Record<string, string> = { PATH: [dirname(rustc), systemFolder].join(delimiter) };
   for (const name of ['HOME', 'CARGO_HOME', 'RUSTUP_HOME', 'RUSTUP_TOOLCHAIN']) {
@@ -58,9 +58,9 @@ function environmentOf(rustc: string, environment: Environment): Record<string, 
 type RustTools = { readonly rustc: string; readonly root: string };
 
 /**
- * Finds the first rustc that has the target: the one that `RUSTC` names (a path or a name), or any
- * in `PATH` or the folder.
- * @param cwd - Where it will run: rustup chooses a toolchain by that.
+ * Finds the first rustc that has the target: the one that `RUSTC` names (a path or a name), or any in
+ * `PATH` or the folder.
+ * @param cwd - The directory in which it will run, from which rustup picks a toolchain.
  * @throws AuthoringError PROGRAM_TOOL_MISSING
  */
 export async function findRust(
@@ -105,7 +105,7 @@ async function rootWithTarget(
   return files.some((file) => /^libstd-.*\.rlib$/.test(file)) ? root : null;
 }
 
-/** Whether programs in Rust can be built on this machine. */
+/** Whether Rust programs can be built on this computer. */
 export async function hasRust(): Promise<boolean> {
   return findRust(process.env, systemFolder).then(
     () => true,

@@ -1,14 +1,14 @@
 /**
- * The process that compiles a typed program in AssemblyScript.
+ * The process that compiles a typed AssemblyScript program.
  *
- * Its author writes `map(item)` and `combine(a, b)`, with types of their own, instead of the
- * functions of the ABI.
+ * The author writes `map(item)` and `combine(a, b)` with their own types, instead of the functions
+ * of the ABI.
  *
  *     node typed-assemblyscript.ts COMPILER-FOLDER ENTRY OPTIONS...
  *
- * AssemblyScript cannot list the fields of a class while it runs. So after the compiler has parsed
- * the sources, this adds a method to each class that names them, and the functions of the ABI to the
- * entry file. All else is in the program's own folder `anwansi/`, which they call.
+ * AssemblyScript cannot list the fields of a class at run time. So after the compiler has parsed the
+ * sources, this script adds a method to each class that lists its fields, and adds the functions of
+ * the ABI to the entry file. The generated code calls the program's own `anwansi/` folder for the rest.
  */
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -68,7 +68,7 @@ function complete(parser: Parser): void {
   const files = parser.sources.filter(({ internalPath }) => !internalPath.startsWith('~lib/'));
   const entry = files.find(({ sourceKind }) => sourceKind === SourceKind.UserEntry);
   const functions = entry === undefined ? null : functionsOf(entry);
-  // Without a map and a combine, the functions of the ABI are the author's own.
+  // Without `map` and `combine`, the author wrote the functions of the ABI directly.
   if (functions === null) return;
   entry?.statements.push(...parsed(parser, 'functions', functions));
   for (const file of files)
@@ -80,7 +80,7 @@ function complete(parser: Parser): void {
       }
 }
 
-/** The statements of a text, to be moved to another file. Messages call the text by this name. */
+/** Parses source code into statements to move to another file. Messages refer to it as `name`. */
 function parsed(parser: Parser, name: string, text: string): [Declaration, ...Declaration[]] {
   // The compiler has to know the file that a statement came from.
   parser.parseFile(text, `anwansi/${name} ${parser.sources.length}.ts`, false);
@@ -113,7 +113,7 @@ function methodsOf(
   }`;
 }
 
-/** The functions of the ABI, which call those of an author; null if the author wrote the former. */
+/** Generates ABI functions that call the author's functions; null if the author implemented the ABI. */
 function functionsOf({ text, statements }: ParsedFile): string | null {
   const textOf = ({ range }: SyntaxNode): string => text.slice(range.start, range.end);
   const signatureOf = (name: string): Declaration['signature'] | undefined =>
