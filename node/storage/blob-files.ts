@@ -1,4 +1,4 @@
-/** The files of blobs: their names, and writes that happen completely or not at all. */
+/** Blob files: their names, and atomic writes. */
 import { randomUUID } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
 import {
@@ -37,26 +37,29 @@ import { systemCode } from '../system-error.ts';
 import { isFull, StorageError } from './error.ts';
 import { packCid } from './packs.ts';
 
-/** Folder, beside the blobs, for files that are being written. */
+/** Folder, next to the blobs, for files that are being written. */
 const draftFolder = 'draft';
 
 /**
- * Seconds by which a new file is dated back. Any later write then changes its time, also on systems
- * that count it in steps of two seconds.
+ * Seconds by which a new file is backdated. Any later write then changes its modification time, even on
+ * file systems with a resolution of two seconds.
  */
 const backdatedSeconds = 2;
 
-/** Differs after each change of a file. */
+/** A fingerprint of a file that changes whenever the file does. */
 export type FileState = string;
 
-/** Files in two levels of folders, of which there are at most 65,536. */
+/** Files stored in two levels of subfolders, with at most 65,536 leaf folders. */
 export type BlobFolder = {
-  /** The files that existed at start, least recently changed first. */
+  /** The files that existed at startup, least recently changed first. */
   readonly found: readonly { readonly name: string; readonly bytes: number }[];
   readonly pathOf: (name: string) => string;
-  /** Resolves when the file survives a power failure. @throws BLOB_NO_SPACE, BLOB_FAILED */
+  /** Resolves once the file would survive a power failure. @throws BLOB_NO_SPACE, BLOB_FAILED */
   readonly write: (name: string, bytes: Uint8Array) => Promise<FileState>;
-  /** Starts a file whose content id is only known at its end. @throws BLOB_NO_SPACE, BLOB_FAILED */
+  /**
+   * Starts a file whose content id is not known until it is complete.
+   * @throws BLOB_NO_SPACE, BLOB_FAILED
+   */
   readonly begin: () => Promise<DraftFile>;
   /** Removes a file, if it exists. */
   readonly remove: (name: string) => Promise<void>;
@@ -68,15 +71,15 @@ export type BlobFolder = {
  */
 export type DraftFile = {
   readonly append: (bytes: Uint8Array) => Promise<void>;
-  /** Gives it its name; resolves when the file survives a power failure. */
+  /** Gives the file its final name; resolves once it would survive a power failure. */
   readonly keep: (name: string) => Promise<FileState>;
-  /** Removes it; does nothing once it is kept. */
+  /** Removes the file; does nothing after `keep`. */
   readonly discard: () => Promise<void>;
 };
 
 /**
  * Opens or creates a folder, and removes partial files.
- * @param isTemporary - The folder ends with this process, so nothing in it is flushed.
+ * @param isTemporary - The folder is deleted when this process ends, so nothing in it is flushed.
  */
 export async function openFolder(directory: string, isTemporary = false): Promise<BlobFolder> {
   try {
@@ -126,7 +129,7 @@ function folder(directory: string, found: BlobFolder['found'], isTemporary: bool
           if (isTemporary) await mkdir(dirname(path), { recursive: true, mode: 0o700 });
           else await makeFolder(dirname(path), 0o700);
           const dated = Date.now() / 1_000 - backdatedSeconds;
-          // Where the system refuses that, the state matches none, and the file is read again.
+          // If backdating fails, use a state that never matches, so that the file is verified again.
           const state = await file.utimes(dated, dated).then(
             async () => identity(await file.stat({ bigint: true })),
             () => '',
@@ -197,18 +200,18 @@ async function folders(directory: string): Promise<string[]> {
 /** Cache sizes: verified files, and manifests. */
 const checkedCountMax = 65_536;
 const manifestCountMax = 256;
-/** Bytes of a manifest that stays with each verified file: that of an item of 2 MiB. */
+/** Maximum size of a manifest that is cached with its verified file: enough for a 2 MiB item. */
 const shortManifestBytesMax = 320;
 /**
- * Milliseconds for which bytes that were hashed on their way into a file need no second look. So
- * soon a read would come from the system's cache, and say nothing about the disk.
+ * Milliseconds for which a file that was hashed while being written is not verified again. A read this
+ * soon would come from the page cache and prove nothing about the disk.
  */
 export const writtenMsMax = 60_000;
 
 type CheckedState = {
   readonly state: FileState;
   readonly untilMs: number;
-  /** Undefined if it is too long to be kept here. */
+  /** Undefined if the manifest is too large to be cached here. */
   readonly manifest: Uint8Array | null | undefined;
 };
 
@@ -225,7 +228,7 @@ export type BlobChecks = {
   readonly written: (path: string, state: FileState, manifest: Uint8Array | null) => void;
 };
 
-/** Nothing checked yet. @param now - A monotonic clock, in milliseconds. */
+/** Creates an empty cache. @param now - A monotonic clock, in milliseconds. */
 export function openChecks(now: () => number = () => performance.now()): BlobChecks {
   const checked = recent<CheckedState>(checkedCountMax);
   const manifests = recent<Uint8Array>(manifestCountMax);
@@ -320,7 +323,7 @@ async function nameFile(cid: Cid, path: string): Promise<FinishedBlob | null> {
   }
 }
 
-/** One block of a file, full unless the file ends in it. */
+/** Reads one block of a file. Only the last block can be shorter than the block size. */
 async function blockAt(
   file: FileHandle,
   index: number,
@@ -353,7 +356,7 @@ export function isList(cid: Cid): boolean {
   return cidCodec(cid) === listCodec;
 }
 
-/** What is known of bytes that are the complete blob or list with the id `cid`; null for others. */
+/** Verifies that `bytes` are the complete blob or list `cid`, and returns its metadata; null if not. */
 export async function nameAs(cid: Cid, bytes: Uint8Array): Promise<FinishedBlob | null> {
   if (isList(cid)) {
     const list = await unhurried(readListStretches(cid, bytes));
@@ -363,12 +366,12 @@ export async function nameAs(cid: Cid, bytes: Uint8Array): Promise<FinishedBlob 
   return sameBytes(finished.cid, cid) ? finished : null;
 }
 
-/** Text of a content id, or null for an invalid one. */
+/** The string form of a content id, or null if it is invalid. */
 export function nameText(cid: Uint8Array): string | null {
   return isCid(cid) ? formatCid(cid) : null;
 }
 
-/** Text of a content id that can be pinned. */
+/** The string form of a content id that is to be pinned. Asserts that the id is valid. */
 export function pinName(cid: Uint8Array): string {
   assert(isCid(cid), 'what is pinned has a content id');
   return formatCid(cid);

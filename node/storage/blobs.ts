@@ -47,9 +47,9 @@ export type BlobStoreOptions = {
   /** Created, with its parents, if it does not exist. */
   readonly directory: string;
   readonly quotaBytes: number;
-  /** Share of the bytes that are not pinned that uploads may have. Default: half. */
+  /** Fraction of the unpinned space that uploads may use. Default: half. */
   readonly uploadShare?: number | undefined;
-  /** The directory ends with this process, so nothing in it is flushed. */
+  /** The directory is deleted when this process ends, so nothing in it is flushed. */
   readonly isTemporary?: boolean | undefined;
   /** The clock for the age of uploads and checks, in milliseconds; by default a monotonic one. */
   readonly now?: () => number;
@@ -196,8 +196,8 @@ function storing(
 }
 
 /**
- * Writes a blob whose content id is only known at its end; its bytes count towards the quota from
- * the start.
+ * Writes a blob whose content id is not known until it is complete. Its bytes count toward the quota
+ * from the start.
  */
 async function storeStream(
   folder: BlobFolder,
@@ -207,8 +207,8 @@ async function storeStream(
   chunks: AsyncIterable<Uint8Array>,
 ): Promise<StoredBlob> {
   const file = await folder.begin();
-  const place = `stream ${randomUUID()}`;
-  quota.upload(place, true);
+  const tempName = `stream ${randomUUID()}`;
+  quota.upload(tempName, true);
   let named = emptyBlob;
   try {
     for await (const blocks of blocksOf(chunks)) {
@@ -217,13 +217,13 @@ async function storeStream(
         named = pushBlock(named, nativeSha256(block) as Digest, block.length);
       }
       const victims = quota.makeRoomForUpload(blocks.length);
-      quota.add(place, named.size);
+      quota.add(tempName, named.size);
       for (const victim of victims) await exclusive(victim, () => folder.remove(victim));
       await file.append(blocks);
     }
     const { cid, size: bytes, manifest } = finishBlob(named);
     const name = nameText(cid)!;
-    quota.drop(place);
+    quota.drop(tempName);
     if (quota.has(name)) {
       await settled(name);
       quota.upload(name, false);
@@ -239,17 +239,17 @@ async function storeStream(
     }
     return { cid, bytes };
   } finally {
-    quota.drop(place);
+    quota.drop(tempName);
     await file.discard();
   }
 }
 
-/** Bytes that are hashed without a pause. */
+/** Maximum bytes that are hashed without yielding. */
 const stretchBytesMax = 8 * blobBlockBytes;
 
 /**
- * The same bytes in pieces of one or more full blocks, the last piece shorter. Only blocks that span
- * chunks are copied. Each piece is valid until the next is asked for.
+ * Regroups a stream into pieces of one or more full blocks; only the last piece may be shorter. Only
+ * blocks that span chunks are copied. Each piece is valid until the next one is requested.
  */
 async function* blocksOf(
   chunks: AsyncIterable<Uint8Array>,

@@ -15,20 +15,20 @@ export type Seal = {
   readonly open: (key: Uint8Array, sealed: Uint8Array) => Uint8Array | 'damaged' | 'bare';
 };
 
-/** The end mark of stores in which all values have a checksum. */
+/** The end marker of stores in which all values have a checksum. */
 export const commonMark = utf8('\u0001sealed\u0002');
 /**
- * Length of the random end mark of a store that also has values without checksums. Those values may
- * contain untrusted bytes, but they were written before the mark was chosen, so none ends with it.
+ * Length of the random end marker of a store that also has values without checksums. Those values may
+ * contain untrusted bytes, but they were written before the marker was chosen, so none ends with it.
  */
 export const ownMarkBytes = 16;
 const checksumBytes = 4;
 
-/** @param endMark - The end of each value that has a checksum. */
+/** @param endMark - The suffix of each value that has a checksum. */
 export function sealWith(endMark: Uint8Array): Seal {
   const trailerBytes = checksumBytes + endMark.length;
   /**
-   * One byte may differ, so that a flipped bit in the mark does not turn the checksum into a part
+   * One byte may differ, so that a flipped bit in the marker does not make the checksum look like part
    * of the value.
    */
   const endsMarked = (sealed: Uint8Array): boolean => {

@@ -1,4 +1,4 @@
-/** The errors of the disk: what failed, and what the operator can do about it. */
+/** Disk errors: what failed, and what the operator can do about it. */
 import { ProtocolError } from '../../protocol/errors.ts';
 import { systemCode } from '../system-error.ts';
 
@@ -19,7 +19,7 @@ export type StorageErrorDetail = Readonly<
       directory: string;
       found: number;
       expected: number | null;
-      /** Where seats change, their keys tell them apart. */
+      /** Set on networks where seat numbers change, so that only keys identify seats. */
       keys?: { found: string; expected: string | null };
     }
   | { code: 'STORE_CLOSED' }
@@ -45,14 +45,14 @@ export class StorageError extends ProtocolError<StorageErrorDetail> {
   }
 }
 
-/** The system's message in brackets, if there is one. */
+/** The root cause's message in parentheses, if there is one. */
 function rootOf(cause: unknown): string {
-  let said = '';
-  for (let at = cause; at instanceof Error; at = at.cause) said = ` (${at.message})`;
-  return said;
+  let causeText = '';
+  for (let at = cause; at instanceof Error; at = at.cause) causeText = ` (${at.message})`;
+  return causeText;
 }
 
-function describe(detail: StorageErrorDetail, said: string): string {
+function describe(detail: StorageErrorDetail, causeText: string): string {
   switch (detail.code) {
     case 'STORE_LOCKED': {
       const holder = detail.processId === null ? 'another process' : `process ${detail.processId}`;
@@ -79,7 +79,7 @@ function describe(detail: StorageErrorDetail, said: string): string {
     case 'STORE_NO_SPACE':
       return `no space left for ${detail.directory}; free some and start again`;
     case 'STORE_FAILED':
-      return `could not ${detail.action} ${detail.directory}${said}; check the disk and its permissions`;
+      return `could not ${detail.action} ${detail.directory}${causeText}; check the disk and its permissions`;
     case 'STORE_OTHER_SEAT': {
       const { found, expected } = detail.keys ?? detail;
       const what = detail.keys === undefined ? 'seat' : 'key';
@@ -109,7 +109,7 @@ function describe(detail: StorageErrorDetail, said: string): string {
     case 'BLOB_NO_SPACE':
       return `no space left for ${detail.bytes} bytes in ${detail.directory}; free some`;
     case 'BLOB_FAILED':
-      return `could not ${detail.action} ${detail.path}${said}; check the disk and its permissions`;
+      return `could not ${detail.action} ${detail.path}${causeText}; check the disk and its permissions`;
   }
 }
 

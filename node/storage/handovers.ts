@@ -1,4 +1,4 @@
-/** Keeps the handovers between epochs, which receipts and state proofs of later epochs carry. */
+/** Stores the handovers between epochs, which receipts and state proofs of later epochs include. */
 import { mark } from '../../protocol/assert.ts';
 import { uint64 } from '../../protocol/crypto/hash.ts';
 import { isClosed } from '../../protocol/ledger/epochs/epoch-change.ts';
@@ -8,9 +8,9 @@ import type { Store, StoreChange } from '../ports.ts';
 import { pages } from './records.ts';
 
 /**
- * The row of an epoch that ends with newly final blocks, if other seats follow. A chain never becomes
- * final across the end of an epoch in one step, so that none is missed. The votes may be for a block
- * above the end: it has the same state.
+ * The handover row for an epoch that ends with these newly final blocks, if the seats change. No
+ * handover is missed, because a single step never finalizes blocks across an epoch boundary. The votes
+ * may be for a block above the end of the epoch, which has the same state.
  * @see spec/protocol/storage.md B19
  */
 export function handoverChanges({
@@ -29,7 +29,7 @@ export function handoverChanges({
   return [{ bucket: 'handover', key, value: handoverCodec.encode(handover) }];
 }
 
-/** The handovers from the genesis up to the seats of an epoch, in their order. */
+/** The handovers from genesis up to the seats of an epoch, in order. */
 export async function readHandovers(store: Store, epoch: number): Promise<readonly Handover[]> {
   const found: Handover[] = [];
   for await (const page of pages(store, 'handover', new Uint8Array(0), uint64(epoch)))

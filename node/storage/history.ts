@@ -54,7 +54,7 @@ export async function readFrontier(store: Store, size: number): Promise<ListFron
   return { size, peaks };
 }
 
-/** Reads everything that proofs of some heights in a history of `size` heights need. */
+/** Reads everything needed to prove the given heights in a history of `size` heights. */
 export async function readHistory(
   store: Store,
   size: number,

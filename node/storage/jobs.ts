@@ -23,7 +23,7 @@ export type Submission = {
   readonly at: number;
 };
 
-/** Jobs of one page, newest first. `next` is the cursor of the next page, null at the end. */
+/** One page of jobs, newest first. `next` is the cursor of the next page, or null at the end. */
 export type JobPage = { readonly ids: readonly Uint8Array[]; readonly next: string | null };
 
 const states = ['pending', 'cancelled'] as const;
@@ -70,12 +70,12 @@ export async function readJobName(store: Store, id: Uint8Array): Promise<string 
   return bytes === null ? null : new TextDecoder().decode(bytes);
 }
 
-/** The row for the places of a job's items, which are not part of the job either. */
+/** The row for the store locations of a job's items, which are also not part of the job. */
 export function placesChange(id: Uint8Array, places: Uint8Array): StoreChange {
   return { bucket: 'places', key: id, value: places };
 }
 
-/** The content id of a job's places; null if none are known. */
+/** The content id of a job's item locations; null if none are known. */
 export function readPlaces(store: Store, id: Uint8Array): Promise<Uint8Array | null> {
   return store.get('places', id);
 }
@@ -106,7 +106,7 @@ export function submissionOf(bytes: Uint8Array): Submission {
   };
 }
 
-/** The submissions between two keys of the list by time, oldest first. */
+/** The submissions between two keys of the time-ordered list, oldest first. */
 export async function* listedSubmissions(
   store: Store,
   from: Uint8Array,
@@ -136,7 +136,7 @@ export async function readSignedJob(store: Store, id: Uint8Array): Promise<Signe
   return (await readSubmission(store, id))?.signed ?? null;
 }
 
-/** Jobs, newest first. @throws RangeError for a cursor that was not given out */
+/** Jobs, newest first. @throws RangeError for an invalid cursor */
 export async function readJobs(
   store: Store,
   cursor: string | null,
@@ -195,7 +195,7 @@ export async function readJobLog(
   });
 }
 
-// Records of ended jobs, which leave the state of a network of version 2 after a while.
+// Records of ended jobs. On a network of version 2, they leave the state after a while.
 
 const provedEndCodec = codec(
   'proved end',
@@ -203,7 +203,7 @@ const provedEndCodec = codec(
   struct({ record: bytesUpTo(recordCodec.bytesMax), proof: mapProofShape }),
 );
 
-/** The rows of jobs that newly final blocks ended. @see spec/protocol/storage.md B18 */
+/** The rows for jobs that ended in newly final blocks. @see spec/protocol/storage.md B18 */
 export function endedChanges(ended: readonly EndedJob[]): readonly StoreChange[] {
   return ended.flatMap(({ id, end }): StoreChange[] => {
     if (end === undefined) return [];
@@ -212,7 +212,7 @@ export function endedChanges(ended: readonly EndedJob[]): readonly StoreChange[]
   });
 }
 
-/** The record of an ended job with its proof; null if the state still has to tell. */
+/** The record of an ended job with its proof; null if the record must be read from the state. */
 export async function readEnded(
   store: Pick<Store, 'get'>,
   id: Uint8Array,

@@ -1,8 +1,8 @@
 /**
- * Keeps the values of subtasks that hold a job's output files, until its submitter has fetched them.
+ * Keeps the subtask values that contain a job's output files, until the submitter has fetched them.
  *
- * Each is a pinned blob. A file for each job lists their keys and content ids, so that they are pinned
- * again after a restart.
+ * Each value is a pinned blob. One file per job lists the keys and content ids, so that the blobs can be
+ * pinned again after a restart.
  */
 import { appendFile, readdir, readFile, rm, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -14,16 +14,16 @@ import { nativeSha256 } from '../crypto.ts';
 import { makeFolder } from '../folders.ts';
 import type { Blobs } from './blobs.ts';
 
-/** Milliseconds for which the outputs of a job are kept, if no other job needs their room. */
+/** Milliseconds for which a job's outputs are kept, unless another job needs the space. */
 export const keptMsMax = 7 * 24 * 3_600_000;
-/** Bytes that a value counts at least, as a file takes on a disk. */
+/** Minimum size charged for a value, matching the minimum space that a file takes on disk. */
 const countedBytesMin = 4_096;
 const recordBytes = digestBytes + cidBytes + 4;
 
-/** Begins each blob. A lane's leaves have the hashes of its values, which thus name no blob. */
+/** Prefix of each blob, so that the value hashes in a lane's leaves do not identify any blob. */
 export const outputTag: Uint8Array = utf8('anwansi output 1');
 
-/** The name of a value, by its SHA-256. */
+/** The lookup key of a job's value, derived from the value's SHA-256. */
 export function outputKey(job: Uint8Array, valueHash: Uint8Array): Uint8Array {
   return nativeSha256(concatBytes(outputTag, job, valueHash));
 }
@@ -32,17 +32,17 @@ export type KeptOutputs = {
   /** Keeps a value; false if there is no room for it. */
   readonly put: (job: Uint8Array, valueHash: Uint8Array, value: Uint8Array) => Promise<boolean>;
   readonly find: (key: Uint8Array) => { readonly job: Hex; readonly cid: Uint8Array } | null;
-  /** Gives up the outputs of these jobs, and all that are too old. */
+  /** Releases the outputs of these jobs, and all expired outputs. */
   readonly prune: (jobs?: readonly Hex[]) => Promise<void>;
 };
 
 export type KeptOutputsOptions = {
-  /** Created with the first value. */
+  /** Created when the first value is stored. */
   readonly directory: string;
   readonly blobs: Pick<Blobs, 'put' | 'pin' | 'release'>;
-  /** Of all values together. */
+  /** Limit on the total size of all values. */
   readonly bytesMax: number;
-  /** The outputs of a job that has not ended make room for no others. */
+  /** Whether a job is still open. The outputs of open jobs are never evicted. */
   readonly isOpen: (job: Hex) => boolean;
   /** Milliseconds since 1970. */
   readonly now?: () => number;
@@ -53,7 +53,7 @@ type JobOutputs = { readonly keys: Hex[]; bytes: number; writtenMs: number };
 /** @see spec/protocol/outputs.md O4, O5 */
 export async function openKeptOutputs(options: KeptOutputsOptions): Promise<KeptOutputs> {
   const { directory, blobs, bytesMax, isOpen, now = Date.now } = options;
-  /** The one that was written longest ago comes first. */
+  /** Least recently written first. */
   const jobs = new Map<Hex, JobOutputs>();
   const values = new Map<Hex, { readonly job: Hex; readonly cid: Uint8Array }>();
   let total = 0;
@@ -79,7 +79,7 @@ export async function openKeptOutputs(options: KeptOutputsOptions): Promise<Kept
     jobs.delete(job);
     return rm(join(directory, job), { force: true }).catch(() => undefined);
   };
-  /** Drops nothing unless that makes the room. */
+  /** Evicts nothing unless the evictions would free enough space. */
   const makeRoom = (bytes: number, own: Hex | null): boolean => {
     if (total + bytes <= bytesMax) return true;
     mark('O5');
@@ -134,7 +134,7 @@ export async function openKeptOutputs(options: KeptOutputsOptions): Promise<Kept
     if (values.has(hex(key))) return true;
     if (!makeRoom(bytes, job)) return false;
     mark('O4');
-    // Other lanes write meanwhile.
+    // Reserve the space now, because other lanes write concurrently.
     total += bytes;
     try {
       const cid = await blobs.put(concatBytes(outputTag, value));

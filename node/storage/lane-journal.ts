@@ -1,9 +1,9 @@
 /**
- * Keeps the outcomes of a long lane's subtasks on disk, so that a restart does not run them again.
+ * Saves the outcomes of a long lane's subtasks on disk, so that they are not run again after a restart.
  *
- * A journal is a file of records: a length, a hash, and the outcomes of the next subtasks. Each hash
- * covers the one before it, the first one the file's name. Nothing is flushed, and no failure is an
- * error: whatever cannot be read back is executed again.
+ * A journal is a file of records, each with a length, a hash, and the outcomes of the next subtasks.
+ * Each hash covers the previous hash, and the first one covers the file name. Nothing is flushed and
+ * failures are ignored, because anything that cannot be read back is executed again.
  */
 import { createHash } from 'node:crypto';
 import { appendFile, type FileHandle, open, readdir, rm, stat } from 'node:fs/promises';
@@ -15,11 +15,11 @@ import type { Duty } from '../../protocol/replica/effect.ts';
 import { makeFolder } from '../folders.ts';
 import type { SubtaskOutcome } from '../ports.ts';
 
-/** Bytes of all journals of a node. Lanes go on beyond it, and keep no more. */
+/** Size limit for all journals of a node. Beyond it, lanes keep running but stop journaling. */
 const defaultJournalBytes = 512 * 1024 * 1024;
 /** Milliseconds of work that a restart may lose. Shorter lanes write nothing. */
 export const journalPauseMs = 2_000;
-/** Bytes of outcomes that are written without that pause. */
+/** Buffered bytes of outcomes that trigger a write before that interval has passed. */
 const heldBytesMax = 16 * 1024 * 1024;
 /** Part of the first hash, so that records of another layout count as damaged. */
 const layout = 'lane journal 1';
@@ -28,7 +28,7 @@ const headBytes = 4 + 32;
 export type DoneOutcome = Extract<SubtaskOutcome, { readonly kind: 'done' }>;
 
 export type LaneJournal = {
-  /** The outcomes of the first subtasks. Read it to its end before anything is added. */
+  /** The saved outcomes of the first subtasks. Read them all before calling `add`. */
   readonly replay: () => AsyncIterable<DoneOutcome>;
   /** Adds the outcome of the next subtask. */
   readonly add: (outcome: DoneOutcome) => Promise<void>;
@@ -41,7 +41,7 @@ export type LaneJournals = {
 };
 
 export type JournalOptions = {
-  /** Created with the first record. */
+  /** Created when the first record is written. */
   readonly directory: string;
   readonly bytesMax?: number;
   /** A monotonic clock, in milliseconds. */
@@ -64,7 +64,7 @@ export async function openJournals(options: JournalOptions): Promise<LaneJournal
     [...sizes.values()].reduce((sum, size) => sum + size, bytes) <= bytesMax;
 
   const of: LaneJournals['of'] = ({ job, key, seat, wave, beacon }) => {
-    // The order in which a seat folds its items follows from these.
+    // These values determine the order in which a seat folds its items.
     const name = `${hex(job)}-${hex(chained(beacon, `${key} ${seat} ${wave}`))}`;
     const path = join(directory, name);
     let last = chained(layout, name);
@@ -132,7 +132,7 @@ function chained(before: Uint8Array | string, bytes: Uint8Array | string): Buffe
   return createHash('sha256').update(before).update(bytes).digest();
 }
 
-/** The record at an offset of a file of `size` bytes; null if it is cut off or damaged. */
+/** The record at an offset in a file of `size` bytes; null if it is truncated or damaged. */
 async function readRecord(
   file: FileHandle,
   at: number,

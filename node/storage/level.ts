@@ -37,10 +37,10 @@ export const storeSchema = 3;
  * them.
  */
 const bareSchema = 2;
-/** File beside the database with the id of the process that has it open. */
+/** File next to the database that contains the id of the process that has it open. */
 const ownerFile = 'owner.pid';
 
-/** Bytes that LevelDB's thread reads of a range before it hands them over; its own are 16 KiB. */
+/** Bytes of a range that LevelDB's thread reads before returning them. The default is 16 KiB. */
 const highWaterMarkBytes = 1024 * 1024;
 
 type Database = ClassicLevel<Uint8Array, Uint8Array>;
@@ -326,7 +326,7 @@ async function bind(
     const seal = ownMark.length === 0 ? identitySeal : sealWith(ownMark);
     return { batches, mixed: bytes[bareIdentityBytes] === 1, seal };
   }
-  // If its last batch has a checksum, it was upgraded before, but the record of that is lost.
+  // If the last batch has a checksum, the store was already upgraded and the record of that was lost.
   const last = await database.get(fullKey('batch', uint64(batches)));
   if (last !== undefined && last.length > 0)
     throw new StorageError({ code: 'STORE_CORRUPT', directory, bucket: 'meta' });

@@ -1,20 +1,22 @@
-/** Small blobs that share a file: a file and a flush of its own for each takes milliseconds. */
+/**
+ * Packs small blobs into shared files, because creating and flushing a file for each takes milliseconds.
+ */
 import { open } from 'node:fs/promises';
 import { concatBytes } from '../../protocol/brand.ts';
 import { type Cid, cidCodec, cidDigest, formatCid, parseCid } from '../../protocol/merkle/blob.ts';
 import { cidTextLength, rawCodec } from '../../protocol/merkle/cid.ts';
 import { digestBytes, smallBlobBytesMax } from '../../protocol/params.ts';
 
-/** Bytes and blobs of one file. */
+/** Maximum bytes and blobs per file. */
 const packBytesMax = 1024 * 1024;
 const packCountMax = 4_096;
 
-/** Behind the content id of the whole file. Older versions ignore such files. */
+/** Appended to the content id of the whole file. Older versions ignore such files. */
 const packSuffix = '.pack';
 
 /**
- * A file with several blobs: their number (4 bytes, big-endian), the digest and the length (4
- * bytes) of each, then their bytes.
+ * A file with several blobs. It contains their count (4 bytes, big-endian), the digest and length (4
+ * bytes) of each, and then their bytes.
  */
 export type Pack = {
   /** The content id of the file, and a suffix. */
@@ -24,7 +26,7 @@ export type Pack = {
   readonly starts: Uint32Array;
 };
 
-/** Where a blob lies. */
+/** The location of a blob in a pack file. */
 export type PackedPlace = {
   readonly name: string;
   readonly start: number;
@@ -33,7 +35,7 @@ export type PackedPlace = {
 
 export const packName = (cid: Cid): string => formatCid(cid) + packSuffix;
 
-/** The content id of the file with this name; null for the file of a single blob. */
+/** The content id of the pack file with this name; null if it is the file of a single blob. */
 export function packCid(name: string): Cid | null {
   return name.endsWith(packSuffix) ? parseCid(name.slice(0, cidTextLength)) : null;
 }
@@ -63,14 +65,14 @@ export function encodePack(blobs: readonly NamedBytes[]): Uint8Array {
   const head = new Uint8Array(4 + blobs.length * entryBytes);
   const view = new DataView(head.buffer);
   view.setUint32(0, blobs.length);
-  for (const [place, { digest, bytes }] of blobs.entries()) {
-    head.set(digest, 4 + place * entryBytes);
-    view.setUint32(4 + place * entryBytes + digestBytes, bytes.length);
+  for (const [index, { digest, bytes }] of blobs.entries()) {
+    head.set(digest, 4 + index * entryBytes);
+    view.setUint32(4 + index * entryBytes + digestBytes, bytes.length);
   }
   return concatBytes(head, ...blobs.map(({ bytes }) => bytes));
 }
 
-/** Reads which blobs a file has from its first bytes; null if they are malformed. */
+/** Decodes a pack's index from the first bytes of its file; null if they are malformed. */
 export function decodePack(name: string, head: Uint8Array, fileBytes: number): Pack | null {
   if (head.length < 4) return null;
   const view = new DataView(head.buffer, head.byteOffset, head.length);
@@ -79,17 +81,17 @@ export function decodePack(name: string, head: Uint8Array, fileBytes: number): P
   const digests = new Uint8Array(count * digestBytes);
   const starts = new Uint32Array(count + 1);
   starts[0] = 4 + count * entryBytes;
-  for (let place = 0; place < count; place++) {
-    const at = 4 + place * entryBytes;
-    digests.set(head.subarray(at, at + digestBytes), place * digestBytes);
+  for (let index = 0; index < count; index++) {
+    const at = 4 + index * entryBytes;
+    digests.set(head.subarray(at, at + digestBytes), index * digestBytes);
     const bytes = view.getUint32(at + digestBytes);
     if (bytes > smallBlobBytesMax) return null;
-    starts[place + 1] = starts[place]! + bytes;
+    starts[index + 1] = starts[index]! + bytes;
   }
   return starts[count] === fileBytes ? { name, digests, starts } : null;
 }
 
-/** Reads which blobs a file has; null if it is malformed. */
+/** Reads a pack's index from its file; null if it is malformed. */
 export async function openPack(name: string, path: string, fileBytes: number) {
   const head = new Uint8Array(Math.min(fileBytes, 4 + packCountMax * entryBytes));
   const file = await open(path, 'r');
@@ -101,7 +103,7 @@ export async function openPack(name: string, path: string, fileBytes: number) {
   }
 }
 
-/** Which file has which small blob. */
+/** Maps each small blob to its pack file. */
 export type PackIndex = {
   readonly add: (pack: Pack) => void;
   readonly drop: (name: string) => void;
@@ -112,12 +114,12 @@ export type PackIndex = {
 export function packIndex(isThere: (name: string) => boolean): PackIndex {
   const packs = new Map<number, Pack>();
   const numbers = new Map<string, number>();
-  /** By digest: the number of the file times {@link packCountMax}, plus the place in it. */
+  /** By digest: the file number times {@link packCountMax}, plus the index in that file. */
   const places = new Map<string, number>();
   let next = 0;
   const keyAt = (bytes: Uint8Array, at: number): string =>
     Buffer.from(bytes.buffer, bytes.byteOffset + at, digestBytes).toString('latin1');
-  const packAt = (place: number): Pack | undefined => packs.get(Math.floor(place / packCountMax));
+  const packAt = (index: number): Pack | undefined => packs.get(Math.floor(index / packCountMax));
   const drop = (name: string): void => {
     const number = numbers.get(name);
     const pack = number === undefined ? undefined : packs.get(number);

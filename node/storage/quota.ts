@@ -31,21 +31,21 @@ export type Quota = {
    */
   readonly makeRoomForUpload: (bytes: number) => readonly string[];
   /**
-   * Marks a blob as an upload; while it is `open`, it is never evicted.
-   * @throws {@link StorageError} `BLOB_QUOTA` if it was not one, and the share of uploads is used
-   * up.
+   * Marks a blob as an upload. While it is `open`, it is never evicted.
+   * @throws {@link StorageError} `BLOB_QUOTA` if it was not already an upload, and the share for uploads
+   *   is used up.
    */
   readonly upload: (name: string, open: boolean) => void;
-  /** Records that a job uses it, so that it does not count as an upload any more. */
+  /** Records that a job uses a blob, so that it no longer counts as an upload. */
   readonly named: (name: string) => void;
 };
 
 /**
- * An empty account of at most `quotaBytes`. There are three kinds of blobs: pinned; uploaded within
- * the last hour and not used by a job; all others. Uploads may use half of the unpinned space, so
- * that clients can neither evict what jobs need nor leave the node's own lanes without space.
+ * Creates an empty account with a limit of `quotaBytes`. There are three kinds of blobs: pinned blobs,
+ * uploads from the last hour that no job uses, and all others. Uploads may use half of the unpinned
+ * space, so that clients can neither evict what jobs need nor leave the node's own lanes without space.
  * @param now - A monotonic clock, in milliseconds.
- * @param uploadShare - Another share than half, for a node with a single client.
+ * @param uploadShare - Overrides that half, for a node with a single client.
  * @see spec/protocol/storage.md B15
  */
 export function openQuota(
@@ -55,26 +55,26 @@ export function openQuota(
 ): Quota {
   const sizes = new Map<string, number>();
   const pins = new Map<string, number>();
-  // Since when, in that order.
+  // The time of each upload, oldest first.
   const uploads = new Map<string, number>();
   const open = new Set<string>();
   // All other blobs. A Set iterates in insertion order, so the first is the least recently used.
   const stale = new Set<string>();
   let total = 0;
   let pinned = 0;
-  let loose = 0;
+  let uploaded = 0;
 
-  const weigh = (name: string, sign: 1 | -1): void => {
+  const addToTotals = (name: string, sign: 1 | -1): void => {
     const bytes = sign * (sizes.get(name) ?? 0);
     total += bytes;
     if (pins.has(name)) pinned += bytes;
-    else if (uploads.has(name)) loose += bytes;
+    else if (uploads.has(name)) uploaded += bytes;
   };
   /** Updates one blob and all sums. */
   const change = (name: string, mutate: () => void): void => {
-    weigh(name, -1);
+    addToTotals(name, -1);
     mutate();
-    weigh(name, 1);
+    addToTotals(name, 1);
     if (!sizes.has(name) || pins.has(name) || uploads.has(name)) stale.delete(name);
     else stale.add(name);
   };
@@ -92,11 +92,11 @@ export function openQuota(
       open.delete(name);
     });
   const refuse = (bytes: number): never => {
-    const detail = { bytes, pinnedBytes: pinned, uploadedBytes: loose, quotaBytes };
+    const detail = { bytes, pinnedBytes: pinned, uploadedBytes: uploaded, quotaBytes };
     throw new StorageError({ code: 'BLOB_QUOTA', ...detail });
   };
   const checkShare = (bytes: number): void => {
-    if (loose + bytes <= Math.floor((quotaBytes - pinned) * uploadShare)) return;
+    if (uploaded + bytes <= Math.floor((quotaBytes - pinned) * uploadShare)) return;
     mark('B15');
     refuse(bytes);
   };

@@ -1,4 +1,4 @@
-/** Converts what a replica wants stored into changes of the store, and back. */
+/** Converts a replica's storage effects into database changes, and reads the records back. */
 import { mark } from '../../protocol/assert.ts';
 import { concatBytes } from '../../protocol/brand.ts';
 import {
@@ -110,13 +110,13 @@ export async function readCertificate(store: Store, height: number): Promise<Cer
   return bytes === null ? null : certificateCodec.decode(bytes);
 }
 
-/** What made the end of an epoch final: blocks above it, and a certificate of the last of them. */
+/** Proves that the end of an epoch is final: the blocks above it, and a certificate for the last one. */
 export type EpochEndProof = {
   readonly blocks: readonly SealedBlock[];
   readonly certificate: Certificate;
 };
 
-/** That of a height; null if it ended no epoch, or became final without blocks above it. */
+/** The proof for a height; null if that block ended no epoch, or became final without blocks above it. */
 export async function readOverrun(store: Store, height: number): Promise<EpochEndProof | null> {
   const bytes = await store.get('overrun', uint64(height));
   const answer = bytes === null ? null : syncResponseCodec.decode(bytes);

@@ -28,10 +28,10 @@ import { type EpochEndProof, pages, readBlock, readCertificate, readOverrun } fr
 type KeyListener = (key: Uint8Array) => void;
 
 /**
- * Everything that a replica needs to continue. If the stored state does not match the stored final
+ * Reads everything that a replica needs to resume. If the stored state does not match the stored final
  * header, the store is damaged and must not be used.
- * @param seat - The seat whose votes they must be; null for an observer, which has none.
- * @param noteKey - Hears of each key of the state, in ascending order.
+ * @param seat - The seat that the stored votes must belong to; null for an observer, which has none.
+ * @param noteKey - Called with each key of the state, in ascending order.
  * @throws StorageError STORE_CORRUPT, STORE_OTHER_SEAT
  */
 export async function readKept(
@@ -48,7 +48,7 @@ export async function readKept(
     const top = await readFinal(store, noteKey);
     if (top === 'damaged') return damaged();
     const view = top === null ? 0 : top.final.header.view;
-    // Those of the next epoch, if this one has ended, have higher views too.
+    // If this epoch has ended, the votes of the next epoch have higher views as well.
     const from = concatBytes(uint64(top === null ? 0 : top.final.header.epoch), uint64(view + 1));
     const votes = await readAll(store, 'vote', voteCodec, from);
     const certificates = await readAll(store, 'ballot', certificateCodec, uint64(view));
@@ -66,7 +66,10 @@ export async function readKept(
   }
 }
 
-/** Without its own votes, a seat could vote twice. @throws STORE_OTHER_SEAT */
+/**
+ * Refuses another seat's store: without its own votes, a seat could vote twice.
+ * @throws STORE_OTHER_SEAT
+ */
 async function refuseOtherSeat(
   store: Store,
   directory: string,
@@ -79,9 +82,9 @@ async function refuseOtherSeat(
 }
 
 /**
- * The same where seats change their numbers: the last vote must not be that of another key which the
- * state still knows. Of a key that it has forgotten, nothing is open any more.
- * @param key - The one that the node is started with; null for an observer.
+ * The same check for networks where seat numbers change: the last vote must not be signed by another key
+ * that is still in the state. A key that has left the state has nothing open anymore.
+ * @param key - The key that the node is started with; null for an observer.
  * @throws StorageError STORE_OTHER_SEAT
  */
 export async function refuseOtherKey(
@@ -142,7 +145,7 @@ async function lastHeight(store: Store, bucket: Bucket): Promise<number> {
   return Number(new DataView(last[0].buffer, last[0].byteOffset, 8).getBigUint64(0));
 }
 
-/** The block that the certificate of a final one names: itself, or the last of those above it. */
+/** The hash that a final block's certificate refers to: its own, or that of the last block above it. */
 function certifiedHash(hash: Uint8Array, overrun: EpochEndProof | null): Uint8Array {
   let link = hash;
   for (const { header } of overrun?.blocks ?? [])

@@ -18,7 +18,7 @@ import { pages } from './records.ts';
 
 /** Pins the blobs of jobs until the jobs end. */
 export type JobPins = {
-  /** Pins the program, the item list, all local items and the places of a job, once per job. */
+  /** Pins a job's program, item list, local items and item locations, once per job. */
   readonly hold: (job: Job, places?: Uint8Array | null) => Promise<void>;
   /** After a restart, pins the blobs of jobs that are open or may still be included. */
   readonly restore: (
@@ -32,7 +32,7 @@ export type JobPins = {
   readonly settled: () => Promise<void>;
 };
 
-/** A job, and the roots of its lists: of items, and of the pages of places. */
+/** A job, and the roots of its item list and of its list of location pages. */
 type HeldJob = {
   readonly job: Job;
   readonly roots: readonly Uint8Array[];
@@ -42,7 +42,7 @@ type HeldJob = {
 /** The items of one list, pinned once for all jobs that use it. */
 type ListHold = {
   jobs: number;
-  /** A bit per item: whether it was pinned here. Items that are not stored locally are not. */
+  /** One bit per item, set if it was pinned. Items that are not stored locally are not pinned. */
   pinned: Uint8Array | null;
   /** Serializes the work on this list. */
   work: Promise<void>;
@@ -51,11 +51,11 @@ type ListHold = {
 /** Number of items that are processed before other tasks get a turn. */
 const stretchItemCount = 1_024;
 
-/** Creates the pins, at first without any. @see spec/protocol/storage.md B14 */
+/** Creates an empty set of pins. @see spec/protocol/storage.md B14 */
 export function jobPins(blobs: Blobs): JobPins {
   const held = new Map<Hex, HeldJob>();
   const lists = new Map<Hex, ListHold>();
-  const giving = new Set<Promise<void>>();
+  const releasing = new Set<Promise<void>>();
 
   const after = (list: ListHold, work: () => Promise<void>): Promise<void> => {
     list.work = list.work.then(work);
@@ -120,12 +120,12 @@ export function jobPins(blobs: Blobs): JobPins {
           cursor.job(unhex(id)!) !== null;
         if (open.has(id) || !isOver()) continue;
         held.delete(id);
-        const given = done.then(() => release(job, roots)).finally(() => giving.delete(given));
-        giving.add(given);
+        const released = done.then(() => release(job, roots)).finally(() => releasing.delete(released));
+        releasing.add(released);
       }
     },
     settled: async () => {
-      await Promise.all(giving);
+      await Promise.all(releasing);
     },
   };
 }
@@ -204,7 +204,7 @@ export async function prune(store: Store, { header, map }: ChainState): Promise<
         bucket,
         page.map(([key]) => key),
       );
-  // Their keys begin with the epoch.
+  // Vote keys begin with the epoch, so they cannot be selected by a range of views.
   for await (const page of pages(store, 'vote', new Uint8Array(0))) {
     const old = page.filter(([key]) => compareBytes(key.subarray(8, 16), uint64(view)) < 0);
     await remove(
@@ -229,10 +229,10 @@ export async function prune(store: Store, { header, map }: ChainState): Promise<
   return removed;
 }
 
-/** By store: the key in its list of jobs up to which this process has pruned submissions. */
+/** For each store, the job list key up to which this process has pruned submissions. */
 const prunedUpTo = new WeakMap<Store, Uint8Array>();
 
-/** Reads only the part of the list by time that has become a week old since the last pruning. */
+/** Reads only the part of the time-ordered list that has become a week old since the last pruning. */
 async function* expiredSubmissions(store: Store, cursor: StateCursor, timeMs: number) {
   const from = prunedUpTo.get(store) ?? new Uint8Array(0);
   const to = uint64(Math.max(0, timeMs - keptSubmissionMs));

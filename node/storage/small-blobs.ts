@@ -1,4 +1,4 @@
-/** Stores many small blobs at once in shared files, and finds them there. */
+/** Stores batches of small blobs in shared files, and reads them back. */
 import { open, readFile } from 'node:fs/promises';
 import { assert } from '../../protocol/assert.ts';
 import {
@@ -30,9 +30,9 @@ export type Blobs = BlobsOfFiles & SmallBlobs;
 /** A store in which each blob has a file of its own. */
 export type BlobsOfFiles = BlobStore & {
   /**
-   * Stores the bytes of a blob or list with a known id. @throws BLOB_MISMATCH if they are others.
-   * @param verified - From a caller that has checked each block against the id: they are not hashed
-   * again.
+   * Stores the bytes of a blob or list with a known id.
+   * @param verified - Skips hashing, for a caller that has already checked each block against the id.
+   * @throws BLOB_MISMATCH if the bytes do not match the id.
    */
   readonly putAs: (
     cid: Uint8Array,
@@ -47,8 +47,8 @@ export type BlobsOfFiles = BlobStore & {
   /** Stores an uploaded list in its transfer encoding, and returns its content id. */
   readonly putList: (entries: readonly Uint8Array[]) => Promise<Uint8Array>;
   /**
-   * Bytes `index * 256 KiB` and on, at most 256 KiB, of a blob or list; null if it is missing or
-   * shorter. An empty blob has one empty block.
+   * Up to 256 KiB of a blob or list, starting at `index * 256 KiB`; null if it is missing or too short.
+   * An empty blob has one empty block.
    */
   readonly readBlock: (cid: Uint8Array, index: number) => Promise<Uint8Array | null>;
   /** Bytes of a blob or list; null if it is missing. */
@@ -57,36 +57,38 @@ export type BlobsOfFiles = BlobStore & {
   readonly manifest: (cid: Uint8Array) => Promise<Uint8Array | null>;
   /** Pins a blob for a job that uses it; it does not count as an upload any more. */
   readonly claim: (cid: Uint8Array) => void;
-  /** Evicts blobs above the quota, after all needed ones are pinned again. */
+  /** Evicts blobs above the quota. Call it after all needed blobs have been pinned again. */
   readonly trim: () => Promise<void>;
 };
 
 /** A streamed blob with its computed content id. */
 export type StoredBlob = { readonly cid: Uint8Array; readonly bytes: number };
 
-/** What a blob store does for many small blobs together. */
+/** Batch operations on small blobs. */
 export type SmallBlobs = {
-  /** Bytes of a blob, packed or not, without a look at the disk; null if it is missing. */
+  /** The size of a blob, in a pack or not, without disk access; null if it is missing. */
   readonly storedBytes: (cid: Uint8Array) => number | null;
   /**
    * Stores blobs of at most {@link smallBlobBytesMax} bytes together, which is much faster than one by
-   * one, and returns their content ids. They count as uploads if a client has brought them.
+   * one, and returns their content ids. Set `isUpload` if they came from a client.
    */
   readonly putAll: (
     blobs: readonly Uint8Array[],
     options?: { readonly isUpload?: boolean },
   ) => Promise<readonly Cid[]>;
   /**
-   * Reads small blobs; null for one that is missing, damaged or longer than {@link smallBlobBytesMax}.
-   * May stop early, so that what it holds and what it reads are limited, but never without any.
+   * Reads small blobs, with null for each that is missing, damaged or larger than {@link
+   * smallBlobBytesMax}. It may stop early to limit memory and disk reads, but always covers at least the
+   * first blob.
    */
   readonly readAll: (cids: readonly Uint8Array[]) => Promise<readonly (Uint8Array | null)[]>;
   /**
-   * Which of these blobs are here. They count as uploads from now on, as if a client had brought
-   * them again. @throws BLOB_QUOTA
+   * Returns which of these blobs are stored. They count as uploads from now on, as if a client had
+   * uploaded them again.
+   * @throws BLOB_QUOTA
    */
   readonly renew: (cids: readonly Cid[]) => readonly boolean[];
-  /** Where the sandbox finds blobs, verified; null for one that is missing. */
+  /** The verified file location of each blob, for the sandbox; null for a missing blob. */
   readonly places: (cids: readonly Uint8Array[]) => Promise<readonly (FileSource | null)[]>;
 };
 
@@ -108,14 +110,17 @@ type FileParts = {
   readonly checked: CheckedFile;
 };
 
-/** Bytes that one {@link SmallBlobs.readAll} reads and returns; each file counts at least this. */
+/**
+ * Limits on the bytes that one {@link SmallBlobs.readAll} reads and returns, and the minimum that is
+ * counted for each file.
+ */
 const readBytesMax = 16 * 1024 * 1024;
 const returnedBytesMax = 1024 * 1024;
 const readBytesMin = 64 * 1024;
 
-/** The same store, in which small blobs may share files. */
+/** Wraps a store so that small blobs can share files. */
 export function withPacks(files: BlobsOfFiles, { quota, packs, store, checked }: FileParts): Blobs {
-  /** Where a blob lies that has no file of its own. */
+  /** The pack location of a blob that has no file of its own. */
   const find = (cid: Uint8Array): PackedPlace | null => {
     const place = isCid(cid) ? packs.find(cid) : null;
     return place === null || quota.has(formatCid(cid as Cid)) ? null : place;
@@ -132,7 +137,7 @@ export function withPacks(files: BlobsOfFiles, { quota, packs, store, checked }:
       }
     });
 
-  // A pinned blob keeps the shared file that has it. By name of the blob: name of that file.
+  // Pinning a blob also pins the shared file that contains it. This maps blob names to file names.
   const kept = new Map<string, string>();
   const keepFile = (blob: string, file: string): void => {
     const before = kept.get(blob);
@@ -254,7 +259,7 @@ export function withPacks(files: BlobsOfFiles, { quota, packs, store, checked }:
     path: async (cid) => {
       const place = find(cid);
       const bytes = place === null ? null : await readPacked(place);
-      // Only a file of its own holds exactly this blob.
+      // The path must lead to exactly this blob, so copy it into a file of its own.
       if (bytes !== null) await files.put(bytes);
       return files.path(cid);
     },

@@ -1,9 +1,10 @@
 /**
- * Keeps the pages of tables, and says for how long: each page or blob of a table has a *lease*.
+ * Stores the pages of tables.
+ * Each page or blob of a table has a *lease* that says how long it is kept.
  *
- * Pages are in a database of their own. A thousand of them take one write and one flush there, no
- * quota evicts them, and the votes of the node do not wait behind them. The short blobs of a round are
- * kept like pages. Lists and long blobs are in the blob store, and their lease pins them.
+ * Pages have their own database. There, a thousand pages take one write and one flush, no quota evicts
+ * them, and the node's votes do not queue up behind them. The small blobs of a round are stored like
+ * pages. Lists and large blobs are in the blob store, where their lease pins them.
  */
 
 import { existsSync } from 'node:fs';
@@ -24,18 +25,18 @@ import { isFull, StorageError } from './error.ts';
 export const retiredMs = 24 * 3_600_000;
 /** Epochs for which a former holder keeps the pages that are still in the table. */
 const handoverEpochCount = 2;
-/** Bytes that a lease counts at least, so that small ones cannot fill the memory. */
+/** Minimum size charged for a lease, so that many small leases cannot exhaust memory. */
 const countedBytesMin = 4_096;
 
-/** It is kept while any of these says so. */
+/** A page or blob is kept while any of these terms applies. */
 type LeaseTerms = {
-  /** As a holder. */
+  /** Kept because this seat is a holder. */
   isHeld: boolean;
-  /** The first epoch in which it was held, but in no bucket of this seat. */
+  /** The first epoch in which it was still held but no longer in one of this seat's buckets. */
   leftEpoch: number | null;
-  /** For the transition that began at this chain time. */
+  /** Kept for the transition that began at this chain time. */
   runMs: number | null;
-  /** Until this chain time, if there is room. */
+  /** Kept until this chain time, if there is room. */
   untilMs: number;
 };
 
@@ -56,7 +57,7 @@ const leaseCodec = codec(
   }),
 );
 
-/** Why something is kept. It adds to the reasons that it has. */
+/** A reason to keep a page or blob. It is added to any existing reasons. */
 export type LeaseReason =
   | { readonly isHeld: true }
   | { readonly runMs: number }
@@ -64,9 +65,9 @@ export type LeaseReason =
 
 export type NamedPage = { readonly cid: Uint8Array; readonly bytes: Uint8Array };
 
-/** What a node needs of a table now. Pages and lists are named by their content ids. */
+/** What a node currently needs of a table. Pages and lists are identified by their content ids. */
 export type TableNeeds = {
-  /** Those of its buckets, and all that the table has. Null if that is unknown: nothing held goes. */
+  /** The pages in this seat's buckets, and all pages. If null (unknown), nothing held is released. */
   readonly versions: { readonly own: ReadonlySet<Hex>; readonly all: ReadonlySet<Hex> } | null;
   /** The transitions that began before this chain time have ended. */
   readonly runMs: number;
@@ -76,64 +77,67 @@ export type TableNeeds = {
 
 export type TableShelf = {
   readonly has: (table: Uint8Array, cid: Uint8Array) => boolean;
-  /** Those of some pages that are not here. */
+  /** The given pages that are not stored here. */
   readonly lacking: <T extends { readonly name: Hex }>(
     table: Uint8Array,
     pages: readonly T[],
   ) => readonly T[];
   /** Null for a page that is missing or damaged. */
   readonly read: (table: Uint8Array, cids: readonly Uint8Array[]) => Promise<(Uint8Array | null)[]>;
-  /** The pages must match their ids. They survive the end of the process; a power failure after `hold`. */
+  /** The pages must match their ids. They survive a process exit, and after `hold` a power failure. */
   readonly put: (table: Uint8Array, pages: readonly NamedPage[], why: LeaseReason) => Promise<void>;
-  /** Keeps a page that is here for a further reason; else pins a blob of the blob store, which may come later. */
+  /**
+   * Adds a reason to keep a stored page. For any other id, pins that blob in the blob store, where it
+   * may arrive later.
+   */
   readonly pin: (
     table: Uint8Array,
     cid: Uint8Array,
     bytes: number,
     why: LeaseReason,
   ) => Promise<void>;
-  /** Holds those of some pages that are here, durably. Returns whether all are. */
+  /** Durably marks the given pages as held, if they are stored. Returns whether all of them are. */
   readonly hold: (table: Uint8Array, names: Iterable<Hex>) => Promise<boolean>;
   /**
-   * Ends the reasons that have passed. What was held stays for a day.
-   * Returns whether pages are being handed over, so that a later epoch will release them.
+   * Removes reasons that no longer apply. Pages that were held are kept for another day. Returns whether
+   * pages are being handed over, in which case a later epoch will release them.
    */
   readonly settle: (table: Uint8Array, needs: TableNeeds) => Promise<boolean>;
-  /** Removes all of a table. */
+  /** Removes all data of a table. */
   readonly drop: (table: Uint8Array) => Promise<void>;
-  /** Removes what has no reason left, and the oldest of what is retired where that has no room. */
+  /** Removes expired leases, and the oldest retired leases if they exceed their size limit. */
   readonly expire: (timeMs: number) => Promise<void>;
-  /** Of a table's pages: those that are held, and all. */
+  /** The size of a table's held pages, and of all its stored pages. */
   readonly bytes: (table: Uint8Array) => { readonly held: number; readonly all: number };
   readonly close: () => Promise<void>;
 };
 
 export type TableShelfOptions = {
-  /** Created with the first lease. */
+  /** Created when the first lease is written. */
   readonly directory: string;
   readonly blobs: Pick<Blobs, 'claim' | 'release'>;
-  /** Of all that is kept only for its time. */
+  /** Size limit for all data that is only kept until an expiry time. */
   readonly retiredBytesMax: number;
-  /** Told of a table that has lost a page. */
+  /** Called when a table has lost a page. */
   readonly damaged: (table: Uint8Array) => void;
 };
 
 /** The first byte of a key; the table and the content id follow. */
-const fronts = { lease: 0, page: 1 } as const;
+const prefixes = { lease: 0, page: 1 } as const;
 type ShelfWrite =
   | { type: 'put'; key: Uint8Array; value: Uint8Array }
   | { type: 'del'; key: Uint8Array };
 
-const keyOf = (front: number, table: Uint8Array, cid: Uint8Array): Uint8Array =>
-  concatBytes(Uint8Array.of(front), table, cid);
+const keyOf = (prefix: number, table: Uint8Array, cid: Uint8Array): Uint8Array =>
+  concatBytes(Uint8Array.of(prefix), table, cid);
 
 /** @throws StorageError STORE_FAILED; later also STORE_NO_SPACE */
 export async function openTableShelf(options: TableShelfOptions): Promise<TableShelf> {
   const { directory, blobs, retiredBytesMax } = options;
   const database = shelfDatabase(directory);
-  /** By table: all its leases, and those that are held or of a run. */
+  /** For each table: all its leases, and the active ones (held, or needed by a run). */
   const tables = new Map<Hex, { readonly all: Map<Hex, Lease>; readonly active: Set<Lease> }>();
-  /** The others, about in the order in which they end. */
+  /** All other leases, roughly in order of expiry. */
   const retired = new Set<Lease>();
   let retiredBytes = 0;
   const { exclusive, settled } = turns();
@@ -161,7 +165,7 @@ export async function openTableShelf(options: TableShelfOptions): Promise<TableS
       retiredBytes += Math.max(lease.bytes, countedBytesMin);
     }
   };
-  /** The memory follows the disk, so that it never has a page which is not written yet. */
+  /** Updates memory only after the disk, so that a page is never listed before it is written. */
   const write = async (
     leases: readonly Lease[],
     more: readonly ShelfWrite[] = [],
@@ -169,7 +173,7 @@ export async function openTableShelf(options: TableShelfOptions): Promise<TableS
   ) => {
     const rows = leases.map((lease): ShelfWrite => {
       const { table, cid, name: _, ...stored } = lease;
-      const key = keyOf(fronts.lease, unhex(table)!, cid);
+      const key = keyOf(prefixes.lease, unhex(table)!, cid);
       return { type: 'put', key, value: leaseCodec.encode(stored) };
     });
     await database.write([...more, ...rows], sync);
@@ -178,8 +182,8 @@ export async function openTableShelf(options: TableShelfOptions): Promise<TableS
   const remove = (leases: readonly Lease[]): Promise<void> => {
     leases.forEach(unlist);
     const keys = leases.flatMap(({ table, cid, isPage }) =>
-      (isPage ? [fronts.lease, fronts.page] : [fronts.lease]).map((front) =>
-        keyOf(front, unhex(table)!, cid),
+      (isPage ? [prefixes.lease, prefixes.page] : [prefixes.lease]).map((prefix) =>
+        keyOf(prefix, unhex(table)!, cid),
       ),
     );
     return database.write(
@@ -222,7 +226,7 @@ export async function openTableShelf(options: TableShelfOptions): Promise<TableS
     },
     read: async (table, cids) => {
       const leases = cids.map((cid) => find(table, hex(cid))).filter((lease) => lease?.isPage);
-      const values = await database.read(leases.map((one) => keyOf(fronts.page, table, one!.cid)));
+      const values = await database.read(leases.map((one) => keyOf(prefixes.page, table, one!.cid)));
       const pages = new Map<Hex, Uint8Array>();
       for (const [at, lease] of leases.entries()) {
         const bytes = values[at];
@@ -247,7 +251,7 @@ export async function openTableShelf(options: TableShelfOptions): Promise<TableS
             .filter(({ cid }) => !has(table, cid))
             .map(({ cid, bytes }) => ({
               type: 'put',
-              key: keyOf(fronts.page, table, cid),
+              key: keyOf(prefixes.page, table, cid),
               value: bytes,
             })),
         ),
@@ -266,7 +270,7 @@ export async function openTableShelf(options: TableShelfOptions): Promise<TableS
             changed.push({ ...lease, isHeld: true, leftEpoch: null });
         }
         // An empty batch would flush nothing.
-        return write(changed, [{ type: 'del', key: Uint8Array.of(fronts.page) }], true);
+        return write(changed, [{ type: 'del', key: Uint8Array.of(prefixes.page) }], true);
       });
       return isWhole;
     },
@@ -314,7 +318,7 @@ export async function openTableShelf(options: TableShelfOptions): Promise<TableS
   };
 }
 
-/** The same object if nothing changes. @see spec/protocol/storage.md B25 */
+/** Returns the same object if nothing changes. @see spec/protocol/storage.md B25 */
 function settledLease(before: Lease, { versions, runMs, epoch, timeMs }: TableNeeds): Lease {
   const lease = before.runMs !== null && before.runMs < runMs ? { ...before, runMs: null } : before;
   if (!lease.isHeld || versions === null || versions.own.has(lease.name)) return lease;
@@ -325,7 +329,7 @@ function settledLease(before: Lease, { versions, runMs, epoch, timeMs }: TableNe
   return epoch < lease.leftEpoch + handoverEpochCount ? lease : released;
 }
 
-/** Without the checksums of `level.ts`: a page has its hash, and other holders have what is lost. */
+/** Omits the checksums of `level.ts`: pages are verified by hash, and other holders have lost ones. */
 function shelfDatabase(directory: string) {
   let opening: Promise<ClassicLevel<Uint8Array, Uint8Array>> | null = null;
   const open = async () => {
@@ -359,7 +363,7 @@ function shelfDatabase(directory: string) {
   return {
     leases: async () =>
       existsSync(directory)
-        ? using('open', (database) => database.iterator({ lt: Uint8Array.of(fronts.page) }).all())
+        ? using('open', (database) => database.iterator({ lt: Uint8Array.of(prefixes.page) }).all())
         : [],
     read: async (keys: Uint8Array[]): Promise<(Uint8Array | undefined)[]> =>
       keys.length === 0
