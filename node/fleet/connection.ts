@@ -15,7 +15,7 @@ export type FleetLogin = {
   readonly url: string;
   readonly user: string;
   readonly password: string;
-  /** The certificate to trust, in PEM; null for those of the system. */
+  /** The certificate to trust, in PEM; null to use the system's certificates. */
   readonly ca: string | null;
 };
 
@@ -27,7 +27,7 @@ export const streamName = 'TASKS';
 export const consumerName = 'workers';
 export const pullSubject = `$JS.API.CONSUMER.MSG.NEXT.${streamName}.${consumerName}`;
 
-/** What the server lets a worker do: take tasks, and speak to the seat in its own name. */
+/** What the server allows a worker to do: take tasks, and send to the seat under its own name. */
 export function workerRights(name: string): Record<'publish' | 'subscribe', readonly string[]> {
   const own = ['hello', 'blob', 'done'].map((verb) => `${verb}.${name}.>`);
   return {
@@ -36,17 +36,17 @@ export function workerRights(name: string): Record<'publish' | 'subscribe', read
   };
 }
 
-/** Milliseconds that a request may take on a machine that is busy. */
+/** Request timeout in milliseconds, long enough for a busy machine. */
 export const requestMs = 20_000;
-/** Three pings without an answer end a connection. */
+/** The ping interval. Three unanswered pings close the connection. */
 const pingMs = 5_000;
-/** Least and most milliseconds between two attempts to connect. */
+/** Minimum and maximum milliseconds between connection attempts. */
 const retryMs = { min: 100, max: 2_000 };
 
 /** @throws FleetError `FLEET_DENIED`, `FLEET_UNREACHABLE` */
 export async function dial({ url, user, password, ca }: FleetLogin): Promise<NatsConnection> {
   const { host, hostname } = new URL(url);
-  // The client passes on no IP address, and Node would check the certificate against `localhost`.
+  // The client does not pass an IP address on to TLS, so Node would verify against `localhost`.
   const tls = { host: hostname.replace(/^\[|\]$/g, ''), ...(ca === null ? {} : { ca }) };
   try {
     return await connect({
@@ -71,10 +71,10 @@ export async function dial({ url, user, password, ca }: FleetLogin): Promise<Nat
 }
 
 /**
- * Connects again and again until the signal fires. Nothing is carried from one connection to the
- * next, so the first start and the return after a failure are the same code.
+ * Keeps reconnecting until the signal fires. No state carries over between connections, so the first
+ * start and the recovery after a failure use the same code.
  * @param serve - Uses one connection, which is closed when it returns.
- * @param failed - Told why a connection did not come about, or ended; it may throw to give up.
+ * @param failed - Called with the reason that a connection failed or ended; it may throw to give up.
  */
 export async function stayConnected(
   login: FleetLogin,
@@ -100,25 +100,26 @@ export async function stayConnected(
 }
 
 /**
- * Calls back with each message and the words of its subject after the first. A worker can make the
- * server send empty replies, and tasks under their own subject, anywhere: those are left out.
+ * Calls `heard` with each message and the tokens of its subject after the first. A worker can make the
+ * server send empty replies, or tasks under their original subject, to any subscription, so those are
+ * filtered out.
  */
 export function listen(
   nats: NatsConnection,
   pattern: string,
-  heard: (message: Msg, words: readonly string[]) => void,
+  heard: (message: Msg, tokens: readonly string[]) => void,
 ): Subscription {
   const [verb] = pattern.split('.');
   return nats.subscribe(pattern, {
     callback: (error, message) => {
       if (error !== null || message.data.length === 0) return;
-      const [first, ...words] = message.subject.split('.');
-      if (first === verb) heard(message, words);
+      const [first, ...tokens] = message.subject.split('.');
+      if (first === verb) heard(message, tokens);
     },
   });
 }
 
-/** Sends a message unless the connection has ended: then the next one starts afresh. */
+/** Sends a message. On a closed connection it is dropped, since the next connection starts fresh. */
 export function send(
   nats: NatsConnection,
   subject: string,

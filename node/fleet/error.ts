@@ -1,4 +1,4 @@
-/** The errors of setting up a fleet, and of joining one. */
+/** Errors from setting up or joining a fleet. */
 import { ProtocolError } from '../../protocol/errors.ts';
 
 export type FleetErrorCode =

@@ -1,27 +1,27 @@
 /**
- * A fleet: machines of one operator that run the subtasks of the operator's seat.
+ * A fleet is a set of one operator's machines that run the subtasks of that operator's seat.
  *
  * A *worker* is a process with a sandbox and no key. A *task* is one subtask, or a few small ones.
- * Seat and workers both connect to a NATS server, which keeps nothing that the seat cannot send
+ * Seat and workers both connect to a NATS server, which stores nothing that the seat cannot send
  * again. Folds, salts and signatures stay on the seat.
  *
  * 1. `openFleet` gives each lane an executor of its own, which decides where a task runs, and when
  *    it runs again: after a failure, when the lane's time runs short, or to check a worker.
- * 2. `task.ts` packs the task. `queue.ts` puts it into a work queue of JetStream.
+ * 2. `task.ts` serializes the task. `queue.ts` puts it into a JetStream work queue.
  * 3. A worker (`worker.ts`) pulls it, renews its *lease* while it works, asks the seat for the
- *    program and for uploaded items, and answers. When a lease ends, another worker gets the task.
- * 4. `messages.ts` checks the answer. `roster.ts` has the workers, and those that are ignored.
+ *    program and for uploaded items, and answers. If a lease expires, another worker gets the task.
+ * 4. `messages.ts` validates the answer. `roster.ts` tracks the workers, including ignored ones.
  *
  * | subject | from | |
  * |---|---|---|
  * | `task.ID`, `cancel.ID` | seat | a task, and its withdrawal |
  * | `reset` | seat | the queue is new: drop all tasks |
- * | `hello.NAME.PROCESS` | worker | cores and versions, four times a lease |
+ * | `hello.NAME.PROCESS` | worker | cores and versions, four times per lease |
  * | `blob.NAME.ID.CID.BLOCK` | worker | asks for a block of a blob of an open task |
  * | `done.NAME.PROCESS.ID.DELIVERY.BLOCK.BLOCKS` | worker | a block of an answer |
  *
- * A worker is ignored only once the seat's own sandbox has contradicted it. Other evidence would let
- * a program whose result depends on the order of values turn a seat against its workers.
+ * A worker is ignored only once the seat's own sandbox has contradicted it. With weaker
+ * evidence, a program whose result depends on the order of values could get honest workers ignored.
  */
 import { createHash } from 'node:crypto';
 import { hex } from '../../protocol/brand.ts';
@@ -34,50 +34,50 @@ import { openQueue, type TaskQueue } from './queue.ts';
 import { nameOf, openRoster, type Roster, type WorkerId } from './roster.ts';
 import { type PackedTask, packTask } from './task.ts';
 
-/** Milliseconds between two looks at the tasks that are under way. */
+/** Milliseconds between checks of the running tasks. */
 const tickMs = 100;
-/** Leases that a seat which runs no subtasks itself waits for a worker. */
+/** Number of lease periods to wait for a worker, on a seat that runs no subtasks itself. */
 const timeoutLeaseCount = 3;
 
 export type FleetOptions = {
   readonly login: FleetLogin;
   readonly leaseMs: number;
-  /** Workers that may fail at a task. */
+  /** Maximum number of worker attempts per task. */
   readonly attempts: number;
-  /** Share of the tasks that are run twice. */
+  /** Fraction of tasks that are run twice. */
   readonly recheck: number;
   /** Whether the seat's own cores run subtasks too. */
   readonly local: boolean;
-  /** The seat's own. */
+  /** The seat's own executor. */
   readonly executor: Executor;
   readonly log: FleetLog;
 };
 
 export type LaneFacts = {
-  /** The subtask at a place of the lane, for people. */
+  /** A human-readable name for the subtask at an index of the lane. */
   readonly nameAt: (at: number) => string;
   readonly program: Uint8Array;
   /** Milliseconds from now after which other seats may be drawn. */
   readonly windowMs: number;
 };
 
-/** What a worker has answered for a subtask. */
+/** A worker's answer for a subtask. */
 export type Testimony = {
   readonly worker: WorkerId;
-  /** As in the leaf of the subtask, in hexadecimal digits; null if the subtask failed. */
+  /** The hash in the subtask's leaf, in hexadecimal; null if the subtask failed. */
   readonly valueHash: string | null;
   readonly fingerprint: string;
 };
 
 export type FleetLane = {
   readonly executor: Executor;
-  /** By the place of the subtask in the lane; nothing for those that the seat ran. */
+  /** By subtask index in the lane. Subtasks that the seat ran itself have no entry. */
   readonly testimonies: ReadonlyMap<number, Testimony>;
 };
 
 export type Fleet = {
   readonly lane: (facts: LaneFacts) => FleetLane;
-  /** Ignores a worker if the seat's own outcome of that subtask is another. */
+  /** Ignores a worker from now on if the seat's own outcome for that subtask differs. */
   readonly judge: (testimony: Testimony, own: SubtaskOutcome, subtask: string) => void;
   readonly status: () => FleetStatus;
   readonly close: () => Promise<void>;
@@ -88,9 +88,9 @@ type FleetParts = FleetOptions & {
   readonly roster: Roster;
   readonly counts: FleetStatus['tasks'];
   readonly judge: Fleet['judge'];
-  /** Called at each tick, one for each task that waits for workers. */
+  /** One callback for each task that is waiting for workers, called at each tick. */
   readonly watchers: Set<() => void>;
-  /** Cores that take tasks now. */
+  /** Number of worker cores that currently accept tasks. */
   readonly cores: () => number;
 };
 
@@ -127,7 +127,7 @@ export function openFleet(options: FleetOptions): Fleet {
   };
 }
 
-/** Outcomes of the first subtasks of a task, and who gave them: null for the seat. */
+/** Outcomes of the first subtasks of a task, and the worker that produced them (null for the seat). */
 type Ran = { readonly worker: WorkerId | null; readonly outcomes: readonly SubtaskOutcome[] };
 
 function openLane(parts: FleetParts, { nameAt, program, windowMs }: LaneFacts): FleetLane {
@@ -138,11 +138,11 @@ function openLane(parts: FleetParts, { nameAt, program, windowMs }: LaneFacts): 
   // Lanes take turns in the seat's pool, so each may fill it.
   const own = semaphore(ownCores);
   const hasFreeCore = (): boolean => local && own.count() < ownCores;
-  /** Tasks that are with workers, and how long the last ones were. */
-  let away = 0;
-  let usualMs = 0;
+  /** Number of tasks currently with workers, and the moving average of their duration. */
+  let remoteCount = 0;
+  let averageMs = 0;
 
-  // A lease would outlast the window. But a lane that is still here after a quarter of it needs help.
+  // If a lease would outlast the window, run locally, but use workers after a quarter of the window.
   const isShort = (): boolean =>
     local && windowMs < leaseMs && performance.now() - begunMs < windowMs / 4;
 
@@ -159,27 +159,27 @@ function openLane(parts: FleetParts, { nameAt, program, windowMs }: LaneFacts): 
     }
   };
 
-  /** The first answer of a worker that is not avoided, or of the seat where it has stepped in. */
+  /** Resolves to the first answer from a worker not in `avoid`, or from the seat if it takes over. */
   const onWorkers = (task: PackedTask, avoid: readonly string[], signal: AbortSignal) =>
     new Promise<Ran>((resolve, reject) => {
       if (signal.aborted) return resolve(failure('cancelled'));
       const firstMs = performance.now();
       let sentMs = firstMs;
-      let mannedMs = firstMs;
+      let lastWorkerMs = firstMs;
       let isOnSeat = false;
       const withdrawals: (() => void)[] = [];
       const end = (ran: Ran): void => {
         if (!watchers.delete(watch)) return;
         signal.removeEventListener('abort', cancel);
         for (const withdraw of withdrawals) withdraw();
-        away -= 1;
+        remoteCount -= 1;
         resolve(ran);
       };
       const cancel = (): void => end(failure('cancelled'));
       const ask = (): void => {
         const withdraw = queue.ask(task, avoid, (answer) => {
           const tookMs = performance.now() - firstMs;
-          usualMs = usualMs === 0 ? tookMs : (7 * usualMs + tookMs) / 8;
+          averageMs = averageMs === 0 ? tookMs : (7 * averageMs + tookMs) / 8;
           end(answer);
         });
         withdrawals.push(withdraw);
@@ -198,27 +198,27 @@ function openLane(parts: FleetParts, { nameAt, program, windowMs }: LaneFacts): 
         if (isOnSeat) return;
         if (cores() === 0 || !roster.hasBeside(avoid)) {
           if (local) stepIn();
-          else if (nowMs - mannedMs > timeoutLeaseCount * leaseMs) end(failure(noWorker));
+          else if (nowMs - lastWorkerMs > timeoutLeaseCount * leaseMs) end(failure(noWorker));
           return;
         }
-        mannedMs = nowMs;
+        lastWorkerMs = nowMs;
         const isOverdue =
-          nowMs - begunMs > windowMs / 2 && nowMs - sentMs > Math.max(2 * usualMs, windowMs / 8);
-        // Only idle cores repeat a task: a lane that is merely late would get later.
-        const mayAsk = away < cores() && withdrawals.length < parts.attempts;
+          nowMs - begunMs > windowMs / 2 && nowMs - sentMs > Math.max(2 * averageMs, windowMs / 8);
+        // Only idle cores repeat a task; otherwise a lane that is merely late would be delayed further.
+        const mayAsk = remoteCount < cores() && withdrawals.length < parts.attempts;
         if (!isOverdue || !(hasFreeCore() || mayAsk)) return;
         counts.repeated += 1;
         sentMs = nowMs;
         if (hasFreeCore()) stepIn();
         else ask();
       };
-      away += 1;
+      remoteCount += 1;
       watchers.add(watch);
       signal.addEventListener('abort', cancel, { once: true });
       ask();
     });
 
-  /** Tries other workers where one fails, and at last the seat. */
+  /** Retries a failed task on other workers, and finally on the seat. */
   const attempt = async (
     task: PackedTask,
     never: readonly string[],
@@ -240,7 +240,7 @@ function openLane(parts: FleetParts, { nameAt, program, windowMs }: LaneFacts): 
     }
   };
 
-  /** Has another worker run a task, and the seat decide if the two differ. */
+  /** Reruns a task on another worker. If the two results differ, the seat decides. */
   const recheck = async (task: PackedTask, first: Ran, signal: AbortSignal): Promise<Ran> => {
     const worker = first.worker!;
     const avoid = [nameOf(worker), worker].find((one) => roster.hasBeside([one]));
@@ -251,9 +251,9 @@ function openLane(parts: FleetParts, { nameAt, program, windowMs }: LaneFacts): 
     if (faultOf(second) !== null) return first;
     counts.rechecked += 1;
     const shared = Math.min(first.outcomes.length, firstOutcomes(second.outcomes).length);
-    const printAt = (ran: Ran, at: number) => fingerprintOf(ran.outcomes[at] as DoneOutcome);
+    const fingerprintAt = (ran: Ran, at: number) => fingerprintOf(ran.outcomes[at] as DoneOutcome);
     const at = [...Array(shared).keys()].find(
-      (one) => printAt(first, one) !== printAt(second, one),
+      (one) => fingerprintAt(first, one) !== fingerprintAt(second, one),
     );
     if (at === undefined) return first;
     const run = task.runs[at]!;
@@ -262,7 +262,7 @@ function openLane(parts: FleetParts, { nameAt, program, windowMs }: LaneFacts): 
     for (const { worker: who, outcomes } of [first, second])
       if (who !== null)
         parts.judge(testimonyOf(who, outcomes[at] as DoneOutcome), truth, nameAt(run.at ?? 0));
-    // The subtasks before it are those on which both agree.
+    // Both runs agree on the subtasks before this one.
     if (at > 0) return { worker, outcomes: first.outcomes.slice(0, at) };
     return { worker: null, outcomes: [truth] };
   };
@@ -286,7 +286,7 @@ function openLane(parts: FleetParts, { nameAt, program, windowMs }: LaneFacts): 
       ...executor,
       width: () => Math.max(1, (local ? ownCores : 0) + (isShort() ? 0 : cores())),
       runSubtasks: (runs, signal) =>
-        // Without workers a lane runs as on any seat.
+        // Without workers, a lane runs as it would on a seat without a fleet.
         local && cores() === 0
           ? onSeat(runs, signal).then(({ outcomes }) => outcomes)
           : runSubtasks(runs, signal),
@@ -310,7 +310,7 @@ function testimonyOf(worker: WorkerId, outcome: DoneOutcome): Testimony {
   return { worker, valueHash: hash && hex(hash), fingerprint: fingerprintOf(outcome) };
 }
 
-/** A hash of all that every machine computes alike from the same subtask and plan. */
+/** A hash of everything that all machines compute identically from the same subtask and plan. */
 function fingerprintOf({ states, hashes, folds, mapFuel }: DoneOutcome): string {
   const hash = createHash('sha256').update(`${mapFuel} ${folds === null}`);
   return hash

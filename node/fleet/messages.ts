@@ -1,4 +1,4 @@
-/** What a seat and its workers tell each other, and the checks of what arrives. */
+/** The messages between a seat and its workers, and their validation. */
 import { z } from 'zod';
 import { sameBytes } from '../../protocol/brand.ts';
 import { type CodecOf, codec, tryDecode } from '../../protocol/codec/codec.ts';
@@ -34,7 +34,7 @@ import { answers, subtaskOutcomes, subtaskTask } from '../executor/outcome.ts';
 import type { SubtaskOutcome, SubtaskRun } from '../ports.ts';
 import type { DoneOutcome } from '../storage/lane-journal.ts';
 
-/** A seat and its workers must have the same. Increase `messages` when a codec below changes. */
+/** These must match between a seat and its workers. Increase `messages` when a codec below changes. */
 export const fleetVersions = {
   messages: 2,
   rewriter: largeRewriterVersion,
@@ -44,9 +44,9 @@ export const fleetVersions = {
 const count = z.int().min(0);
 const versions = z.object({ messages: count, rewriter: count, costTable: count });
 
-// These three are JSON, so that every version can read why another one refuses it.
+// These three messages are JSON, so that any version can read why another version refuses it.
 
-/** A worker's sign of life. With no cores it takes no more tasks. */
+/** A worker's heartbeat. Zero cores means that it accepts no more tasks. */
 export const helloSchema = z.object({ versions, cores: count.max(4_096) });
 export const welcomeSchema = z.object({
   versions,
@@ -56,7 +56,7 @@ export const welcomeSchema = z.object({
 export const fleetStatusSchema = z.object({
   /** Why the seat has no connection to the server; null if it has one. */
   problem: z.string().nullable(),
-  /** Of the workers that take tasks. */
+  /** Total cores of the workers that accept tasks. */
   cores: count,
   workers: z.array(
     z.object({
@@ -66,11 +66,11 @@ export const fleetStatusSchema = z.object({
       done: count,
       failed: count,
       lastFailure: z.string().nullable(),
-      /** What it answered wrongly; null for a worker that is not ignored. */
+      /** The subtask that the worker answered incorrectly; null if the worker is not ignored. */
       ignored: z.string().nullable(),
     }),
   ),
-  /** Since the node started. `local` ran on the seat. */
+  /** Counts since the node started. `local` counts the tasks that ran on the seat. */
   tasks: z.object({
     open: count,
     done: count,
@@ -82,7 +82,7 @@ export const fleetStatusSchema = z.object({
 });
 export type FleetStatus = z.infer<typeof fleetStatusSchema>;
 
-/** Null for anything else. */
+/** Parses and validates JSON; null if it is invalid. */
 export function readJson<T>(schema: z.ZodType<T>, bytes: Uint8Array): T | null {
   try {
     return schema.parse(JSON.parse(Buffer.from(bytes).toString()));
@@ -100,9 +100,9 @@ export function versionDifference(other: typeof fleetVersions): string | null {
   return null;
 }
 
-/** Bytes of one message, well below the server's usual limit of 1 MiB. */
+/** Bytes per message, well below the server's default limit of 1 MiB. */
 export const blockBytes = blobBlockBytes;
-/** Bytes of a task or an answer: enough for a subtask of 2^20 items. */
+/** Maximum size of a task or an answer: enough for a subtask of 2^20 items. */
 export const bodyBytesMax = 256 * 1024 * 1024;
 const groupCountMax = 64;
 
@@ -125,7 +125,7 @@ const itemShape = union({
   }),
 });
 
-/** Subtasks of one job. A plan is its 32-bit entries, little-endian. */
+/** Subtasks of one job. A plan is encoded as little-endian 32-bit entries. */
 export const taskCodec = codec(
   'fleet task',
   bodyBytesMax,
@@ -148,10 +148,10 @@ export const taskCodec = codec(
 export type FleetTask = CodecOf<typeof taskCodec>;
 export type FleetItem = FleetTask['runs'][number]['items'][number];
 
-/** Workers that a ticket can exclude. */
+/** Maximum number of workers that a ticket can exclude. */
 export const avoidedCountMax = 64;
 
-/** What waits in the queue: a task, or the id of a long one, and who must not run it. */
+/** A queue entry: a task (or the content id of a large one), and the workers that must not run it. */
 export const ticketCodec = codec(
   'fleet ticket',
   2 * blockBytes,
@@ -194,7 +194,7 @@ const answerCodec = codec(
 
 export type LocalOutcome = Extract<SubtaskOutcome, { readonly kind: 'local' }>;
 
-/** A failure if the first subtask had one; else those before any, while their values fit. */
+/** The first outcome if it is a failure; otherwise the leading successes, as long as their values fit. */
 export function firstOutcomes(outcomes: readonly SubtaskOutcome[]): readonly SubtaskOutcome[] {
   let bytes = 0;
   const end = outcomes.findIndex((outcome, at) => {
@@ -218,13 +218,13 @@ export function encodeAnswer(outcomes: readonly SubtaskOutcome[]): Uint8Array {
   return answerCodec.encode({ kind: 'subtasks', results });
 }
 
-/** Most bytes of an answer to these subtasks. */
+/** Maximum size of an answer to these subtasks. */
 export function answerBytesMax(runs: readonly SubtaskRun[]): number {
   const items = runs.reduce((sum, run) => sum + run.items.length, 0);
   return valueBytesMax + (2 * digestBytes + 1) * items + blockBytes;
 }
 
-/** The outcomes of the first subtasks, or one that is `local`: also for bytes that are no answer. */
+/** The outcomes of the first subtasks, or a single `local` outcome for a failure or an invalid answer. */
 export function decodeAnswer(
   runs: readonly SubtaskRun[],
   bytes: Uint8Array,
@@ -233,8 +233,8 @@ export function decodeAnswer(
   if (answer?.kind === 'local')
     return subtaskOutcomes({ ...answer, reason: Buffer.from(answer.reason).toString() });
   const results = answer?.results.map((result) => ({ ...result, said: null })) ?? [];
-  const told = { kind: 'subtasks', results } as const;
-  const outcomes = answers(subtaskTask(runs), told) ? subtaskOutcomes(told) : null;
+  const reported = { kind: 'subtasks', results } as const;
+  const outcomes = answers(subtaskTask(runs), reported) ? subtaskOutcomes(reported) : null;
   if (outcomes?.every((outcome) => isConsistent(outcome as DoneOutcome))) return outcomes;
   return [{ kind: 'local', class: 'killed', reason: 'its answer is invalid' }];
 }
@@ -244,7 +244,7 @@ export function valueHashOf({ folds, hashes }: DoneOutcome): Uint8Array | null {
   return folds === null ? null : (folds.length > 0 ? folds : hashes).slice(-digestBytes);
 }
 
-/** With a value that its leaf does not name, a lane would be wrong and no leaf would tell by whom. */
+/** A value must match its leaf. Otherwise the lane would be wrong and no leaf would show the culprit. */
 function isConsistent(outcome: DoneOutcome): boolean {
   const { value, states, combineFailed } = outcome;
   const isMapped = states.every((state) => state === 1);

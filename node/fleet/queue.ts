@@ -1,4 +1,4 @@
-/** The seat's end of the queue: sends tasks, serves their blobs, and takes in answers. */
+/** The seat's end of the queue: sends tasks, serves their blobs, and receives answers. */
 import { randomUUID } from 'node:crypto';
 import {
   AckPolicy,
@@ -38,9 +38,9 @@ import {
 import { isAmong, type Roster, type WorkerId } from './roster.ts';
 import { type PackedTask, readSource } from './task.ts';
 
-/** Bytes of long answers that arrive at once; other workers are told to wait with theirs. */
+/** Maximum bytes of large answers being received at once; other workers are told to wait. */
 const arrivingBytesMax = 128 * 1024 * 1024;
-/** Cores that may wait for a task. The server's own limit is 512. */
+/** Maximum number of cores that may wait for a task. The server's default is 512. */
 const waitingCountMax = 1_048_576;
 
 export type TaskAnswer = {
@@ -50,9 +50,9 @@ export type TaskAnswer = {
 
 export type TaskQueue = {
   /**
-   * Has a worker run a task, however often workers or the server are lost on the way.
-   * @param avoid - Names and processes that must not run it.
-   * @returns What takes the task back, and stops it where it runs.
+   * Runs a task on a worker, retrying however often workers or the server are lost.
+   * @param avoid - Worker names and processes that must not run the task.
+   * @returns A function that withdraws the task, and stops it if it is running.
    */
   readonly ask: (
     task: PackedTask,
@@ -70,7 +70,7 @@ export type QueueParts = {
   readonly roster: Roster;
   readonly log: FleetLog;
   readonly status: () => FleetStatus;
-  /** Told of each task that had to be given out again. */
+  /** Called for each task that had to be sent again. */
   readonly repeated: () => void;
 };
 
@@ -78,20 +78,20 @@ type OpenTask = {
   readonly task: PackedTask;
   readonly avoid: readonly string[];
   readonly ticket: Uint8Array;
-  /** The id of its body, if that is too long for the ticket. */
+  /** The content id of its body, if the body is too large for the ticket. */
   readonly bodyCid: string | null;
   readonly answered: (answer: TaskAnswer) => void;
   readonly askedMs: number;
-  /** Looks at the stream that have missed it since it was sent. */
+  /** Number of stream checks that have not found the task since it was sent. */
   missed: number;
 };
 
-/** The first blocks of a long answer. */
+/** The blocks of a large answer that have arrived so far. */
 type Arrival = { readonly worker: WorkerId; readonly count: number; readonly blocks: Uint8Array[] };
 
 type ServerLink = { readonly nats: NatsConnection; readonly api: JetStreamManager };
 
-/** Connects in the background, and keeps trying: a node runs without its server. */
+/** Connects in the background and keeps retrying, so that a node can run without its server. */
 export function openQueue(parts: QueueParts): TaskQueue {
   const { login, leaseMs, roster, log } = parts;
   const open = new Map<string, OpenTask>();
@@ -100,7 +100,7 @@ export function openQueue(parts: QueueParts): TaskQueue {
   let link: ServerLink | null = null;
   let problem: string | null = `not yet connected to ${login.url}`;
   let cancelled: string[] = [];
-  /** Tasks that were in the stream at the last look, but not open. */
+  /** Tasks that were in the stream at the last check, but were not open. */
   let strays: readonly string[] = [];
 
   const publish = (id: string, entry: OpenTask): void => {
@@ -118,7 +118,7 @@ export function openQueue(parts: QueueParts): TaskQueue {
   const cancel = (id: string): void => {
     if (cancelled.push(id) === 1) setImmediate(() => void withdraw());
   };
-  // All leave the queue before any is stopped, or its worker would begin the next of them.
+  // Remove all tasks from the queue before stopping any, or a freed worker would start the next one.
   const withdraw = async (): Promise<void> => {
     const ids = cancelled;
     cancelled = [];
@@ -128,7 +128,7 @@ export function openQueue(parts: QueueParts): TaskQueue {
     for (const id of ids) send(nats, `cancel.${id}`, '.');
   };
 
-  /** A reply goes to its asker alone: else a worker could have the seat publish for it. */
+  /** Replies only to the requester's inbox. Otherwise a worker could make the seat publish for it. */
   const reply = (message: Msg, name: string, body: Uint8Array | string): void => {
     if (link !== null && message.reply?.startsWith(`inbox.${name}.`))
       send(link.nats, message.reply, body);
@@ -141,7 +141,7 @@ export function openQueue(parts: QueueParts): TaskQueue {
     const welcome = { versions: fleetVersions, leaseMs, isIgnored: roster.isIgnored(worker) };
     reply(message, name!, JSON.stringify(welcome));
   };
-  /** An empty reply is the end of a blob, or a refusal. */
+  /** An empty reply means the end of a blob, or a refusal. */
   const serveBlob = async (message: Msg, [name, id, cid, block]: readonly string[]) => {
     const entry = roster.isIgnored(name!) ? undefined : open.get(id!);
     const from = /^\d{1,4}$/.test(block!) ? Number(block) * blockBytes : Number.POSITIVE_INFINITY;
@@ -165,7 +165,7 @@ export function openQueue(parts: QueueParts): TaskQueue {
     arrival.heardMs = heardMs;
     return arrival;
   };
-  /** Takes a block of an answer, and returns what its worker is to do. */
+  /** Receives a block of an answer, and returns what the worker should do next. */
   const hearAnswer = (
     block: Uint8Array,
     [name, instance, id, ...numbers]: readonly string[],
@@ -187,20 +187,20 @@ export function openQueue(parts: QueueParts): TaskQueue {
     }
     forget(id!);
     if (delivery > 1 && entry.avoid.length === 0) parts.repeated();
-    // After a lease a second worker may have it.
+    // After one lease period, a second worker may also have the task.
     if (performance.now() - entry.askedMs > leaseMs) cancel(id!);
     entry.answered({ worker, outcomes: decodeAnswer(entry.task.runs, bytes) });
     return 'stop';
   };
 
-  /** Makes the stream hold just the open tasks. Neither tasks nor answers are confirmed one by one. */
+  /** Syncs the stream with the open tasks, since tasks and answers are not acknowledged individually. */
   const reconcile = async ({ api }: ServerLink): Promise<void> => {
     const { state } = await api.streams.info(streamName, { subjects_filter: 'task.*' });
     if (state.consumer_count === 0) throw new Error('the consumer of the queue has been deleted');
     const queued = new Set(Object.keys(state.subjects ?? {}).map((subject) => subject.slice(5)));
-    // Missed once, it may be on its way there.
+    // A task that is missing only once may still be in transit.
     for (const [id, entry] of open) if (!queued.has(id) && ++entry.missed > 1) repeat(id, entry);
-    // Most of the others have just been answered, and are about to leave it.
+    // Only cancel strays seen twice: most have just been answered and are about to leave the stream.
     for (const id of strays) if (queued.has(id)) cancel(id);
     strays = [...queued].filter((id) => !open.has(id));
   };
@@ -213,9 +213,9 @@ export function openQueue(parts: QueueParts): TaskQueue {
       const api = await abortable(createStream(nats, leaseMs), ended);
       link = { nats, api };
       listen(nats, 'hello.*.*', hearHello);
-      listen(nats, 'blob.*.*.*.*', (message, words) => void serveBlob(message, words));
-      listen(nats, 'done.*.*.*.*.*.*', (message, words) => {
-        reply(message, words[0]!, hearAnswer(message.data, words));
+      listen(nats, 'blob.*.*.*.*', (message, tokens) => void serveBlob(message, tokens));
+      listen(nats, 'done.*.*.*.*.*.*', (message, tokens) => {
+        reply(message, tokens[0]!, hearAnswer(message.data, tokens));
       });
       listen(nats, 'status', (message) => {
         reply(message, login.user, JSON.stringify(parts.status()));
@@ -278,7 +278,7 @@ export function openQueue(parts: QueueParts): TaskQueue {
 
 const isInstance = (text: string | undefined): boolean => /^[\w-]{1,63}$/.test(text ?? '');
 
-/** An empty stream with its consumer, in place of those of an earlier connection. */
+/** Creates an empty stream and its consumer, replacing those of an earlier connection. */
 async function createStream(nats: NatsConnection, leaseMs: number): Promise<JetStreamManager> {
   if ((await askStatus(nats, leaseMs)) !== null)
     throw new FleetError('FLEET_IN_USE', 'another node uses this server: a fleet serves one seat');
@@ -300,20 +300,20 @@ async function createStream(nats: NatsConnection, leaseMs: number): Promise<JetS
   return api;
 }
 
-/** Not by a purge of its subject: after that, servers of 2.9 skip all other tasks that wait. */
+/** Avoids purging by subject, which makes version 2.9 servers skip all other waiting tasks. */
 async function removeTask({ streams }: JetStreamManager, id: string): Promise<void> {
   const message = await streams.getMessage(streamName, { last_by_subj: `task.${id}` });
   if (message !== null) await streams.deleteMessage(streamName, message.seq, false);
 }
 
-/** Ends all tasks, those that wait and those that run. */
+/** Cancels all queued and running tasks. */
 async function leave({ nats, api }: ServerLink): Promise<void> {
   await api.streams.purge(streamName);
   send(nats, 'reset', '.');
   await nats.flush();
 }
 
-/** What the seat that uses this server says of its fleet; null if none answers. */
+/** The fleet status from the seat that uses this server; null if no seat answers. */
 export function askStatus(nats: NatsConnection, timeout: number): Promise<Uint8Array | null> {
   return nats.request('status', '.', { timeout }).then(
     ({ data }) => data,

@@ -1,12 +1,12 @@
-/** What a seat knows of its workers: which are alive, what they have done, which it ignores. */
+/** Tracks a seat's workers: which are alive, what they have done, and which are ignored. */
 import { awakeClock } from '../async.ts';
 import type { FleetLog } from './connection.ts';
 import type { FleetStatus } from './messages.ts';
 
-/** Processes that may share a name, as the replicas of a Deployment do. */
+/** Maximum number of processes that may share a name, as the replicas of a Deployment do. */
 const processCountMax = 4_096;
 
-/** `NAME.ID`: one process of a worker. The server vouches for the name. */
+/** `NAME.ID`: one process of a worker. The server authenticates the name. */
 export type WorkerId = string;
 
 export const nameOf = (worker: WorkerId): string => worker.split('.')[0]!;
@@ -17,7 +17,7 @@ export function isAmong(worker: WorkerId, list: readonly string[]): boolean {
 }
 
 export type Roster = {
-  /** A sign of life; with no cores, a farewell. */
+  /** Records a heartbeat. Zero cores means that the worker is leaving. */
   readonly heard: (worker: WorkerId, cores: number) => void;
   /** Forgets the processes that have been silent for a lease. Call it several times a second. */
   readonly expire: () => void;
@@ -40,7 +40,7 @@ type WorkerRecord = {
 };
 
 export function openRoster(leaseMs: number, log: FleetLog): Roster {
-  // A seat that stood still has not read its messages: that is no silence of the workers.
+  // A paused seat has not read its messages, so that time must not count as worker silence.
   const now = awakeClock();
   const records = new Map<string, WorkerRecord>();
   let cores = 0;

@@ -1,4 +1,4 @@
-/** Turns subtasks into a task that another machine can run, and a task back into subtasks there. */
+/** Serializes subtasks into a task for another machine, and converts a task back into subtasks there. */
 import { randomUUID } from 'node:crypto';
 import { open, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -8,19 +8,19 @@ import { smallBlobBytesMax } from '../../protocol/params.ts';
 import type { FileSource, ItemSource, SubtaskRun } from '../ports.ts';
 import { blockBytes, type FleetItem, type FleetTask, taskCodec } from './messages.ts';
 
-/** Bytes of small items that travel inside one task, which saves a request for each. */
+/** Maximum bytes of small items that are inlined in one task, which saves a request for each. */
 const inlineBytesMax = 1024 * 1024;
-/** Blobs that a worker fetches at once for one task. */
+/** Maximum concurrent blob fetches per task on a worker. */
 const fetchCountMax = 4;
 
 export type PackedTask = {
   readonly runs: readonly SubtaskRun[];
   readonly body: Uint8Array;
-  /** All that the seat gives to a worker for this task, by content id. */
+  /** All blobs that the seat serves to a worker for this task, by content id. */
   readonly blobs: ReadonlyMap<string, FileSource>;
 };
 
-/** Bytes of a source from an offset; fewer at its end. */
+/** Reads bytes of a source from an offset. Returns fewer at the end of the source. */
 export async function readSource(
   { path, part }: FileSource,
   from: number,
@@ -37,7 +37,9 @@ export async function readSource(
   }
 }
 
-/** A task has the program, the items, their order and noise: nothing of the seat's keys or salts. */
+/**
+ * A task contains the program, the items, their order and noise, but none of the seat's keys or salts.
+ */
 export async function packTask(
   program: Uint8Array,
   runs: readonly SubtaskRun[],
@@ -46,7 +48,7 @@ export async function packTask(
   const blobs = new Map<string, FileSource>();
   blobs.set(formatCid(program as Cid), { kind: 'file', path: programPath });
   let room = inlineBytesMax;
-  // Small items are neighbours in a few files.
+  // Small items are adjacent in a few files, so cache the last block that was read.
   let near: { path: string; start: number; bytes: Uint8Array } | null = null;
   const packFile = async (source: FileSource): Promise<FleetItem> => {
     const { path, part } = source;
@@ -84,7 +86,7 @@ export async function packTask(
 
 /**
  * Calls `use` with the subtasks of a task, once their program and items are in files.
- * @param bring - Fetches a blob of the seat, and returns its path.
+ * @param bring - Fetches a blob from the seat, and returns its path.
  */
 export async function withSubtasks<T>(
   task: FleetTask,

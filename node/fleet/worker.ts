@@ -33,22 +33,22 @@ import { withSubtasks } from './task.ts';
 
 /** Milliseconds for which a pull waits at the server. */
 const pullMs = 10_000;
-/** Milliseconds that a core rests after it got no task, or none for itself. */
+/** Milliseconds that a core pauses after getting no task, or a task that it may not run. */
 const restMs = 50;
-/** Milliseconds between two calls for a seat that is not there. */
+/** Milliseconds between attempts to reach a seat that does not answer. */
 const callMs = 1_000;
 
 export type WorkerParts = {
   readonly login: FleetLogin;
   readonly cores: number;
   readonly executor: Executor;
-  /** Blobs of the seat. The executor can read these, and the folder `scratch`. */
+  /** Cache of the seat's blobs. The executor can read these, and the folder `scratch`. */
   readonly cache: Blobs;
   readonly scratch: string;
-  /** Milliseconds for which running tasks may go on once the worker is told to stop. */
+  /** Milliseconds for which running tasks may continue once the worker is told to stop. */
   readonly drainMs: number;
   readonly log: FleetLog;
-  /** Told whenever the seat has welcomed it anew. */
+  /** Called each time the seat accepts the worker. */
   readonly joined?: () => void;
 };
 
@@ -60,9 +60,9 @@ export async function runWorker(parts: WorkerParts, signal: AbortSignal): Promis
   const { login, log } = parts;
   const host = hostname().replace(/[^\w-]/g, '-');
   const id = `${login.user}.${host.slice(0, 48)}-${randomBytes(3).toString('hex')}`;
-  let told = '';
+  let lastWarning = '';
   const serve = async (nats: NatsConnection): Promise<void> => {
-    told = '';
+    lastWarning = '';
     let reset = new AbortController();
     listen(nats, 'reset', () => reset.abort());
     void nats.closed().then(() => reset.abort());
@@ -74,8 +74,8 @@ export async function runWorker(parts: WorkerParts, signal: AbortSignal): Promis
   };
   const failed = (error: Error): void => {
     if (error instanceof FleetError && error.code !== 'FLEET_UNREACHABLE') throw error;
-    if (error.message !== told) log.warn({ reason: error }, 'no connection; trying again');
-    told = error.message;
+    if (error.message !== lastWarning) log.warn({ reason: error }, 'no connection; trying again');
+    lastWarning = error.message;
   };
   await stayConnected(login, serve, failed, signal);
 }
@@ -86,16 +86,16 @@ type Link = WorkerParts & {
   readonly stopping: AbortSignal;
 };
 
-/** The time from the seat's welcome until its queue or the connection is gone. */
+/** A session, from the seat's welcome until the queue is reset or the connection is lost. */
 type Shift = Link & {
   readonly leaseMs: number;
-  /** Fires at its end: no task is worth finishing then. */
+  /** Fires when the session ends, after which no task is worth finishing. */
   readonly over: AbortSignal;
   readonly running: Map<Msg, AbortController>;
   readonly fetches: ReturnType<typeof turns>;
 };
 
-/** The length of a lease; null if no seat answers. @throws FleetError */
+/** Greets the seat and returns the lease duration; null if no seat answers. @throws FleetError */
 async function greet({ nats, id }: Link, cores: number): Promise<number | null> {
   const hello = JSON.stringify({ versions: fleetVersions, cores });
   const reply = await nats.request(`hello.${id}`, hello, { timeout: requestMs }).catch(() => null);
@@ -160,8 +160,8 @@ async function workShift(link: Link, end: AbortController): Promise<void> {
 }
 
 /**
- * Pulls with the plain requests of JetStream: the client's `next()` makes a subscription and several
- * timers for each task, and needs more rights.
+ * Pulls with raw JetStream requests, because the client's `next()` creates a subscription and several
+ * timers for each task, and needs more permissions.
  */
 async function workCore(shift: Shift, idle: AbortSignal): Promise<void> {
   const { nats, login, leaseMs } = shift;
@@ -177,7 +177,7 @@ async function workCore(shift: Shift, idle: AbortSignal): Promise<void> {
   const subscription = nats.subscribe(inbox, {
     callback: (error, message) => wake(error === null ? message : null),
   });
-  // The server does not answer a pull for a consumer that it lacks.
+  // The server does not answer a pull for a consumer that does not exist.
   const silence = setTimeout(() => wake(null), pullMs + callMs);
   idle.addEventListener('abort', () => wake(null));
   for (let failures = 0; !idle.aborted && !nats.isClosed(); ) {
@@ -188,21 +188,21 @@ async function workCore(shift: Shift, idle: AbortSignal): Promise<void> {
     });
     const result = message?.reply ? await workTask(shift, message) : 'none';
     failures = result === 'failed' ? failures + 1 : result === 'done' ? 0 : failures;
-    // A broken machine fails quickly, and would take most of the tasks.
+    // Back off, because a broken machine fails quickly and would take most of the tasks.
     const ms = result === 'failed' ? Math.min(restMs * 2 ** (failures - 1), leaseMs / 4) : restMs;
     if (result !== 'done') await wait(ms, idle).catch(() => undefined);
   }
   clearTimeout(silence);
-  // A task that is on its way here is handed back.
+  // Drain, so that a task still in transit to this core is handed back.
   await withTimeout(subscription.drain(), callMs, () => undefined).catch(() => undefined);
 }
 
 async function workTask(shift: Shift, message: Msg): Promise<'done' | 'failed' | 'none'> {
   const { nats, running, over, log } = shift;
-  const tell = (word: string): void => send(nats, message.reply!, word);
+  const acknowledge = (response: string): void => send(nats, message.reply!, response);
   const ticket = tryDecode(ticketCodec, message.data);
   if (ticket === null || over.aborted || isAmong(shift.id, ticket.avoid)) {
-    tell(ticket === null ? '+TERM' : '-NAK');
+    acknowledge(ticket === null ? '+TERM' : '-NAK');
     return 'none';
   }
   const stop = new AbortController();
@@ -212,21 +212,21 @@ async function workTask(shift: Shift, message: Msg): Promise<'done' | 'failed' |
   const outcomes = await runTask(shift, task, ticket.task, signal).catch(
     ({ message: reason }: Error): SubtaskOutcome[] => [{ kind: 'local', class: 'killed', reason }],
   );
-  // Newer servers have two more words before the count of deliveries.
-  const words = message.reply!.split('.');
-  const subject = `done.${shift.id}.${task}.${words[words.length === 9 ? 4 : 6]}`;
-  // The seat misses a task whose answer is lost, and sends it again.
+  // Newer servers have two more subject tokens before the delivery count.
+  const tokens = message.reply!.split('.');
+  const subject = `done.${shift.id}.${task}.${tokens[tokens.length === 9 ? 4 : 6]}`;
+  // If the answer is lost, the seat notices that the task is missing and sends it again.
   if (!signal.aborted)
     await answer(nats, subject, encodeAnswer(outcomes), signal).catch(() => undefined);
   running.delete(message);
-  tell(signal.aborted && over.aborted ? '-NAK' : '+ACK');
+  acknowledge(signal.aborted && over.aborted ? '-NAK' : '+ACK');
   const [first] = outcomes;
   if (signal.aborted || first?.kind !== 'local') return 'done';
   log.warn({ task, class: first.class, reason: first.reason }, 'a task has failed');
   return 'failed';
 }
 
-/** @throws whatever keeps it from having the task, its program or its items */
+/** @throws any error from fetching the task, its program or its items */
 async function runTask(
   { nats, login, cache, scratch, executor, fetches }: Shift,
   id: string,
@@ -246,7 +246,7 @@ async function runTask(
   const pinned: Uint8Array[] = [];
   let isOver = false;
   const bring = async (cid: Uint8Array): Promise<string> => {
-    // Nobody would release a pin that is taken now.
+    // A pin taken after the task has ended would never be released.
     if (isOver) throw new Error('the task has ended');
     cache.pin(cid);
     pinned.push(cid);
@@ -270,7 +270,7 @@ async function runTask(
   }
 }
 
-/** Sends a long answer block by block, as fast as the seat takes it. */
+/** Sends a large answer block by block, as fast as the seat accepts it. */
 async function answer(
   nats: NatsConnection,
   subject: string,
@@ -282,9 +282,9 @@ async function answer(
   for (let index = 0; index < count; ) {
     const block = bytes.subarray(index * blockBytes, (index + 1) * blockBytes);
     const asked = nats.request(`${subject}.${index}.${count}`, block, { timeout: requestMs });
-    const word = (await abortable(asked, signal)).string();
-    if (word === 'next') index += 1;
-    else if (word === 'wait') await wait(restMs, signal);
+    const response = (await abortable(asked, signal)).string();
+    if (response === 'next') index += 1;
+    else if (response === 'wait') await wait(restMs, signal);
     else return;
   }
 }
