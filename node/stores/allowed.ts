@@ -1,4 +1,4 @@
-/** The stores that an operator has allowed: their settings, and what a name selects among them. */
+/** The stores that an operator has allowed: their settings, and which store an object name selects. */
 import { resolve } from 'node:path';
 import { z } from 'zod';
 import { bareDigits } from '../saved-text.ts';
@@ -19,17 +19,17 @@ import { defaultRetryPolicy, type StoreRetryPolicy, type StoreTarget } from './r
 /** A store that seats may read. */
 export type StoreAccess = {
   readonly prefix: ObjectName;
-  /** What is dialled for the prefix, with a slash at its end. */
+  /** The address that requests for the prefix go to, with a trailing slash. */
   readonly address: string;
   readonly region: string;
   readonly keys: KeySource;
-  /** Accounts whose jobs may use it, in hexadecimal digits; null for all. */
+  /** Accounts whose jobs may use the store, in hexadecimal; null for all accounts. */
   readonly submitters: readonly string[] | null;
   readonly bytesPerJob: number;
   readonly patience: StoreRetryPolicy;
 };
 
-/** A prefix is whole segments: `s3://lake/logs` does not allow `s3://lake/logs-secret`. */
+/** A prefix matches whole segments: `s3://lake/logs` does not allow `s3://lake/logs-secret`. */
 function parsePrefix(text: string): ObjectName | null {
   const name = placeableName(`${text.replace(/\/$/, '')}/-`);
   return name && { ...name, segments: name.segments.slice(0, -1) };
@@ -39,7 +39,7 @@ export function prefixText({ origin, segments }: ObjectName): string {
   return `${[origin, ...segments].join('/')}/`;
 }
 
-/** `2TiB`, `500 GB`, `1.5g`; anything else is left for the schema to refuse. */
+/** Parses sizes such as `2TiB`, `500 GB` and `1.5g`. Anything else is left for the schema to check. */
 function byteCount(value: unknown): unknown {
   const [, count, unit, binary] = /^(\d+(?:\.\d+)?) ?(?:([kmgtp])(i)?)?b?$/i.exec(`${value}`) ?? [];
   if (typeof value !== 'string' || count === undefined) return value;
@@ -47,18 +47,18 @@ function byteCount(value: unknown): unknown {
   return Math.round(Number(count) * (binary === undefined ? 1_000 : 1_024) ** power);
 }
 
-const aPrefix =
+const prefixMessage =
   'expected s3://BUCKET/FOLDER/ or https://HOST/FOLDER/, without .. % ; \\ or a query';
-const anAccount = 'expected the 64 hexadecimal digits of an account';
+const accountMessage = 'expected the 64 hexadecimal digits of an account';
 
 const storeSchema = z.strictObject({
-  prefix: z.string(aPrefix).refine((text) => parsePrefix(text) !== null, aPrefix),
+  prefix: z.string(prefixMessage).refine((text) => parsePrefix(text) !== null, prefixMessage),
   endpoint: z.string().refine(isEndpoint, 'expected https://HOST of the server').optional(),
   region: z.string().refine(isRegion, 'expected a region such as eu-west-1').optional(),
   credentials_file: z.string().min(1).optional(),
   submitters: z
     .array(
-      z.preprocess((key) => bareDigits(`${key}`), z.string().regex(/^[\da-f]{64}$/, anAccount)),
+      z.preprocess((key) => bareDigits(`${key}`), z.string().regex(/^[\da-f]{64}$/, accountMessage)),
     )
     .optional(),
   bytes_per_job: z
@@ -68,7 +68,7 @@ const storeSchema = z.strictObject({
 
 export type StoreSettings = z.infer<typeof storeSchema>;
 
-/** The tables `[[stores]]` of a worker, which runs whatever its seat has allowed. */
+/** The `[[stores]]` tables of a worker, which runs anything that its seat has allowed. */
 export const storesSchema = z
   .array(storeSchema, 'expected tables: write [[stores]] above each')
   .max(256)
@@ -78,15 +78,17 @@ export const storesSchema = z
   }, 'two stores have the same prefix')
   .default([]);
 
-/** Those of a node: whoever may name ranges of private objects can learn what is in them. */
+/**
+ * The stricter schema for a node: anyone who may name ranges of private objects can learn their content.
+ */
 export const seatStoresSchema = storesSchema.refine(
   (stores) => stores.every((one) => one.credentials_file === undefined || one.submitters),
   'a store with credentials_file needs submitters: the accounts that may read all of it',
 );
 
 /**
- * The stores of settings that the schema has accepted.
- * @param folder - Where relative paths begin: that of the settings' file.
+ * Builds the stores from validated settings.
+ * @param folder - The base for relative paths: the folder of the settings file.
  * @throws StoreError OBJECT_CREDENTIALS
  */
 export async function allowedStores(
@@ -110,7 +112,7 @@ export async function allowedStores(
   return stores;
 }
 
-/** An endpoint is the server, but may go on with the bucket and the rest of the prefix. */
+/** An endpoint names the server, but may also include the bucket and the rest of the prefix. */
 export function prefixAddress(prefix: ObjectName, endpoint: string | null, region: string): string {
   const { origin, bucket, segments } = prefix;
   const path = segments.map((segment) => `${escaped(segment)}/`).join('');
@@ -126,8 +128,9 @@ export function prefixAddress(prefix: ObjectName, endpoint: string | null, regio
 export type SelectedStore = { readonly store: StoreAccess; readonly target: StoreTarget };
 
 /**
- * The store with the longest prefix of a name. This is the only way from a job to an address.
- * @param submitter - Whose job names it; null where that has been checked.
+ * Selects the store with the longest prefix of a name. This is the only way in which a name in a job
+ * becomes a network address.
+ * @param submitter - The account whose job names the object; null if that has already been checked.
  */
 export function selectStore(
   stores: readonly StoreAccess[],

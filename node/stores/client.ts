@@ -1,4 +1,4 @@
-/** The client of S3 and HTTPS for commands: lists, reads and writes what its user names. */
+/** The S3 and HTTPS client for commands: lists, reads and writes the objects that the user names. */
 import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { z } from 'zod';
@@ -22,22 +22,22 @@ export { isPlaceable, isStoreUrl } from './names.ts';
 export type StoredObject = {
   readonly url: string;
   readonly bytes: number;
-  /** Changes with its content: its ETag; else `@` and the time of its last change; else empty. */
+  /** Changes with the content: the ETag, otherwise `@` and the modification time, otherwise empty. */
   readonly etag: string;
 };
 
-/** A bucket, or a web server. All reject with a {@link StoreError}, or with the signal's reason. */
+/** A bucket or a web server. All methods reject with a {@link StoreError} or the signal's reason. */
 export type ObjectStore = {
-  /** One object, or all below a prefix in the order of their keys; never none. */
+  /** Lists one object, or all objects under a prefix in key order. The result is never empty. */
   readonly list: (url: string, signal: AbortSignal) => Promise<StoredObject[]>;
-  /** Goes on after a break; throws if the object has changed. The end of a range is exclusive. */
+  /** Resumes after a broken connection; throws if the object has changed. The range end is exclusive. */
   readonly read: (
     object: StoredObject,
     signal: AbortSignal,
     range?: { readonly start: number; readonly end: number },
   ) => AsyncIterable<Uint8Array>;
   readonly put: (url: string, bytes: Uint8Array, signal: AbortSignal) => Promise<void>;
-  /** The whole of it, for the seats of an embedded network. */
+  /** Access to the whole store, for the seats of an embedded network. */
   readonly access: StoreAccess;
 };
 
@@ -49,14 +49,14 @@ export type OpenStoreOptions = {
   readonly patience?: StoreRetryPolicy;
 };
 
-/** Objects of a listing, which is held in memory, and bytes of one of its pages. */
+/** Maximum objects in a listing, which is held in memory, and maximum size of one listing page. */
 const listedCountMax = 4 * 1024 * 1024;
 const pageBytesMax = 16 * 1024 * 1024;
-/** Pages of a listing: a store may send empty ones while it passes over deleted objects. */
+/** Maximum pages in a listing. A store may send empty pages while it skips deleted objects. */
 const pageCountMax = 65_536;
 
 /**
- * The store of a name. Dials nothing yet. A web server never gets the user's keys for S3.
+ * Opens the store for a name, without connecting yet. The user's S3 keys are never sent to a web server.
  * @throws StoreError OBJECT_NAME, OBJECT_CREDENTIALS
  */
 export async function openStore(url: string, options: OpenStoreOptions): Promise<ObjectStore> {
@@ -82,7 +82,7 @@ export async function openStore(url: string, options: OpenStoreOptions): Promise
       try {
         return [await describe(target, signal)];
       } catch (error) {
-        // Who may not read a key is not told that it is missing.
+        // Without read permission, a missing key is reported as denied.
         if (!(error instanceof StoreError && /MISSING|DENIED/.test(error.code))) throw error;
         return under(`${key}/`).catch((second: unknown) => {
           throw second instanceof StoreError && /MISSING|DENIED/.test(second.code) ? error : second;
@@ -137,12 +137,12 @@ function tagOf(etag: string | undefined, modified: string | undefined): string {
 
 function hasTag({ headers }: IncomingMessage, tag: string): boolean {
   if (!tag.startsWith('@')) return tag === '' || ['', tag].includes(tagOf(headers.etag, undefined));
-  // A listing has milliseconds, a header has not. Without the header this is NaN.
+  // A listing has milliseconds, but the header does not. Without the header this is NaN.
   const apartMs = Math.abs(Date.parse(headers['last-modified'] ?? '') - Number(tag.slice(1)));
   return !(apartMs >= 1_000);
 }
 
-/** By GET, because a refusal of HEAD has no reason, and a signed link is for one method. */
+/** Uses GET, because a refused HEAD carries no reason, and a signed URL is valid for only one method. */
 function describe(target: StoreTarget, signal: AbortSignal): Promise<StoredObject> {
   return exchange(target, {}, signal, async (response) => {
     const { etag, 'last-modified': modified, 'content-length': length } = response.headers;
@@ -199,7 +199,7 @@ async function listBelow(
       throw malformed(`${new URL(address).host} sent no listing of S3: is the endpoint right?`);
     }
     for (const { Key: key, Size: bytes, ETag, LastModified } of page.Contents) {
-      // Consoles make an empty object for each folder.
+      // Web consoles create an empty object for each folder.
       if (!key.startsWith(folder) || (key.endsWith('/') && bytes === 0)) continue;
       objects.set(key, { url: `${prefix.origin}/${key}`, bytes, etag: tagOf(ETag, LastModified) });
     }

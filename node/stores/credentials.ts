@@ -1,4 +1,4 @@
-/** Reads keys for S3 from files and from the environment. It never asks a server for any. */
+/** Reads S3 keys from files and from the environment, and never requests them from a server. */
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { savedText } from '../saved-text.ts';
@@ -11,12 +11,12 @@ export type StoreKeys = {
   readonly sessionToken?: string;
 };
 
-/** The keys of now; null for requests that are not signed. @throws StoreError OBJECT_CREDENTIALS */
+/** Returns the current keys; null for unsigned requests. @throws StoreError OBJECT_CREDENTIALS */
 export type KeySource = () => Promise<StoreKeys | null>;
 
 export type StoreEnvironment = Readonly<Record<string, string | undefined>>;
 
-/** Values by name: in lower case, without `aws` in front and without separators. */
+/** Values by normalized name: lowercase, without an `aws` prefix and without separators. */
 type KeyValues = ReadonlyMap<string, string>;
 
 const fileBytesMax = 1024 * 1024;
@@ -26,8 +26,8 @@ const keptMs = 1_000;
 const plainName = (name: string): string => name.toLowerCase().replace(/^aws|[^a-z\d]/g, '');
 
 /**
- * The values of a profile, in any form in which Amazon's tools write keys: a credentials or config
- * file, lines of a shell, JSON, or the CSV of the console.
+ * Reads the values of a profile from any format in which Amazon's tools write keys: a credentials or
+ * config file, shell commands, JSON, or the console's CSV.
  */
 export function keyValues(text: string, profile: string): KeyValues {
   const values = new Map<string, string>();
@@ -41,10 +41,10 @@ export function keyValues(text: string, profile: string): KeyValues {
     const [names = [], row = []] = lines.map((line) => line.replaceAll('"', '').split(/[,;]/));
     return new Map(names.map((name, at) => [plainName(name), row[at] ?? '']));
   }
-  const titles = lines.map((line) => /^\[\s*(?:profile\s+)?(.*?)\s*\]/.exec(line)?.[1]);
+  const sections = lines.map((line) => /^\[\s*(?:profile\s+)?(.*?)\s*\]/.exec(line)?.[1]);
   let isWanted = true;
   for (const [at, line] of lines.entries()) {
-    if (titles[at] !== undefined) isWanted = titles[at] === profile;
+    if (sections[at] !== undefined) isWanted = sections[at] === profile;
     const [, name, value] =
       /^(?:export |set |\$env:)?(\w+)\s*[=:]\s*["']?([^\s"']+)/i.exec(line) ?? [];
     if (isWanted && name !== undefined) values.set(plainName(name), value!);
@@ -77,13 +77,13 @@ async function fileText(path: string): Promise<string | null> {
   }
 }
 
-/** The keys of a file, which is read again and again: they may be renewed while they are used. */
+/** The keys in a file. The file is reread periodically, because keys may be renewed while in use. */
 export function fileKeys(path: string, profile = 'default'): KeySource {
   const read = async (): Promise<StoreKeys> => {
     const text = await fileText(path);
     if (text === null) throw new StoreError('OBJECT_CREDENTIALS', path, 'there is no such file');
-    const titles = [...text.matchAll(/^\s*\[\s*(?:profile\s+)?(.*?)\s*\]/gm)];
-    const keys = keysOf(keyValues(text, titles.length === 1 ? titles[0]![1]! : profile), path);
+    const sections = [...text.matchAll(/^\s*\[\s*(?:profile\s+)?(.*?)\s*\]/gm)];
+    const keys = keysOf(keyValues(text, sections.length === 1 ? sections[0]![1]! : profile), path);
     if (keys !== null) return keys;
     const expected = `expected aws_access_key_id and aws_secret_access_key, alone or under [${profile}]`;
     throw new StoreError('OBJECT_CREDENTIALS', path, expected);
@@ -104,7 +104,10 @@ export type UserSettings = {
   readonly region: string | undefined;
 };
 
-/** What the variables `AWS_…` and the files in `~/.aws` say. @throws StoreError OBJECT_CREDENTIALS */
+/**
+ * Reads settings from the `AWS_…` variables and the files in `~/.aws`.
+ * @throws StoreError OBJECT_CREDENTIALS
+ */
 export async function userSettings(
   environment: StoreEnvironment,
   credentialsFile: string | undefined,
@@ -116,17 +119,17 @@ export async function userSettings(
   );
   const profile = variables.get('profile') ?? 'default';
   const home = environment.HOME ?? environment.USERPROFILE;
-  const usual = async (variable: string, name: string) => {
+  const readAwsFile = async (variable: string, name: string) => {
     const path = variables.get(variable) ?? (home && join(home, '.aws', name));
     const text = path ? await fileText(path) : null;
     return { path: path ?? name, values: keyValues(text ?? '', profile) };
   };
-  const config = await usual('configfile', 'config');
+  const config = await readAwsFile('configfile', 'config');
   const findKeys = async (): Promise<KeySource> => {
     if (credentialsFile !== undefined) return fileKeys(credentialsFile, profile);
     const given = keysOf(variables, 'AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY');
     if (given !== null) return async () => given;
-    const shared = await usual('sharedcredentialsfile', 'credentials');
+    const shared = await readAwsFile('sharedcredentialsfile', 'credentials');
     for (const { path, values } of [shared, config])
       if (keysOf(values, path) !== null) return fileKeys(path, profile);
     if (!variables.has('profile')) return async () => null;

@@ -17,11 +17,11 @@ export type StoreErrorCode = (typeof codes)[number];
 
 export type StoreErrorDetail = {
   readonly code: StoreErrorCode;
-  /** The object or prefix; of `OBJECT_CREDENTIALS`, the file. */
+  /** The object or prefix; for `OBJECT_CREDENTIALS`, the file. */
   readonly url: string;
 };
 
-/** An object that cannot be read or written. Its message is one line, and holds no secret. */
+/** An object that cannot be read or written. The message is one line and contains no secrets. */
 export class StoreError extends ProtocolError<StoreErrorDetail> {
   constructor(code: StoreErrorCode, url: string, reason: string, cause?: unknown) {
     const shown = shownUrl(url);
@@ -30,18 +30,18 @@ export class StoreError extends ProtocolError<StoreErrorDetail> {
   }
 }
 
-/** An error as the reason of a subtask's outcome, which may travel from a worker to its seat. */
+/** Encodes an error as the reason of a subtask's outcome, which a worker may send to its seat. */
 export function errorReason({ code, message }: StoreError): string {
   return `${code} ${message}`;
 }
 
-/** The error of such a reason. @param url - Named where the reason is another text. */
+/** Decodes such a reason. @param url - The object to name if the reason has another format. */
 export function reasonError(reason: string, url: string): StoreError {
   const [, code, named = url, said = reason] = /(OBJECT_\w+) (.*?): (.*)/.exec(reason) ?? [];
   return new StoreError(codes.find((one) => one === code) ?? 'OBJECT_UNREACHABLE', named, said);
 }
 
-/** A name without the parts of a web address that may be secrets: its user and its query. */
+/** A name without the parts of a URL that may contain secrets: the user info and the query. */
 export function shownUrl(url: string): string {
   const bare = url.startsWith('s3://') ? url : url.replace(/\?.*/s, '?…');
   return plainText(bare.replace(/^(\w+:\/\/)[^/]*@/, '$1'), 300);

@@ -1,4 +1,4 @@
-/** Names of objects: which ones seats accept, and the address that a name has in a store. */
+/** Object names: which ones seats accept, and how a name maps to an address in a store. */
 import { StoreError } from './error.ts';
 import { urlBytesMax } from './places.ts';
 
@@ -7,18 +7,18 @@ export type ObjectName = {
   readonly origin: string;
   /** Null for a web address. */
   readonly bucket: string | null;
-  /** What follows the origin and a slash; of a web address, decoded. */
+  /** The path segments after the origin. For a web address they are percent-decoded. */
   readonly segments: readonly string[];
 };
 
-/** Whether a text is meant as an object and not as a file. Plain HTTP is for this machine only. */
+/** Whether a string names an object rather than a file. Plain HTTP is only allowed for loopback. */
 export function isStoreUrl(text: string): boolean {
   return /^(s3:\/\/|https:\/\/|http:\/\/(127(\.\d{1,3}){3}|\[::1\]|localhost)(:\d+)?(\/|$))/i.test(
     text,
   );
 }
 
-/** Null for what is no name. The path is not normalized, so that `..` is seen. */
+/** Returns null for an invalid name. The path is not normalized, so that `..` can be detected. */
 export function parseName(url: string): ObjectName | null {
   const [, scheme, host, path = ''] = /^(\w+):\/\/([^/]+)(?:\/(.*))?$/s.exec(url) ?? [];
   if (host === undefined || !isStoreUrl(url) || !url.isWellFormed()) return null;
@@ -45,8 +45,8 @@ export function nameOf(url: string): ObjectName {
 }
 
 /**
- * The name, if seats accept it. Refused is whatever a server or a proxy before it might resolve to
- * another object, perhaps after decoding it once more.
+ * The parsed name, if seats accept it. They refuse any name that a server or a proxy might resolve to a
+ * different object, possibly after decoding it a second time.
  */
 export function placeableName(url: string): ObjectName | null {
   const name = Buffer.byteLength(url) > urlBytesMax ? null : parseName(url);
@@ -60,7 +60,7 @@ export function isPlaceable(url: string): boolean {
   return placeableName(url) !== null;
 }
 
-/** The segments of a name below a prefix; null if it does not lie there. */
+/** The segments of a name after a prefix; null if the name is not under that prefix. */
 export function below(prefix: ObjectName, name: ObjectName): readonly string[] | null {
   const isBelow =
     prefix.origin === name.origin &&
@@ -69,7 +69,7 @@ export function below(prefix: ObjectName, name: ObjectName): readonly string[] |
   return isBelow ? name.segments.slice(prefix.segments.length) : null;
 }
 
-/** Escapes all that S3 escapes in what it signs. */
+/** Escapes every character that S3 escapes when it computes a signature. */
 export function escaped(text: string): string {
   return encodeURIComponent(text).replace(
     /[!'()*]/g,
@@ -80,13 +80,13 @@ export function escaped(text: string): string {
 export const defaultRegion = 'us-east-1';
 
 /**
- * The address of a bucket, with a slash at its end.
- * @param endpoint - The server; Amazon's if it is null.
+ * The address of a bucket, with a trailing slash.
+ * @param endpoint - The server; null for Amazon's.
  */
 export function bucketAddress(bucket: string, endpoint: string | null, region: string): string {
   if (endpoint !== null) return `${endpoint.replace(/\/+$/, '')}/${bucket}/`;
   const host = `s3.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`;
-  // Amazon's certificates cover one label before the host.
+  // Amazon's certificates cover only one label before the host.
   return /^[a-z0-9-]+$/.test(bucket) ? `https://${bucket}.${host}/` : `https://${host}/${bucket}/`;
 }
 

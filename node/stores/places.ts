@@ -1,4 +1,6 @@
-/** The formats of places: where the items of a job lie, and what nodes tell each other of that. */
+/**
+ * The formats of *places* (the store locations of a job's items), and the messages that exchange them.
+ */
 import { mark } from '../../protocol/assert.ts';
 import { codec, tryDecode } from '../../protocol/codec/codec.ts';
 import {
@@ -15,14 +17,14 @@ import {
 import { cidBytes, digestBytes, itemBytesMax } from '../../protocol/params.ts';
 import type { StoredPlace } from '../ports.ts';
 
-/** Places of one page; the last page has the rest. A lane holds only a few pages. */
+/** Places per page; the last page has the remainder. A lane holds only a few pages in memory. */
 export const pagePlaceCount = 1_024;
-/** Bytes of a name: a key of S3 has at most 1,024. */
+/** Maximum bytes of a name. An S3 key has at most 1,024. */
 export const urlBytesMax = 2_048;
-/** Bytes of a range: what does not shrink when it is packed grows a little. */
+/** Maximum bytes of a range. Incompressible data grows slightly when it is compressed. */
 export const rangeBytesMax = itemBytesMax + itemBytesMax / 64;
 const headBytesMax = 4_096;
-/** Bytes of one place in a page, with its name. */
+/** Maximum bytes of one place in a page, including its name. */
 export const placeBytesMax = urlBytesMax + headBytesMax + 64;
 
 const pageCodec = codec(
@@ -47,7 +49,7 @@ const pageCodec = codec(
 );
 
 /**
- * The pages of places, one after another.
+ * Encodes places, yielding one page at a time.
  * @throws CodecError
  * @see spec/protocol/network.md W56
  */
@@ -66,7 +68,7 @@ export function* encodePlaces(
   }
 }
 
-/** Null unless the bytes are a page of so many places. */
+/** Returns null unless the bytes are a valid page of `count` places. */
 export function decodePlaces(bytes: Uint8Array, count: number): (StoredPlace | null)[] | null {
   mark('W56');
   const page = tryDecode(pageCodec, bytes);
@@ -85,14 +87,14 @@ export function decodePlaces(bytes: Uint8Array, count: number): (StoredPlace | n
   return places;
 }
 
-/** Bytes of the item at a place. */
+/** The size of the item at a place, in bytes. */
 export function placedBytes({ head, plainBytes, bytes }: Omit<StoredPlace, 'url'>): number {
   return head.length + (plainBytes ?? bytes);
 }
 
 /**
- * Why a seat could not read an object, as far as peers may know. An object that is missing counts
- * as changed: else whoever gives wrong places could find out which objects exist.
+ * Why a seat could not read an object, as reported to peers. A missing object is reported as changed,
+ * because otherwise a peer could supply false places to find out which objects exist.
  */
 export const storeCauses = ['not-allowed', 'denied', 'unreachable', 'changed'] as const;
 export type StoreCause = (typeof storeCauses)[number];
@@ -107,7 +109,7 @@ export const placesAnswerCodec = codec(
   'answer about places',
   4 * urlBytesMax,
   struct({
-    /** The job was submitted to the node that answers: without places, it has none. */
+    /** The job was submitted to the answering node, so if that node has no places, the job has none. */
     isOrigin: bool,
     places: nullable(fixedBytes(cidBytes)),
     failure: nullable(struct({ cause: oneOf(storeCauses), url: text(urlBytesMax) })),

@@ -1,4 +1,4 @@
-/** Requests to a store: signed, never redirected, bounded in time, and repeated after passing failures. */
+/** Requests to a store: signed, never redirected, with timeouts, and retried after transient failures. */
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { AwsV4Signer } from 'aws4fetch';
@@ -11,21 +11,21 @@ import { StoreError, shownUrl } from './error.ts';
 export type StoreRetryPolicy = {
   /** Milliseconds for which a connection may be silent. */
   readonly idleMs: number;
-  /** Attempts in a row that bring nothing, and the pause after the first; it doubles. */
+  /** Maximum consecutive attempts without progress, and the first pause, which doubles each time. */
   readonly attempts: number;
   readonly pauseMs: number;
 };
 
-/** Rides out about 10 s of refusals, or a minute of silence. */
+/** Tolerates about 10 s of refused requests, or a minute of silence. */
 export const defaultRetryPolicy: StoreRetryPolicy = { idleMs: 15_000, attempts: 7, pauseMs: 200 };
-/** Silent attempts in a row: each takes long. */
+/** Maximum consecutive attempts that time out. This limit is lower because each one takes long. */
 const silenceCountMax = 4;
 
-/** One object, or one listing, and how to ask for it. */
+/** An object or a listing, and how to request it. */
 export type StoreTarget = {
   /** Its name, for messages. */
   readonly url: string;
-  /** What is dialled. */
+  /** The address that the request is sent to. */
   readonly address: string;
   readonly region: string;
   readonly keys: KeySource;
@@ -39,16 +39,16 @@ export type StoreRequest = {
 };
 
 /** A failure after which the same request may succeed. */
-class PassingFailure extends Error {}
-class Silence extends PassingFailure {}
+class TransientFailure extends Error {}
+class Silence extends TransientFailure {}
 
-const passingStatuses: readonly number[] = [408, 429, 500, 502, 503, 504];
-/** Bytes of the explanation of a refusal that are read. */
+const transientStatuses: readonly number[] = [408, 429, 500, 502, 503, 504];
+/** Maximum bytes to read from the body of an error response. */
 const refusalBytesMax = 16 * 1024;
-/** Keys that were derived from secrets; one a day for each. */
+/** Cache of signing keys, which are derived from each secret once a day. */
 const signingKeys = new Map<string, ArrayBuffer>();
 
-/** Sends one request. The caller reads or destroys the answer, which has the status of a success. */
+/** Sends one request and returns a successful response, which the caller must read or destroy. */
 async function send(
   target: StoreTarget,
   { method, headers = {}, body }: StoreRequest,
@@ -56,7 +56,7 @@ async function send(
 ): Promise<IncomingMessage> {
   const { address, region, patience } = target;
   const keys = await target.keys();
-  // A range means other bytes if the server compresses.
+  // Disable compression, because a range would then refer to different bytes.
   let sent = { ...headers, 'accept-encoding': 'identity' };
   if (keys !== null) {
     if (signingKeys.size > 256) signingKeys.clear();
@@ -76,7 +76,7 @@ async function send(
     request.on('timeout', () => end(new Silence(`it was silent for ${spanText(patience.idleMs)}`)));
     request.on('error', reject);
     request.on('response', (arrived) => {
-      // Whoever reads it gets its error, also one that came before.
+      // The reader of the response still gets its error, even one that occurred before reading began.
       answer = arrived.on('error', () => undefined);
       resolve(arrived);
     });
@@ -86,7 +86,7 @@ async function send(
   throw await refusal(target, response, keys !== null);
 }
 
-/** The text of an answer; null if it is longer. */
+/** The body of a response as a string; null if it exceeds `bytesMax`. */
 export async function answerText(
   response: IncomingMessage,
   bytesMax: number,
@@ -110,13 +110,13 @@ async function refusal(
   const text = (await answerText(response, refusalBytesMax).catch(() => null)) ?? '';
   const field = (name: string) => new RegExp(`<${name}>([\\w.-]{1,64})</${name}>`).exec(text)?.[1];
   const code = field('Code');
-  const said = `status ${status}${code === undefined ? '' : `, ${code}`}`;
-  if (passingStatuses.includes(status) || code === 'RequestTimeout')
-    return new PassingFailure(`it answered with ${said}`);
-  const right = headers['x-amz-bucket-region'] ?? field('Region');
-  if (right !== undefined && right !== region && status !== 403 && status !== 404) {
+  const statusText = `status ${status}${code === undefined ? '' : `, ${code}`}`;
+  if (transientStatuses.includes(status) || code === 'RequestTimeout')
+    return new TransientFailure(`it answered with ${statusText}`);
+  const bucketRegion = headers['x-amz-bucket-region'] ?? field('Region');
+  if (bucketRegion !== undefined && bucketRegion !== region && status !== 403 && status !== 404) {
     const remedy = 'set AWS_REGION, or `region` of the store on a node';
-    return new StoreError('OBJECT_REDIRECTED', url, `its bucket is in region ${right}: ${remedy}`);
+    return new StoreError('OBJECT_REDIRECTED', url, `its bucket is in region ${bucketRegion}: ${remedy}`);
   }
   if (status >= 300 && status < 400) {
     const to = shownUrl(headers.location ?? 'another address');
@@ -124,12 +124,12 @@ async function refusal(
   }
   if (status === 404 || status === 410) {
     const what = code === 'NoSuchBucket' ? 'bucket' : 'object';
-    return new StoreError('OBJECT_MISSING', url, `there is no such ${what} (${said})`);
+    return new StoreError('OBJECT_MISSING', url, `there is no such ${what} (${statusText})`);
   }
   if (status === 416) return new StoreError('OBJECT_CHANGED', url, 'it is shorter than it was');
   if (status !== 401 && status !== 403 && !/Token|Signature|AccessKey|Algorithm/.test(code ?? ''))
-    return new StoreError('OBJECT_ANSWER', url, `the store answered with ${said}`);
-  return new StoreError('OBJECT_DENIED', url, `${denial(code ?? '', isSigned)} (${said})`);
+    return new StoreError('OBJECT_ANSWER', url, `the store answered with ${statusText}`);
+  return new StoreError('OBJECT_DENIED', url, `${denial(code ?? '', isSigned)} (${statusText})`);
 }
 
 function denial(code: string, isSigned: boolean): string {
@@ -141,9 +141,9 @@ function denial(code: string, isSigned: boolean): string {
 
 /** Counts the failures of a transfer. */
 type StoreRetries = {
-  /** Waits until the next attempt. @throws StoreError if there is none; the signal's reason */
+  /** Waits until the next attempt. @throws StoreError if no attempts remain; the signal's reason */
   readonly after: (error: unknown) => Promise<void>;
-  /** Something has arrived, so earlier failures are forgotten. */
+  /** Resets the failure count, because data has arrived. */
   readonly reset: () => void;
 };
 
@@ -154,17 +154,17 @@ function retries({ url, address, patience }: StoreTarget, signal: AbortSignal): 
     after: async (error) => {
       signal.throwIfAborted();
       const code = systemCode(error);
-      if (error instanceof StoreError || !(error instanceof PassingFailure || code !== ''))
+      if (error instanceof StoreError || !(error instanceof TransientFailure || code !== ''))
         throw error;
       failures += 1;
       if (error instanceof Silence) silences += 1;
-      const isLasting = /CERT|SIGNATURE|^ERR_(TLS|SSL)|^EPROTO$|^ENOTFOUND$/.test(code);
-      if (isLasting || failures >= patience.attempts || silences >= silenceCountMax) {
+      const isPermanent = /CERT|SIGNATURE|^ERR_(TLS|SSL)|^EPROTO$|^ENOTFOUND$/.test(code);
+      if (isPermanent || failures >= patience.attempts || silences >= silenceCountMax) {
         const tried = failures === 1 ? '' : ` in ${failures} attempts`;
         const reason = `${new URL(address).host} failed${tried}: ${(error as Error).message || code}`;
         throw new StoreError('OBJECT_UNREACHABLE', url, reason, error);
       }
-      // By chance, so that seats do not come back together.
+      // Add jitter, so that seats do not all retry at the same time.
       await wait(patience.pauseMs * 2 ** (failures - 1) * (0.5 + Math.random() / 2), signal);
     },
     reset: () => {
@@ -173,7 +173,7 @@ function retries({ url, address, patience }: StoreTarget, signal: AbortSignal): 
   };
 }
 
-/** Sends a request and uses its answer, again after passing failures. @throws StoreError */
+/** Sends a request and processes its response, retrying after transient failures. @throws StoreError */
 export async function exchange<T>(
   target: StoreTarget,
   request: StoreRequest,
@@ -193,13 +193,13 @@ export type RangeRequest = {
   readonly start: number;
   /** Exclusive. */
   readonly end: number;
-  /** Bytes before the range that are read in vain if the store sends the whole object. */
+  /** Maximum bytes to read and discard before the range, if the store sends the whole object. */
   readonly skippedMax: number;
-  /** Sees each answer, with the size of the object if it tells that. May throw. */
+  /** Called with each response, and the object's size if the response states it. May throw. */
   readonly check?: (response: IncomingMessage, objectBytes: number | null) => void;
 };
 
-/** Exactly the bytes of a range; goes on where a connection broke. @throws StoreError */
+/** Yields exactly the bytes of a range, resuming after a broken connection. @throws StoreError */
 export async function* readRange(
   target: StoreTarget,
   { start, end, skippedMax, check }: RangeRequest,
@@ -225,10 +225,10 @@ export async function* readRange(
           reset();
           yield piece;
         }
-        // An answer that is read to its end leaves its connection for the next request.
+        // Reading a response to its end lets the next request reuse the connection.
         if (at === end && !isExact) break;
       }
-      if (at < end) throw new PassingFailure('its answer ended early');
+      if (at < end) throw new TransientFailure('its answer ended early');
     } catch (error) {
       await after(error);
     } finally {
@@ -237,7 +237,7 @@ export async function* readRange(
   }
 }
 
-/** Where in its object an answer begins. Some stores send a range with the status of a whole. */
+/** The offset at which a response begins. Some stores send a range with the status of a full response. */
 function extentOf({ headers }: IncomingMessage, start: number, end: number) {
   const length = Number(headers['content-length'] ?? Number.NaN);
   const [, first, size] = /^bytes (\d+)-\d+\/(\d+)?/.exec(headers['content-range'] ?? '') ?? [];

@@ -1,19 +1,20 @@
-/** Notices a store that sends nothing, also where each request is cancelled before its own timeout. */
+/** Detects a store that sends nothing, even if each request is cancelled before its own timeout. */
 import { spanText } from '../text.ts';
 import type { SelectedStore, StoreAccess } from './allowed.ts';
 import { StoreError } from './error.ts';
 import { type RangeRequest, readRange } from './requests.ts';
 
 /**
- * For how long a store had sent nothing when a request was cancelled, and when that was. The waves of
- * a small job are shorter than a timeout: if each began anew, no seat would ever abstain or tell why.
+ * How long a store had been silent when a request was cancelled, and when that was. The waves of a small
+ * job are shorter than the timeout, so if the timer restarted with each wave, no seat would ever abstain
+ * or report the cause.
  */
 const stalls = new WeakMap<StoreAccess, { readonly ms: number; readonly atMs: number }>();
 
-/** A range as a whole. @throws StoreError; the signal's reason */
+/** Reads a whole range into memory. @throws StoreError; the signal's reason */
 export async function readWatched(
   { store, target }: SelectedStore,
-  wish: RangeRequest,
+  request: RangeRequest,
   signal: AbortSignal,
 ): Promise<Buffer> {
   const { idleMs } = store.patience;
@@ -21,7 +22,7 @@ export async function readWatched(
   const last = stalls.get(store);
   let sinceMs = performance.now();
   if (last !== undefined && sinceMs - last.atMs < stallMsMax)
-    // A store that is back has time to answer.
+    // Leave a store that has recovered some time to answer.
     sinceMs -= Math.min(last.ms, stallMsMax - idleMs / 5);
   const stop = new AbortController();
   const cancel = (): void => {
@@ -40,9 +41,9 @@ export async function readWatched(
   signal.addEventListener('abort', cancel);
   look();
   try {
-    const range = Buffer.allocUnsafe(wish.end - wish.start);
+    const range = Buffer.allocUnsafe(request.end - request.start);
     let filled = 0;
-    for await (const piece of readRange(target, wish, stop.signal)) {
+    for await (const piece of readRange(target, request, stop.signal)) {
       range.set(piece, filled);
       filled += piece.length;
       sinceMs = performance.now();

@@ -1,17 +1,17 @@
 /**
- * Items that lie in object stores: S3, or web servers that send ranges.
+ * Fetches job items from object stores: S3, or web servers that support range requests.
  *
- * A job signs only the content ids of its items. Beside it travel its *places* (`places.ts`): for
- * each item the name of an object, and a range of it. They are a hint: what is fetched is checked
- * against the content id, so a wrong place can only make an item unavailable.
+ * A job signs only the content ids of its items. Its *places* (`places.ts`) are sent separately, and
+ * give an object name and a byte range for each item. They are only a hint: fetched data is verified
+ * against the content id, so a wrong place can at worst make an item unavailable.
  *
- * - A name is never dialled. It selects one of the stores that the operator has allowed
- *   (`allowed.ts`), whose address is followed by the rest of the name (`names.ts`).
- * - `requests.ts` signs, bounds and repeats requests; `credentials.ts` reads the keys; `stalls.ts`
- *   gives up on a store that sends nothing.
- * - `withStores`, in this file, fetches the stored items of subtasks into files that last as long as
- *   their execution. They are hashed once, and never enter the blob store: so no peer can get them.
- * - `client.ts` is for commands, which list, read and write whatever their user names.
+ * - A name is never used directly as an address. It selects one of the stores that the operator has
+ *   allowed (`allowed.ts`), and the rest of the name is appended to that store's address (`names.ts`).
+ * - `requests.ts` signs requests, times them out and retries them; `credentials.ts` reads the keys;
+ *   `stalls.ts` gives up on a store that sends nothing.
+ * - `withStores`, in this file, fetches the stored items of subtasks into files that exist only while
+ *   the subtasks run. The items are hashed once and never enter the blob store, so no peer can get them.
+ * - `client.ts` is for commands, which list, read and write any object that their user names.
  */
 import { randomUUID } from 'node:crypto';
 import { type FileHandle, open, rm } from 'node:fs/promises';
@@ -44,17 +44,17 @@ export type StoreUse = {
   readonly scratch: string;
 };
 
-/** Requests of one executor that are under way at once. */
+/** Maximum concurrent requests per executor. */
 const requestCountMax = 8;
-/** Bytes of neighbouring items that one request asks for, and of small subtasks that run together. */
+/** Maximum bytes of adjacent items in one request, and of small subtasks that run together. */
 const spanBytesMax = 4 * 1024 * 1024;
-/** Bytes of a scratch file: a task counts offsets in 32 bits. */
+/** Size limit for a scratch file, because a task uses 32-bit offsets. */
 const fileBytesMax = 1024 * 1024 * 1024;
-/** Bytes before a range that are read in vain from a store that sends only whole objects. */
+/** Maximum bytes to read and discard before a range, if a store only sends whole objects. */
 const skippedMax = 16 * 1024 * 1024;
 /**
- * An executor that also takes stored items. A subtask whose items cannot be had is `unavailable`,
- * with the name of the object and the cause as its reason.
+ * Wraps an executor so that it also accepts stored items. A subtask whose items cannot be fetched is
+ * `unavailable`, with the object name and the cause as its reason.
  */
 export function withStores<E extends Executor>(executor: E, use: StoreUse): E {
   const requests = semaphore(requestCountMax);
@@ -67,7 +67,7 @@ export function withStores<E extends Executor>(executor: E, use: StoreUse): E {
     try {
       const failure = await fetchSpans(spans, use.stores, requests, signal);
       if (failure !== null) return [failure];
-      // Subtasks that were left would be fetched again.
+      // Run all fetched subtasks now, because any that were left over would be fetched again.
       const outcomes: SubtaskOutcome[] = [];
       while (outcomes.length < runs.length && outcomes.at(-1)?.kind !== 'local')
         outcomes.push(...(await runNext(runs.slice(outcomes.length), signal)));
@@ -81,7 +81,7 @@ export function withStores<E extends Executor>(executor: E, use: StoreUse): E {
   return { ...executor, runSubtask, runSubtasks };
 }
 
-/** The first subtask, and those after it while they are small together. */
+/** The first subtask, plus the following ones as long as their total size stays small. */
 function firstRuns(runs: readonly SubtaskRun[]): readonly SubtaskRun[] {
   let bytes = 0;
   const tooMany = runs.findIndex(({ items }, at) => {
@@ -91,17 +91,17 @@ function firstRuns(runs: readonly SubtaskRun[]): readonly SubtaskRun[] {
   return tooMany < 0 ? runs : runs.slice(0, tooMany);
 }
 
-/** Items that follow each other in an object, and in a scratch file. */
+/** Items that are contiguous both in an object and in a scratch file. */
 type ItemSpan = {
   readonly items: StoredSource[];
   readonly path: string;
   readonly offset: number;
-  /** Of their range, and of the items themselves. */
+  /** The size of their range in the object, and the size of the items themselves. */
   bytes: number;
   plainBytes: number;
 };
 
-/** Gives each stored item its part of a scratch file. */
+/** Assigns each stored item a range in a scratch file. */
 function layOut(given: readonly SubtaskRun[], scratch: string) {
   const spans: ItemSpan[] = [];
   const paths: string[] = [];
@@ -133,7 +133,7 @@ function continues({ items, bytes, plainBytes }: ItemSpan, next: StoredPlace): b
   return isSmall && next.url === url && next.start === start + bytes;
 }
 
-/** Null once all are in their files. Nothing is written after this has ended. */
+/** Returns null once all spans are in their files. Nothing is written after this returns. */
 async function fetchSpans(
   spans: readonly ItemSpan[],
   stores: readonly StoreAccess[],
@@ -148,12 +148,12 @@ async function fetchSpans(
   const fetcher = async (): Promise<void> => {
     while (next < spans.length && !outer.aborted) {
       const span = spans[next++]!;
-      const leave = await requests.take(signal);
+      const release = await requests.take(signal);
       try {
         if (!files.has(span.path)) files.set(span.path, open(span.path, 'wx', 0o600));
         await fetchSpan(span, stores, await files.get(span.path)!, signal);
       } finally {
-        leave();
+        release();
       }
     }
   };
@@ -198,20 +198,20 @@ async function fetchSpan(
 async function writeAll(file: FileHandle, items: Uint8Array[], offset: number): Promise<void> {
   const bytes = items.reduce((sum, { length }) => sum + length, 0);
   let { bytesWritten: written } = await file.writev(items, offset);
-  // A disk that fills up takes a part, and gives its error for the rest.
+  // A disk that is filling up accepts a partial write, and only reports the error for the remainder.
   while (written < bytes) {
     const rest = Buffer.concat(items).subarray(written);
     written += (await file.write(rest, 0, rest.length, offset + written)).bytesWritten;
   }
 }
 
-const unpack = promisify(zstdDecompress);
+const decompress = promisify(zstdDecompress);
 
-/** Null if the range does not unpack to as many bytes as its place says. */
+/** Returns null if the range does not decompress to the size that its place states. */
 async function itemOf({ head, plainBytes }: StoredPlace, range: Buffer): Promise<Buffer | null> {
   const maxOutputLength = Math.max(1, plainBytes ?? 0);
   const body =
-    plainBytes === null ? range : await unpack(range, { maxOutputLength }).catch(() => null);
+    plainBytes === null ? range : await decompress(range, { maxOutputLength }).catch(() => null);
   if (body?.length !== (plainBytes ?? range.length)) return null;
   return head.length === 0 ? body : Buffer.concat([head, body]);
 }
