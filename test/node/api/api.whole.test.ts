@@ -1,7 +1,8 @@
-// Goal: whatever a node does can be done over HTTP: a job from its submission to its result and
-// its audited receipt, its events, blobs both ways, the chain; and the document describes it all.
-// Method: an embedded network of four, a client that knows HTTP alone; each answer is held against
-// the OpenAPI document; what the document must not let through is tried as well.
+// Goal: everything a node does is available over HTTP and described in the OpenAPI document: submitting
+// a job, getting its events, result and audited receipt, uploading and downloading blobs, and reading
+// the chain.
+// Method: an embedded network of four validators and a plain HTTP client. Each response is validated
+// against the OpenAPI document, and the validation itself is tested with invalid responses.
 import { randomBytes } from 'node:crypto';
 import { readdirSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -46,7 +47,7 @@ let signed: SignedJob;
 let id: string;
 let metrics: ReturnType<typeof createMetrics>;
 
-/** Asks, and holds the answer against the document. */
+/** Sends a request and validates the response against the OpenAPI document. */
 async function get(path: string, init: RequestInit = {}, app: App = api.app): Promise<Response> {
   const response = await ask(app, path, init);
   const method = init.method === 'HEAD' ? 'GET' : (init.method ?? 'GET');
@@ -100,7 +101,7 @@ describe('a job', () => {
       headers: { ...cborBody, ...(key === null ? {} : { 'idempotency-key': key }), ...more },
     });
 
-  test('is unknown, accepted, known, and keeps its key', async () => {
+  test('is accepted, recognized when resubmitted, and bound to its idempotency key', async () => {
     expect((await get(`/v1/jobs/${id}`)).status).toBe(404);
     for (const name of ['', '%ff', 'a%0Ab', 'a'.repeat(101)]) {
       const refused = await post('key-1', undefined, { 'job-name': name });
@@ -126,7 +127,7 @@ describe('a job', () => {
     ]);
   });
 
-  test('is refused by the protocol’s own name', async () => {
+  test("is rejected with the protocol's error code if it is invalid", async () => {
     const bad = { ...signed, signature: new Uint8Array(64) };
     const refused = await post(null, signedJobCodec.encode(bad));
     expect([refused.status, ((await refused.json()) as { code: string }).code]).toEqual([
@@ -138,7 +139,7 @@ describe('a job', () => {
     expect(((await torn.json()) as { code: string }).code).toMatch(/^CODEC_/);
   });
 
-  test('tells its events until it has ended, and goes on where a client stopped', async () => {
+  test('streams its events until it ends, and resumes from Last-Event-ID', async () => {
     const heights: number[] = [];
     const kinds: (string | null)[] = [];
     let endId = '';
@@ -154,9 +155,9 @@ describe('a job', () => {
     expect(heights).toEqual([...heights].sort((a, b) => a - b));
     const from = (last: string): Promise<Response> =>
       get(`/v1/jobs/${id}/events`, { headers: { 'last-event-id': last } });
-    // A standard EventSource comes back after the end, and stops only at this status.
+    // A standard EventSource reconnects after the stream ends, and only stops on status 204.
     expect((await from(endId)).status).toBe(204);
-    // The end is said to all others, whatever height they know.
+    // Any other client receives the final event, whichever height it last saw.
     const again = await from(String(heights.at(-1)));
     const events = [];
     for await (const one of eventsOf(again)) if (one.event !== null) events.push(one.event);
@@ -180,7 +181,7 @@ describe('a job', () => {
     expect((await get(`/v1/jobs/${id}`, { method: 'DELETE' })).status).toBe(409);
   });
 
-  test('is listed, by pages and by state', async () => {
+  test('is listed with pagination and a state filter', async () => {
     const page = async (query: string) =>
       (await (await get(`/v1/jobs${query}`)).json()) as { data: JobView[]; next: string | null };
     expect((await page('?limit=1')).data.map((one) => one.id)).toEqual([id]);
@@ -191,7 +192,7 @@ describe('a job', () => {
 });
 
 describe('the chain', () => {
-  test('can be read by height, hash and name, and only where it is', async () => {
+  test('serves blocks by height, hash or name, and returns 404 for missing ones', async () => {
     const { includedHeight, endedHeight } = await job();
     const block = (await (await get(`/v1/blocks/${includedHeight}`)).json()) as never;
     expect(block).toMatchObject({ items: [{ kind: 'job', job: id }] });
@@ -204,7 +205,7 @@ describe('the chain', () => {
       expect((await get(`/v1/${none}`)).status, none).toBe(404);
     for (const final of ['blocks/final', 'headers/final', 'status', 'health', 'peers', 'duties'])
       expect((await get(`/v1/${final}`)).status, final).toBe(200);
-    // Some seats were drawn for the job, not always the one that it was submitted to.
+    // The node that received the job is not always among the seats drawn for it.
     const pages = await Promise.all(network.nodes.map((node) => node.duties(null, 9)));
     const drawn = pages.findIndex(({ data }) => data.length > 0);
     const { app } = testApi(
@@ -228,7 +229,7 @@ describe('the chain', () => {
     expect([last.data.length, last.next]).toEqual([1, null]);
   });
 
-  test('says what it is: genesis, trust, and the state with or without a proof', async () => {
+  test('serves the genesis, the trust file, and state entries with or without a proof', async () => {
     const genesis = genesisCodec.decode(await bytesOf(await get('/v1/genesis')));
     expect(sameBytes(networkId(genesis), network.network)).toBe(true);
     const trust = parseTrust(await (await get('/v1/trust')).text());
@@ -252,7 +253,7 @@ describe('blobs', () => {
   const long = randomBytes(700_000);
   const cid = formatCid(blobCid(long));
 
-  test('go up in pieces and come down whole, in part, or not at all', async () => {
+  test('can be uploaded in chunks and downloaded whole, by range or conditionally', async () => {
     async function* pieces() {
       for (let at = 0; at < long.length; at += 65_536) yield long.subarray(at, at + 65_536);
     }
@@ -288,14 +289,14 @@ describe('blobs', () => {
     expect((await get(`/v1/blobs/${other}`)).status).toBe(404);
   });
 
-  test('of no bytes is one too', async () => {
+  test('can be empty', async () => {
     const up = await get('/v1/blobs', { method: 'POST', headers: bytesBody });
     const { cid: empty } = (await up.json()) as { cid: string };
     const down = await get(`/v1/blobs/${empty}`);
     expect([down.status, await down.text()]).toEqual([200, '']);
   });
 
-  test('that are small are stored together', async () => {
+  test('can be uploaded as a set if they are small', async () => {
     const post = (body: Uint8Array) =>
       get('/v1/blob-sets', { method: 'POST', body: body as never, headers: bytesBody });
     const set = Array.from({ length: 500 }, (_, at) => utf8(`item ${at}`));
@@ -311,7 +312,7 @@ describe('blobs', () => {
       expect((await post(wrong)).status).toBe(400);
   });
 
-  test('are listed in both forms, and nothing else is a list', async () => {
+  test('can be grouped in a list in either encoding, and invalid lists are rejected', async () => {
     const ids = [blobCid(long), blobCid(utf8('two'))];
     const post = (body: Uint8Array, headers: Record<string, string>) =>
       get('/v1/lists', { method: 'POST', body: body as never, headers });
@@ -333,13 +334,13 @@ describe('blobs', () => {
   });
 });
 
-describe('the document', () => {
+describe('the OpenAPI document', () => {
   test('describes every route, and no other', () => {
     expect(undocumented(api.app, document)).toEqual([]);
     expect(Object.keys(document.paths).length).toBeGreaterThan(18);
   });
 
-  test('a route that it does not know is told, and so is one that is not there', () => {
+  test('the check reports an undocumented route and a documented route that does not exist', () => {
     const { app } = testApi({ ...api.parts });
     app.get('/v1/secret', () => new Response(''));
     expect(undocumented(app, document)).toEqual(['get /v1/secret']);
@@ -350,7 +351,7 @@ describe('the document', () => {
     expect(undocumented(api.app, more)).toEqual(['get /v1/gone']);
   });
 
-  test('an answer of another shape, status or type is told', async () => {
+  test('the check reports a response with the wrong shape, status or content type', async () => {
     const told = (body: unknown, status = 200, type = 'application/json') =>
       deviations(
         document,
@@ -367,7 +368,7 @@ describe('the document', () => {
   });
 });
 
-test('metrics count what happened, and nobody by name', async () => {
+test('metrics count requests, jobs and receipts without exposing job ids', async () => {
   const app = createMetricsApp(metrics, { token: null, allowedHosts: [] }, () => {});
   const text = await (await ask(app, '/metrics')).text();
   const value = (name: string) =>

@@ -1,5 +1,6 @@
-// Goal: new work is held back when more waits than drains in two seconds, and never for long jobs.
-// Method: made-up states of a replica, block after block.
+// Goal: new work is held back when the backlog takes more than two seconds to drain, but never because
+// of long-running jobs.
+// Method: synthetic replica states, one block after another.
 import { expect, test } from 'vitest';
 import { createBacklog } from '../../../node/api/backlog.ts';
 import { hex } from '../../../protocol/brand.ts';
@@ -36,7 +37,7 @@ function scene() {
     state.final = { header: { timeMs }, map: cursor.finish() } as ReplicaState['final'];
     backlog.ms();
   };
-  /** How many of many submissions at once get into the pool. */
+  /** Returns how many of 120 concurrent submissions are admitted to the pool. */
   const room = async (): Promise<number> => {
     const tries = idsFrom(1_000, 120).map((id) =>
       backlog.admit(eager, async () => {
@@ -52,7 +53,7 @@ function scene() {
   return { backlog, block, room };
 }
 
-test('as much may wait as has drained in two seconds, and always a block of it', async () => {
+test('limits the backlog to what drained in two seconds, but always allows a full block', async () => {
   const { backlog, block, room } = scene();
   block(0, idsFrom(0, 1));
   expect([backlog.ms(), await room()]).toEqual([0, 63]);
@@ -64,7 +65,7 @@ test('as much may wait as has drained in two seconds, and always a block of it',
   expect(await room()).toBe(14);
 });
 
-test('jobs that are long, by their word or by their age, keep nobody out', async () => {
+test('jobs that are declared slow or have run for long do not block new submissions', async () => {
   const [declared, aged, unseen] = [scene(), scene(), scene()];
   declared.block(0, idsFrom(0, 64), 10_000);
   aged.block(9_999, idsFrom(0, 64));
@@ -74,7 +75,7 @@ test('jobs that are long, by their word or by their age, keep nobody out', async
     expect([backlog.ms(), await room()]).toEqual([0, 64]);
 });
 
-test('a submission that outbids the waiting work needs no room', async () => {
+test('a submission that outbids the waiting work is admitted despite a full backlog', async () => {
   const { backlog, block } = scene();
   block(0, idsFrom(0, 100));
   const admit = (isAhead: boolean) =>

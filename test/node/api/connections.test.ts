@@ -1,6 +1,7 @@
-// Goal: connections that are broken, slow, greedy or many are bounded, told why, and let go; what
-// listens beyond this machine needs a token.
-// Method: a real node that hears nobody, real listeners, raw sockets; after each, a good request.
+// Goal: broken, slow, greedy or excess connections are limited and closed with a reason. Listening on an
+// address other than loopback requires a token.
+// Method: a real node without peers, real listeners and raw sockets. A valid request follows the bad
+// ones.
 import { randomBytes } from 'node:crypto';
 import { connect, type Socket } from 'node:net';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
@@ -53,7 +54,7 @@ async function listen(limits: Partial<ServerLimits> = {}, streams = {}) {
   return { ...listening, events: api.events };
 }
 
-/** Sends text, and gives all that came back once the other end closes. */
+/** Sends raw text. `closed` resolves to everything received once the server closes the connection. */
 function raw(port: number, ...pieces: readonly string[]) {
   const socket = connect(port, '127.0.0.1');
   sockets.push(socket);
@@ -69,7 +70,7 @@ function raw(port: number, ...pieces: readonly string[]) {
   return { socket, closed, text: () => text };
 }
 
-test('garbage, foreign names and broken request lines are answered with a reason', async () => {
+test('rejects garbage, unknown hosts and malformed request lines with a reason', async () => {
   const { port, events } = await listen();
   const end = 'Connection: close\r\n\r\n';
   for (const [text, expected] of [
@@ -95,7 +96,7 @@ test('garbage, foreign names and broken request lines are answered with a reason
   expect(await (await fetch(`http://127.0.0.1:${port}/livez`)).text()).toBe('live\n');
 });
 
-test('several requests at once are answered in their order', async () => {
+test('answers pipelined requests in order', async () => {
   const { port } = await listen();
   const one = (path: string) => `GET ${path} HTTP/1.1\r\nHost: localhost\r\n`;
   const close = 'Connection: close\r\n\r\n';
@@ -104,7 +105,7 @@ test('several requests at once are answered in their order', async () => {
   expect(text.match(/HTTP\/1.1 \d+/g)).toEqual(['HTTP/1.1 200', 'HTTP/1.1 404', 'HTTP/1.1 200']);
 });
 
-test('a refused upload is read to its end, so that its sender gets the reason', async () => {
+test('drains a rejected upload so that the client receives the error', async () => {
   const { port } = await listen();
   const upload = (path: string, more = '') =>
     `POST ${path} HTTP/1.1\r\nHost: localhost\r\nContent-Type: text/plain\r\n` +
@@ -112,12 +113,12 @@ test('a refused upload is read to its end, so that its sender gets the reason', 
   const next = 'GET /livez HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n';
   const text = await raw(port, upload('/v1/blobs'), upload('/nowhere'), next).closed;
   expect(text.match(/HTTP\/1.1 \d+/g)).toEqual(['HTTP/1.1 415', 'HTTP/1.1 404', 'HTTP/1.1 200']);
-  // The twin: whoever has the connection closed behind the answer hears nothing more.
+  // Control: with `Connection: close`, the next request gets no response.
   const closed = await raw(port, upload('/v1/blobs', 'Connection: close\r\n'), next).closed;
   expect(closed).not.toContain('live');
 });
 
-test('whoever is slow with headers, body or reading is let go', async () => {
+test('disconnects a client that sends headers or a body, or reads the response, too slowly', async () => {
   const { port, events } = await listen({ headersMs: 60, requestMs: 150, idleMs: 500 });
   const slowHeaders = raw(port, 'GET /livez HTTP/1.1\r\nHost: localh');
   const slowBody = raw(
@@ -131,14 +132,15 @@ test('whoever is slow with headers, body or reading is let go', async () => {
     })(),
   );
   const text = formatCid(cid.cid as Cid);
-  // Checked once already: what is slow below is the reader alone.
+  // Verify the blob now, so that only the reader is slow below.
   expect(await node.blobs.size(cid.cid)).toBe(24_000_000);
   const slowReader = raw(port, `GET /v1/blobs/${text} HTTP/1.1\r\nHost: localhost\r\n\r\n`);
   slowReader.socket.pause();
   const reader = new Promise((resolve) => slowReader.socket.on('close', resolve));
   expect(await slowHeaders.closed).toMatch(/^HTTP\/1.1 408 [\s\S]*API_BODY_TOO_SLOW/);
   expect(await slowBody.closed).toMatch(/^HTTP\/1.1 408 /);
-  // What the reader leaves is not made: the answer stands still until it is given up.
+  // The server does not produce data that the client has not read, so the response stalls until it times
+  // out.
   const reasons = () =>
     events.flatMap((one) => (one.kind === 'connection-refused' ? [one.reason] : []));
   for (let i = 0; !reasons().includes('nothing moved'); i++) {
@@ -151,7 +153,7 @@ test('whoever is slow with headers, body or reading is let go', async () => {
   expect((await fetch(`http://127.0.0.1:${port}/livez`)).status).toBe(200);
 });
 
-test('a thousand who listen to events take their places and no more', async () => {
+test('enforces the stream and connection limits on a thousand event listeners', async () => {
   const places = 20;
   const { port, events } = await listen({ connectionCountMax: 600 }, { streamCountMax: places });
   const request = `GET /v1/jobs/${id}/events HTTP/1.1\r\nHost: localhost\r\n\r\n`;
@@ -169,7 +171,7 @@ test('a thousand who listen to events take their places and no more', async () =
   expect(status(200) + status(429)).toBeLessThanOrEqual(600);
   expect(events).toContainEqual({ kind: 'connection-refused', reason: 'too many connections' });
   for (const { socket } of crowd) socket.destroy();
-  // As soon as they are gone their places are free.
+  // Their slots are freed as soon as they disconnect.
   const free = () => events.findLast((one) => one.kind === 'streams')?.open === 0;
   for (let i = 0; !free(); i++) {
     expect(i).toBeLessThan(500);
@@ -179,7 +181,7 @@ test('a thousand who listen to events take their places and no more', async () =
   while (!late.text().includes('event: seen')) await wait(5);
 });
 
-test('a blob goes up and down a real connection as it is', async () => {
+test('a blob is unchanged after upload and download over a real connection', async () => {
   const { address } = await listen();
   const bytes = randomBytes(3_000_000);
   const up = await fetch(`${address}/v1/blobs`, {
@@ -193,7 +195,7 @@ test('a blob goes up and down a real connection as it is', async () => {
   expect((await fetch(`${address}/v1/blobs/${cid}`, { method: 'HEAD' })).status).toBe(200);
 });
 
-test('an upload that breaks off leaves nothing behind', async () => {
+test('an interrupted upload leaves no data behind', async () => {
   const { port } = await listen();
   const before = node.blobs.bytes();
   const { socket, closed } = raw(
@@ -211,7 +213,7 @@ test('an upload that breaks off leaves nothing behind', async () => {
   }
 });
 
-test('only loopback is bound, unless a token guards the rest', async () => {
+test('binds only to loopback unless remote access is enabled and a token is set', async () => {
   const { app, parts } = testApi(lent());
   const start = (one: App, host: string, allowRemote: boolean, port = 0) =>
     startApi({ app: one, host, port, allowRemote, log: parts.log });
@@ -231,7 +233,7 @@ test('only loopback is bound, unless a token guards the rest', async () => {
     code: 'API_LISTEN',
     detail: { reason: 'EADDRINUSE' },
   });
-  // The metrics have a listener of their own, under the same rules.
+  // Metrics have a separate listener, to which the same rules apply.
   const peers = () => [];
   const made = createMetrics({ node, software: 's', peers, measures: [], process: false });
   const metricsApp = createMetricsApp(made, { token: null, allowedHosts: [] }, parts.log);

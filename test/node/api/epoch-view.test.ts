@@ -1,6 +1,6 @@
-// Goal: what a node says of its epoch comes true: who votes, from when on and until when.
-// Method: whole ledgers in which owners ask for things; then nobody does any more, and each epoch is
-// compared with what was foretold. The log of a seat is held against the same epochs.
+// Goal: a node's epoch view correctly predicts which seats vote, from which epoch and until which.
+// Method: owners submit requests to a full ledger. Then the requests stop, and each later epoch is
+// compared with the prediction. A seat's log is checked against the epochs too.
 
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
@@ -21,7 +21,7 @@ import { viewNode } from '../../support/view-node.ts';
 // Long enough for each seat to have a block in every epoch.
 const epochMs = 30_000;
 
-/** Seats that change every 30 seconds; keys 0 to 99 have an account each. */
+/** A network with 30-second epochs, in which keys 0 to 99 each have an account. */
 function changing(seats: number, version = usualRules): LedgerWorld {
   const { keys } = hiddenWorld(seats, 3);
   const accounts = Array.from({ length: 100 }, (_, index) => ({
@@ -31,7 +31,7 @@ function changing(seats: number, version = usualRules): LedgerWorld {
 }
 
 let nonce = 1n;
-/** Orders an action of an account. Returns the codes with which it was refused. */
+/** Orders an account's action. Returns the error codes if it was rejected. */
 function act(world: LedgerWorld, who: number, action: Action): readonly string[] {
   const keys = world.keys.seat(who);
   const more = { nonce: nonce++, actions: [action], price: 1n };
@@ -57,7 +57,7 @@ const view = (world: LedgerWorld, own: number | null = null): EpochView =>
     }),
   );
 
-/** The keys that vote in an epoch, by what was said before. */
+/** The keys that vote in an epoch, as predicted by an earlier epoch view. */
 function foretold({ seats }: EpochView, epoch: number): readonly string[] {
   return seats
     .filter(({ seat, joins, leaves }) => {
@@ -70,7 +70,7 @@ function foretold({ seats }: EpochView, epoch: number): readonly string[] {
     .sort();
 }
 
-test('law: seats vote from and until the epochs that were foretold', () => {
+test('law: seats start and stop voting in the predicted epochs', () => {
   const wish = fc.record({
     who: fc.integer({ min: 0, max: 12 }),
     kind: fc.constantFrom('join', 'join', 'leave', 'rekey'),
@@ -99,21 +99,21 @@ test('law: seats vote from and until the epochs that were foretold', () => {
     }),
     { numRuns: 10, seed: 1 },
   );
-  // Otherwise the law would say nothing.
+  // Without enough seat changes, the property would hold trivially.
   expect(changes).toBeGreaterThan(10);
 }, 60_000);
 
-test('a bond is shown in every epoch until it comes back, in the one that was foretold', () => {
+test('a bond is shown in every epoch until it is returned in the predicted epoch', () => {
   const world = changing(4, 2);
   const owner = keyOf(world, 7);
   const cursor = () => new StateCursor(world.tip.map);
   const bonds = () => bondsOf(cursor(), view(world), owner);
-  /** State and epoch of return, now and after each of some epochs. */
+  /** The bond's state and return epoch, now and after each of the next `epochs` epochs. */
   const watch = (epochs: number): readonly string[] =>
     Array.from({ length: epochs + 1 }, (_, at) => {
       if (at > 0) nextEpoch(world);
       const staked = bonds().reduce((sum, { tokens }) => sum + BigInt(tokens), 0n);
-      // All but what at most three transactions have cost.
+      // Balance and bonds add up, apart from the fees of at most three transactions.
       expect(1_000_000n - cursor().tokens(owner) - staked).toBeLessThanOrEqual(3n);
       return bonds()
         .map(({ state, returns }) => `${state} ${returns?.epoch}`)
@@ -130,7 +130,7 @@ test('a bond is shown in every epoch until it comes back, in the one that was fo
   expect(view(world).number).toBe(8);
 });
 
-test('a node tells its own seat from others, before it votes and until it has ended', () => {
+test('a node reports the state of its own seat from joining to leaving', () => {
   const lines: { msg: string; epoch?: number; seat?: number }[] = [];
   const log = openLog('info', { write: (text) => lines.push(JSON.parse(text)) });
   const words = seatWords(log);
@@ -176,7 +176,7 @@ test('a node tells its own seat from others, before it votes and until it has en
   expect(look().told).toEqual([]);
 });
 
-test('who cannot leave yet is told so, and a network without epochs has none', () => {
+test('shows that a seat cannot leave yet, and prints no epoch for a network without epochs', () => {
   const world = changing(4);
   expect(act(world, 1, { kind: 'leave', key: keyOf(world, 1) })).toEqual([]);
   const { leaves } = view(world).seats[1]!;

@@ -1,6 +1,6 @@
-// Goal: strangers, foreign pages and broken requests are refused by a stable code, held within
-// bounds, and told to the log; those who behave notice nothing.
-// Method: a real node that hears nobody, and requests without a socket.
+// Goal: unauthorized clients, cross-origin pages and malformed requests are rejected with a stable code,
+// limited and logged. Well-behaved clients are not affected.
+// Method: a real node without peers, and in-process requests.
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -37,7 +37,7 @@ beforeAll(async () => {
 });
 afterAll(() => machines.remove());
 
-/** Status and code of a refusal, which is a problem as described. */
+/** Returns the status and code of an error response, after checking it against the problem schema. */
 async function refusal(app: App, path: string, init: RequestInit = {}): Promise<string> {
   const response = await ask(app, path, init);
   expect(response.headers.get('content-type'), path).toBe('application/problem+json');
@@ -47,8 +47,8 @@ async function refusal(app: App, path: string, init: RequestInit = {}): Promise<
   return `${problem.status} ${problem.code}`;
 }
 
-describe('who may ask', () => {
-  test('names that are not ours are not answered, whatever they point at', async () => {
+describe('access control', () => {
+  test('rejects a host name that is not allowed, even if it resolves to this machine', async () => {
     const { app, events } = testApi(lent(), { allowedHosts: ['node.example', 'x.example:8080'] });
     const from = (host: string) => ask(app, '/livez', { headers: { host } });
     for (const host of ['localhost', 'LOCALHOST:1', '127.0.0.1:26922', '[::1]:5', 'node.example:9'])
@@ -56,13 +56,13 @@ describe('who may ask', () => {
     for (const host of ['evil.example', 'localhost.evil.example', '127.0.0.1.nip.io', 'x.example'])
       expect((await from(host)).status, host).toBe(403);
     expect((await from('x.example:8080')).status).toBe(200);
-    // A request line with a name of its own does not get around the header.
+    // An absolute URL in the request line does not bypass the Host check.
     const url = await app.request('http://evil.example/livez', { headers: { host: 'localhost' } });
     expect(url.status).toBe(403);
     expect(events.filter((one) => one.kind === 'answered' && one.status === 403)).toHaveLength(5);
   });
 
-  test('pages of others are refused, and nothing is shared with them', async () => {
+  test('rejects cross-origin requests, and sends no CORS headers or cookies', async () => {
     const { app } = testApi(lent());
     for (const headers of [
       { origin: 'https://evil.example' },
@@ -78,7 +78,7 @@ describe('who may ask', () => {
     const names = [...answer.headers.keys()];
     expect(names.filter((name) => /^(access-control|set-cookie)/.test(name))).toEqual([]);
     expect(answer.headers.get('x-content-type-options')).toBe('nosniff');
-    // What a form can send is not taken, so no page can post without asking first.
+    // Content types that an HTML form can send are rejected, so a page cannot post without a preflight.
     for (const type of ['text/plain', 'application/x-www-form-urlencoded', 'multipart/form-data'])
       for (const path of ['/v1/jobs', '/v1/blobs', '/v1/lists']) {
         const init = { method: 'POST', body: 'x', headers: { 'content-type': type } };
@@ -87,7 +87,7 @@ describe('who may ask', () => {
     expect((await ask(app, '/v1/jobs', { method: 'OPTIONS' })).status).toBe(405);
   });
 
-  test('where there is a token, everything needs it', async () => {
+  test('requires the token on every path once a token is configured', async () => {
     const token = 'a'.repeat(40);
     const { app } = testApi(lent(), { token });
     const paths = ['/livez', '/v1/status', '/openapi.json', '/nowhere'];
@@ -100,7 +100,7 @@ describe('who may ask', () => {
     expect((await ask(app, '/v1/status', { headers })).status).toBe(200);
   });
 
-  test('where reading is open, changes need the token, and a wrong one is refused', async () => {
+  test('with open reads, requires the token for writes and still rejects a wrong token', async () => {
     const token = 'a'.repeat(40);
     const { app } = testApi(lent(), { token, openToRead: true });
     const readOnly = async (headers: Record<string, string>): Promise<unknown> => {
@@ -121,7 +121,7 @@ describe('who may ask', () => {
     expect(await refusal(app, job)).toMatch(/^404 /);
   });
 
-  test('a token file is one that others cannot read, and long enough', async () => {
+  test('accepts a token file only if it is private and holds one long enough token', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'anwansi-token-'));
     const file = (name: string, text: string, mode: number) => {
       const path = join(folder, name);
@@ -146,8 +146,8 @@ describe('who may ask', () => {
   });
 });
 
-describe('what is asked', () => {
-  test('paths are taken literally: no way out, no way round', async () => {
+describe('request validation', () => {
+  test('rejects path traversal, non-canonical paths, bad queries and wrong methods', async () => {
     const { app } = testApi(lent());
     const long = 'a'.repeat(3_000);
     for (const path of [
@@ -188,7 +188,7 @@ describe('what is asked', () => {
     expect([put.status, put.headers.get('allow')]).toEqual([405, 'GET, DELETE, HEAD']);
   });
 
-  test('bodies are bounded by what they say and by what they are', async () => {
+  test('rejects oversized bodies, by declared or actual size, and invalid headers', async () => {
     const { app } = testApi(lent());
     const post = (path: string, body: string, headers: Record<string, string>) =>
       refusal(app, path, { method: 'POST', body, headers });
@@ -211,7 +211,7 @@ describe('what is asked', () => {
     );
   });
 
-  test('a body that stops, drips or breaks is given up, and is never held in memory', async () => {
+  test('aborts a body that stalls, trickles, breaks or is too large, and does not read ahead', async () => {
     const limits = { bytesMax: 1_000, idleMs: 30, graceMs: 60, bytesPerSecondMin: 1_000 };
     const request = (
       pull: (c: ReadableStreamDefaultController<Uint8Array>) => void | Promise<void>,
@@ -249,12 +249,12 @@ describe('what is asked', () => {
     );
     await slowTaker.next();
     await wait(100);
-    // The time that we take is ours, and nothing is read ahead.
+    // Time that the server spends does not count against the client, and nothing is read ahead.
     expect([(await slowTaker.next()).done, pulled]).toEqual([false, 2]);
     await slowTaker.return();
   });
 
-  test('an error that nobody foresaw is told to the log, not to the client', async () => {
+  test('logs an unexpected error without revealing it to the client', async () => {
     const reason = new Error('the secret is 42');
     const { app, events } = testApi(lent(), { findings: () => Promise.reject(reason) });
     const response = await ask(app, '/v1/health');
@@ -272,8 +272,8 @@ describe('what is asked', () => {
   });
 });
 
-describe('a job that waits', () => {
-  test('has no result yet, and says what it waits for', async () => {
+describe('a pending job', () => {
+  test('has no result yet, and reports what it is waiting for', async () => {
     const { app } = testApi(lent());
     for (const what of ['result', 'receipt']) {
       const response = await ask(app, `/v1/jobs/${id}/${what}`);
@@ -289,7 +289,7 @@ describe('a job that waits', () => {
     );
   });
 
-  test('tells its present state once, then signs of life, in a bounded number of streams', async () => {
+  test('streams its current state once, then heartbeats, to a limited number of clients', async () => {
     const limits = { streamCountMax: 2, heartbeatMs: 20, lifeMs: 400 };
     const { app, events } = testApi(lent(), {}, limits);
     const open = (last?: string) =>
@@ -309,13 +309,13 @@ describe('a job that waits', () => {
     const [seen, again] = await Promise.all([listen(first), listen(second)]);
     expect(seen.slice(0, 2)).toEqual(['retry', 'seen']);
     expect(seen.filter((one) => one === 'seen')).toHaveLength(1);
-    // Height 0 is known to the second: it hears of changes alone.
+    // The second client has already seen height 0, so it only receives changes.
     expect(again).not.toContain('seen');
     for (const heard of [seen, again])
       expect(heard.filter((one) => one === 'beat').length).toBeGreaterThan(1);
     const third = await open();
     await third.body?.cancel();
-    // Neither a question for the headers alone nor a client that is gone keeps a place.
+    // Neither a HEAD request nor a disconnected client holds a stream slot.
     for (let i = 0; i < 3; i++) {
       const path = `/v1/jobs/${id}/events`;
       expect((await ask(app, path, { method: 'HEAD' })).status).toBe(200);
@@ -339,7 +339,7 @@ describe('a job that waits', () => {
   });
 });
 
-test('health says the same in its status and in its words', async () => {
+test('a failed health check is reported in both the HTTP status and the body', async () => {
   const failed = {
     name: 'disk',
     state: 'failed',
@@ -359,7 +359,7 @@ test('health says the same in its status and in its words', async () => {
   expect((await ask(app, '/livez')).status).toBe(200);
 });
 
-test('peers come in pages that no coming or going upsets, also those without an id', async () => {
+test('paginates peers in a stable order, including peers without an id', async () => {
   const peer = (id: string, address: string) => ({
     id,
     addresses: [address],
@@ -381,7 +381,7 @@ test('peers come in pages that no coming or going upsets, also those without an 
   expect(seen).toEqual([c, d, a, b]);
 });
 
-test('a log tells a few troubles of a kind each second, and how many it did not', () => {
+test('rate-limits log entries per kind of error and reports how many were suppressed', () => {
   const written: ApiEvent[] = [];
   let now = 1_000;
   const log = boundedLog(

@@ -1,5 +1,6 @@
-// Goal: every job says why it is where it is: what is awaited, from which seats, until when.
-// Method: look at each height of chains of all kinds of seats; compare with what the blocks say.
+// Goal: a job view explains the job's state: what it is waiting for, from which seats, and until when.
+// Method: build chains with honest and faulty seats, and compare the view at each height with the
+// blocks.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { awaitedText, jobView } from '../../../node/api/job-view.ts';
@@ -44,13 +45,13 @@ function grow(world: LedgerWorld, heights: number, stepMs = 4_000): void {
     );
 }
 
-/** A job as those see it who show it on one line. */
+/** The summary of a job that one-line displays use. */
 function shortly(world: LedgerWorld, id: Uint8Array, chain = world.tip) {
   const job = describeJob(chain, id, world.rules);
   return job === null ? null : { state: job.record.state, lanes: job.lanes };
 }
 
-/** What is wrong with a view of a job at a height. */
+/** Lists the errors in the view of a job at a given height. */
 function viewFaults(run: ChainRun, height: number, id: Uint8Array, view: JobView): string[] {
   const cursor = new StateCursor(run.chains[height]!.map);
   const record = cursor.job(id)!;
@@ -90,7 +91,7 @@ function viewFaults(run: ChainRun, height: number, id: Uint8Array, view: JobView
 
 type Phase = NonNullable<JobView['provisional']>['lanes'][number]['phase'];
 
-/** Whether a seat has something left to say in a phase, by what it said. */
+/** Whether a seat still owes a statement in a phase, given its statements so far. */
 function isDue(phase: Phase, wave: number, said: readonly Statement[]): boolean {
   const count = (kind: Statement['kind']): number => said.filter((one) => one.kind === kind).length;
   if (phase === 'closed' || phase === 'drawing') return false;
@@ -104,12 +105,12 @@ const fewRoles = fc.array(
   { minLength: 7, maxLength: 7 },
 );
 
-/** Seats that keep a lane going through all its phases. */
+/** Seat roles that take a lane through all of its phases. */
 const someUnopened: SeatRole[] = [
   ...(['unopened', 'silent', 'unopened', 'unopened', 'honest', 'late', 'silent'] as const),
 ];
 
-test('law: a view is what the chain says, at every height, and names who is awaited', async () => {
+test('law: a job view matches the chain at every height and names the awaited seats', async () => {
   const phases = new Set<string>();
   await fc.assert(
     fc.asyncProperty(fc.nat(500), fewRoles, async (seed, wished) => {
@@ -134,7 +135,7 @@ test('law: a view is what the chain says, at every height, and names who is awai
   expect([...phases].sort()).toEqual(['closed', 'committing', 'drawing', 'opening', 'revealing']);
 });
 
-test('a view that says something else is told', async () => {
+test('the checker detects a view that does not match the chain', async () => {
   const { world, id } = worldOf(4, 3, []);
   grow(world, 1);
   const run = runOf(world);
@@ -158,13 +159,13 @@ test('a view that says something else is told', async () => {
     expect(viewFaults(run, height, id, { ...view, ...twin }), Object.keys(twin)[0]).not.toEqual([]);
 });
 
-describe('sentences', () => {
+describe('status messages', () => {
   const sentence = async (world: LedgerWorld, id: Uint8Array): Promise<string | null> => {
     const node = viewNode({ rules: world.rules, chain: world.tip });
     return (await jobView(node, id, world.tip.header.timeMs))!.awaits;
   };
 
-  test('of a job on its way', async () => {
+  test('describe what a running job is waiting for', async () => {
     const { world, id } = worldOf(4, 3, ['honest', 'silent', 'honest', 'honest']);
     expect(await sentence(world, id)).toMatch(
       /^Awaits the beacon of the next block, which draws its seats: seat \d leads view 3, other seats/,
@@ -174,7 +175,7 @@ describe('sentences', () => {
       /^Awaits commits of seats 0, 1, 2, 3 in lanes 0, 1, until 2023-11-14T22:13:\d\d\.\d{3}Z chain time\.$/,
     );
     expect(awaitedText(shortly(world, id))).toBe('commits of seats 0, 1, 2, 3');
-    // Lanes go on one by one: that of the silent seat waits, and is past its time at last.
+    // Lanes advance independently. The silent seat's lane waits, and eventually passes its deadline.
     grow(world, 1, 250);
     expect(await sentence(world, id)).toMatch(/^Awaits .*\bcommits of seat 1 in lane \d, until/);
     grow(world, 1, 4_000);
@@ -188,7 +189,7 @@ describe('sentences', () => {
     expect(texts.join('\n')).toMatch(/the draw of more seats in lanes? \d/);
   });
 
-  test('of a bound never say that nothing can go wrong', async () => {
+  test('never state an error bound of zero', async () => {
     const { world, id } = worldOf(4, 3, ['silent']);
     const bounds = new Set<string>();
     for (let height = 0; height < 8; height++) {
@@ -201,7 +202,7 @@ describe('sentences', () => {
     expect([...bounds]).not.toContain('0');
   });
 
-  test('on one line: many seats are cut, different waits stand side by side', () => {
+  test('truncate long seat lists and join different waits on one line', () => {
     const awaited = Array.from({ length: 40 }, (_, seat) => seat);
     const lanes = [
       { phase: 'revealing', awaited, untilMs: 1_000 },
@@ -231,17 +232,17 @@ describe('jobs that no final block has ordered', () => {
     [{ signed: job, state, at: clock }] as const;
   const see = (wish: Partial<NodeWish>, now = clock) =>
     jobView(viewNode({ rules, chain: tip, ...wish }), id, now);
-  /** The chain once the job's time is over. */
+  /** The chain after the job's inclusion deadline has passed. */
   const later = (() => {
     const { header } = tip;
     return { ...tip, header: { ...header, timeMs: signed.job.includeByMs + 1 } };
   })();
 
-  test('nobody knows it', async () => {
+  test('an unknown job has no view', async () => {
     expect(await see({})).toBeNull();
   });
 
-  test('pending: which leader, until when', async () => {
+  test('a pending job shows the next leader and its deadline', async () => {
     const view = await see({ submissions: submission('pending') });
     expect(view).toMatchObject({
       state: 'pending',
@@ -254,14 +255,14 @@ describe('jobs that no final block has ordered', () => {
     expect(jobSchema.parse(view)).toEqual(view);
   });
 
-  test('pending where it was only heard of', async () => {
+  test('a job received only by gossip is pending', async () => {
     const view = await see({
       change: ({ pool }) => pool.jobs.set(hex(id), { signed, id: hex(id) }),
     });
     expect(view?.state).toBe('pending');
   });
 
-  test('pending in a block that is not final', async () => {
+  test('a job in a block that is not final is pending', async () => {
     world.block([{ kind: 'job', signed }]);
     const chain = world.tip;
     const view = await see({
@@ -272,7 +273,7 @@ describe('jobs that no final block has ordered', () => {
     expect(view!.awaits).toBe('Awaits that the block at height 3, which orders it, becomes final.');
   });
 
-  test('cancelled, also when its time is over', async () => {
+  test('a cancelled job stays cancelled after its deadline', async () => {
     const view = await see({ submissions: submission('cancelled') });
     expect(view).toMatchObject({ state: 'cancelled', reason: { code: 'JOB_CANCELLED' } });
     expect(view!.awaits).toMatch(/^Awaits nothing: .* until /);
@@ -280,7 +281,7 @@ describe('jobs that no final block has ordered', () => {
     expect(over).toMatchObject({ state: 'cancelled', awaits: null });
   });
 
-  test('expired, once a final block is past its time', async () => {
+  test('a job expires once a final block is past its deadline', async () => {
     const chain = { ...tip, header: { ...tip.header, timeMs: signed.job.includeByMs } };
     const last = await see({ submissions: submission('pending'), chain });
     expect(last?.state).toBe('pending');
@@ -292,7 +293,7 @@ describe('jobs that no final block has ordered', () => {
     });
   });
 
-  test('pending without a quorum: who is missing, and never expired', async () => {
+  test('without a quorum, a job stays pending past its deadline and lists the missing seats', async () => {
     const now = signed.job.includeByMs + 3_600_000;
     const wish = { submissions: submission('pending'), heard: [0, 2] };
     const view = await see(wish, now);
@@ -300,13 +301,13 @@ describe('jobs that no final block has ordered', () => {
     expect(view!.awaits).toBe(
       'Awaits a quorum: 2 seats were heard lately, 3 are needed, missing seats 1, 3; it goes on by itself once enough are back.',
     );
-    // With a quorum, or soon after the last block or the start, the same is no standstill.
+    // No stall is reported if there is a quorum, or soon after the last block or the node's start.
     for (const other of [{ heard: [0, 1, 2] }, { startedAt: now - 5_000 }])
       expect((await see({ ...wish, ...other }, now))?.reason?.code).toBe('JOB_AWAITS_ORDER');
     expect((await see(wish))?.reason?.code).toBe('JOB_AWAITS_ORDER');
   });
 
-  test('an ordered job without a quorum says so too, and keeps its state', async () => {
+  test('an ordered job also reports a missing quorum, and keeps its state', async () => {
     const chain = tip;
     const node = viewNode({ rules, chain, heard: [3] });
     const view = await jobView(node, jobId(ordered.job), clock + 60_000);
@@ -314,7 +315,7 @@ describe('jobs that no final block has ordered', () => {
     expect(view!.awaits).toContain('missing seats 0, 1, 2');
   });
 
-  test('ordered while the store was asked: the chain has the word', async () => {
+  test('the chain takes precedence if the job is ordered during the store lookup', async () => {
     const node = viewNode({ rules, chain: tip, submissions: submission('pending') });
     const racing = {
       ...node,
@@ -327,7 +328,7 @@ describe('jobs that no final block has ordered', () => {
   });
 });
 
-test('a job whose record has left the state is told of as it ended', async () => {
+test('a job whose record was removed from the state is still shown with its outcome', async () => {
   const world = fakeWorld(4, 3);
   const { tip } = world;
   const [id] = world.run([world.job(smallProgram)]);
@@ -341,7 +342,7 @@ test('a job whose record has left the state is told of as it ended', async () =>
   });
 });
 
-test('every reason that the ledger gives a job is explained', () => {
+test('every job reason code from the ledger is documented', () => {
   const reasons = [
     ...['JOB_AWAITS_DRAW', 'JOB_AWAITS_LANES', 'JOB_SETTLED', 'JOB_ITEM_FAILED'],
     ...['LANE_CONTRADICTION', 'JOB_OUT_OF_WAVES', 'PROGRAM_TOO_SLOW', 'PROGRAM_UNRUNNABLE'],

@@ -1,5 +1,5 @@
-// Goal: a page of a list costs the same however long the list is.
-// Method: the real routes over indexes that repeat one real member 10,000 times, and count what is read.
+// Goal: the cost of one page does not depend on the length of the list.
+// Method: run the real routes over indexes that repeat one real entry 10,000 times, and count the reads.
 import { expect, test } from 'vitest';
 import { serialOf } from '../../../node/program/machine.ts';
 import { hex } from '../../../protocol/brand.ts';
@@ -21,7 +21,7 @@ test.each([
   `machines/${machine}/holders`,
   `accounts/${account}/entries`,
   `accounts/${account}/inbox`,
-])('list %# reads one member more than its page has', async (path) => {
+])('list %# reads only one entry more than the page size', async (path) => {
   let reads = 0;
   const repeating = <T>(member: T) =>
     function* (): Generator<T> {

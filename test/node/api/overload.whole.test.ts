@@ -1,6 +1,6 @@
-// Goal: an overloaded node refuses only new work, and only to clients that wait by themselves; those
-// of earlier releases are held, and nothing that was acknowledged is lost.
-// Method: four nodes that order nothing while their gossip is lost; requests without a socket.
+// Goal: an overloaded node rejects only new work, and only from clients that retry by themselves.
+// Requests from older clients are held instead, and no acknowledged job is lost.
+// Method: four nodes that order nothing while their gossip is dropped, and in-process requests.
 import { afterAll, expect, test } from 'vitest';
 import { createClient } from '../../../node/client/http.ts';
 import { hex } from '../../../protocol/brand.ts';
@@ -13,7 +13,7 @@ let isCut = true;
 const machines = await createMachines(4, { faults: { loses: () => isCut } });
 afterAll(() => machines.remove());
 
-test('new jobs wait until the work before them has drained', { timeout: 240_000 }, async () => {
+test('new jobs wait until the backlog has drained', { timeout: 240_000 }, async () => {
   const node = (await machines.start([0, 1, 2, 3]))[0]!;
   const { app, events } = testApi({ node, executor: machines.executor, scratch: machines.root });
   const client = createClient({

@@ -1,6 +1,7 @@
-// Goal: a job that runs tells its best guess: per lane what leads, how much of it is covered.
-// Method: compare each height of chains of all kinds of seats with what their blocks say; get the
-// values that are named from a node that knows them by the reveals of its blocks alone.
+// Goal: a running job reports a provisional result: each lane's leading claim, and how much of the job
+// these claims cover.
+// Method: build chains with honest and faulty seats, and compare the view at each height with the
+// blocks. Fetch the leading values from a node that only has them in the reveals of its blocks.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { jobView } from '../../../node/api/job-view.ts';
@@ -32,7 +33,7 @@ const roles = ['honest', 'lie', 'silent', 'abstain', 'equivocate', 'unopened', '
 const items = 8;
 const subtasks = 3;
 
-/** A chain with one job, ordered at height 2, and all that its seats said about it. */
+/** A chain with one job, ordered at height 2, and all of the seats' statements about it. */
 function runWith(seed: number, wished: readonly SeatRole[], program: WorldProgram = smallProgram) {
   const world = fakeWorld(7, seed, { version: 1 });
   for (const [seat, role] of wished.entries()) world.roles.set(seat, role);
@@ -51,7 +52,7 @@ function runWith(seed: number, wished: readonly SeatRole[], program: WorldProgra
 const claimOf = (claim: { readonly valueCid: Uint8Array | null }): string =>
   claim.valueCid === null ? 'failed' : formatCid(claim.valueCid as never);
 
-/** Votes of each claim of a lane, by the statements of the blocks up to a height. */
+/** Counts the votes for each claim in a lane, from the statements in the blocks up to a height. */
 function votesIn({ blocks }: ChainRun, height: number, id: Uint8Array, lane: number) {
   const votes = new Map<string, Set<number>>();
   for (const [key, said] of saidIn({ blocks: blocks.slice(0, height) })) {
@@ -61,14 +62,14 @@ function votesIn({ blocks }: ChainRun, height: number, id: Uint8Array, lane: num
     const opened = wave === '0' || said.some((one) => one.kind === 'open');
     const twice = said.filter((one) => one.kind === 'commit').length > 1;
     if (reveal?.kind !== 'reveal' || !opened || twice) continue;
-    // Two claims may have one value: what leads is a claim.
+    // Two claims may have the same value, and votes are counted per claim.
     const name = `${claimOf(reveal.claim)} ${hex(reveal.claim.laneRoot)}`;
     votes.set(name, (votes.get(name) ?? new Set()).add(Number(seat)));
   }
   return [...votes].map(([name, seats]) => ({ name, count: seats.size }));
 }
 
-/** Items that a lane holds, one by one. */
+/** Counts the items in a lane, one by one. */
 function itemsOf(lane: number, lanes: number): number {
   let count = 0;
   for (let item = 0; item < items; item++) {
@@ -79,7 +80,7 @@ function itemsOf(lane: number, lanes: number): number {
   return count;
 }
 
-/** What is wrong with the guess of a view. */
+/** Lists the errors in a view's provisional result. */
 function guessFaults(run: ChainRun, height: number, id: Uint8Array, view: JobView): string[] {
   const faults: string[] = [];
   const demand = (holds: boolean, fault: string): unknown => holds || faults.push(fault);
@@ -93,7 +94,7 @@ function guessFaults(run: ChainRun, height: number, id: Uint8Array, view: JobVie
     const most = Math.max(0, ...counted.map(({ count }) => count));
     const leaders = counted.filter(({ count }) => count === votes).map(({ name }) => name);
     const told = leading === null ? null : (leading.cid ?? 'failed');
-    // What is accepted leads, also where more votes for another came in the same block.
+    // An accepted claim leads even if another claim received more votes in the same block.
     demand(accepted || votes === most, `lane ${lane}: ${votes} votes, not ${most}`);
     demand((told === null) === (most === 0), `lane ${lane}: ${told} leads with ${most} votes`);
     demand(
@@ -121,7 +122,7 @@ const programs: readonly WorldProgram[] = [smallProgram, { ...smallProgram, fail
 /** Seats that disagree, and one that keeps a lane open. */
 const quarrel: SeatRole[] = ['lie', 'honest', 'lie', 'honest', 'silent', 'unopened', 'honest'];
 
-test('law: what leads, by how many votes, and what that covers is what the blocks say', async () => {
+test('law: the leading claim, its votes and the coverage match the blocks', async () => {
   const seen = new Set<string>();
   await fc.assert(
     fc.asyncProperty(
@@ -140,7 +141,7 @@ test('law: what leads, by how many votes, and what that covers is what the block
     ),
     {
       numRuns: 16,
-      // Between them, these show every kind that is asked for below.
+      // Together, these examples produce every case that is asserted below.
       examples: [0, 1, 2, 3, 7].flatMap((seed) =>
         programs.map((program): [number, SeatRole[], WorldProgram] => [seed, quarrel, program]),
       ),
@@ -150,7 +151,7 @@ test('law: what leads, by how many votes, and what that covers is what the block
     expect([...seen]).toContain(kind);
 });
 
-/** A height at which one lane has a leading claim, and another none or another. */
+/** Finds the first height at which a lane has a leading claim. */
 async function halfway() {
   const scene = runWith(7, quarrel);
   for (let height = 2; height < scene.run.chains.length; height++) {
@@ -161,7 +162,7 @@ async function halfway() {
   throw new Error('no claim ever led');
 }
 
-test('a view that guesses something else is told', async () => {
+test('the checker detects a wrong provisional result', async () => {
   const { run, id, height, view, first } = await halfway();
   expect(guessFaults(run, height, id, view)).toEqual([]);
   const provisional = view.provisional!;
@@ -192,14 +193,14 @@ test('a view that guesses something else is told', async () => {
   for (const twin of twins) expect(guessFaults(run, height, id, twin)).not.toEqual([]);
 });
 
-test('an end has no guess: what is final is told elsewhere', async () => {
+test('a settled job has no provisional result', async () => {
   const { world, id } = runWith(3, []);
   const view = await viewAt(runOf(world), world.chains.length - 1, id);
   expect(view).toMatchObject({ state: 'settled', provisional: null });
   expect(jobLines(view!, 'http://n').join('\n')).not.toMatch(/guess|provisional|data get/);
 });
 
-test('lines name what leads, what is covered, and how to get a value', async () => {
+test('the output shows the leading claim, the coverage and how to fetch a value', async () => {
   const { view, first } = await halfway();
   const url = 'http://127.0.0.1:26922';
   const text = jobLines(view, url).join('\n');
@@ -221,7 +222,7 @@ test('lines name what leads, what is covered, and how to get a value', async () 
   expect(told).not.toContain('data get');
 });
 
-/** A node that has the blocks of a world on disk, up to a height, and nothing else. */
+/** A node that only has a world's blocks on disk, up to a given height. */
 function readerOf(world: LedgerWorld, onDisk: () => number = () => world.chains.length - 1) {
   const { blocks, chains, rules } = runOf(world);
   const read: number[] = [];
@@ -237,10 +238,10 @@ function readerOf(world: LedgerWorld, onDisk: () => number = () => world.chains.
   return { node, read };
 }
 
-/** A world whose job runs, and what leads in its lanes. */
+/** A world with a running job, and the ids of the leading values in its lanes. */
 async function running(program: WorldProgram = smallProgram) {
   const world = fakeWorld(7, 3, { version: 1 });
-  // Lanes of three seats with one that says nothing never come to an end here.
+  // A three-seat lane with a silent seat never finishes here.
   for (const seat of [4, 5, 6]) world.roles.set(seat, 'silent');
   world.block();
   const signed = world.job(program, { input: { kind: 'generated', items }, subtasks });
@@ -260,7 +261,7 @@ async function running(program: WorldProgram = smallProgram) {
   return { world, named };
 }
 
-test('the document describes the guess as it is told, and nothing else', async () => {
+test('the OpenAPI document accepts the provisional result and rejects other shapes', async () => {
   const { node } = readerOf((await running()).world);
   const { app } = testApi({ node, executor: {} as never, scratch: '' });
   const document = (await (await ask(app, '/openapi.json')).json()) as Document;
@@ -285,8 +286,8 @@ test('the document describes the guess as it is told, and nothing else', async (
   }
 });
 
-describe('a node that knows a value by the reveals alone', () => {
-  test('gives it by the id that the view names, also after a start of its own', async () => {
+describe('a node that only has a value in a reveal', () => {
+  test('serves the value by the id in the job view, even after a restart', async () => {
     const { world, named } = await running();
     for (const start of ['the first', 'another']) {
       const { node } = readerOf(world);
@@ -301,20 +302,20 @@ describe('a node that knows a value by the reveals alone', () => {
     }
   });
 
-  test('has none that nobody revealed, and none that was too long for its reveal', async () => {
+  test('has no value that was never revealed or was too long to fit in its reveal', async () => {
     const { world, named } = await running();
     const { node } = readerOf(world);
     const { app } = testApi({ node, executor: {} as never, scratch: '' });
     const other = formatCid(blobCid(Uint8Array.of(1)));
     expect((await ask(app, `/v1/blobs/${other}`)).status).toBe(404);
-    // The same chain without its bodies: then nothing carries the value.
+    // The same chain without block bodies, so nothing contains the value.
     const bare = { ...readerOf(world).node, block: async () => null, state: node.state };
     expect(await revealedValues(bare)(parseCid(named[0]!)!)).toBeNull();
     const long = await running({ ...smallProgram, padding: 1_100 });
     expect(await revealedValues(readerOf(long.world).node)(parseCid(long.named[0]!)!)).toBeNull();
   });
 
-  test('reads each block once, of those that a running job rests on, however many ask', async () => {
+  test('reads each block since the job was ordered only once, however many requests arrive', async () => {
     const { world, named } = await running();
     const { node, read } = readerOf(world);
     const revealed = revealedValues(node);
@@ -324,13 +325,13 @@ describe('a node that knows a value by the reveals alone', () => {
     const heights = Array.from({ length: world.chains.length - 3 }, (_, place) => place + 3);
     expect(read, 'from the block after the one that ordered it').toEqual(heights);
     expect(await revealed(parseCid(named[0]!)!)).not.toBeNull();
-    // Without a job that runs nothing is read at all.
+    // No block is read if no job is running.
     const idle = readerOf(runWith(3, []).world);
     await revealedValues(idle.node)(strange[0]!);
     expect(idle.read).toEqual([]);
   });
 
-  test('waits for a block that is final and on its way to the disk', async () => {
+  test('waits for a final block that is still being written to disk', async () => {
     const { world, named } = await running();
     let looks = 0;
     const last = world.chains.length - 1;

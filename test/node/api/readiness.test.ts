@@ -1,5 +1,6 @@
-// Goal: status, health and epoch tell who is ready, and warn only of rules that this software lacks.
-// Method: a replica's state is given the words of seats, and looked at.
+// Goal: the status, health and epoch views show which seats are ready for new rules, and warn only about
+// rules that this software does not support.
+// Method: feed readiness announcements into a replica's state, and inspect the views.
 import { expect, test } from 'vitest';
 import { epochOf } from '../../../node/api/epoch-view.ts';
 import { statusOf } from '../../../node/api/status-view.ts';
@@ -10,7 +11,7 @@ import { changing } from '../../support/changing-world.ts';
 import { hiddenWorld } from '../../support/ledger-world.ts';
 import { viewNode } from '../../support/view-node.ts';
 
-/** @param versions - That each seat is ready for; 0 for none. */
+/** @param versions - The version that each seat is ready for, or 0 for none. */
 async function seen(versions: readonly number[], world = changing(7, 3, 2)) {
   const node = viewNode({
     ...{ rules: world.rules, chain: world.tip, seat: 6 },
@@ -29,13 +30,13 @@ async function seen(versions: readonly number[], world = changing(7, 3, 2)) {
   };
 }
 
-test('nothing is said without epochs, or of versions that are no step up', async () => {
+test('reports nothing without epochs, or for versions that are not newer', async () => {
   const nothing = { texts: [], warnings: [], finding: undefined };
   expect(await seen([4], hiddenWorld(7, 1, { version: 2 }))).toEqual(nothing);
   expect(await seen([1, 2])).toEqual(nothing);
 });
 
-test('known rules are no warning', async () => {
+test('does not warn about rules that this software supports', async () => {
   expect(await seen([4, 0, 4])).toMatchObject({
     texts: ['2 of 7 seats are ready for rules 4 (0, 2); 6 are needed'],
     warnings: [],
@@ -44,7 +45,7 @@ test('known rules are no warning', async () => {
   expect((await seen(Array(6).fill(4))).texts[0]).toMatch(/enough: epoch 1 is to begin with them$/);
 });
 
-test('unknown rules are one, also behind known ones', async () => {
+test('warns about unsupported rules, even if supported ones are announced too', async () => {
   expect(await seen([5, 4, 4])).toMatchObject({
     texts: [expect.stringContaining('rules 4 (1, 2)'), expect.stringContaining('rules 5 (0)')],
     warnings: ['NETWORK_RULES_AHEAD'],

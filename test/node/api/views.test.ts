@@ -1,5 +1,5 @@
-// Goal: a node says what is final, whether it keeps up, and what its state holds, never otherwise.
-// Method: real replicas' states, bent one fact at a time; every key of a real state is read back.
+// Goal: a node accurately reports what is final, whether it is in sync, and what its state contains.
+// Method: change real replica states one fact at a time, and read back every key of a real state.
 import { describe, expect, test } from 'vitest';
 import { blockView, headerView, stateEntry } from '../../../node/api/chain.ts';
 import {
@@ -44,7 +44,7 @@ const outside = {
   addresses: ['/ip4/127.0.0.1/tcp/26920/p2p/12D3'],
 };
 
-/** A status of a node of 4 seats, some time after its last final block. */
+/** The status of a node in a four-seat network, some time after its last final block. */
 function see(wish: Partial<NodeWish> = {}, afterMs = 1_000) {
   const node = viewNode({ rules, chain: tip, ...wish });
   return statusOf(node, outside, chainMs + afterMs);
@@ -59,7 +59,7 @@ const inView = (view: number) => (state: ReplicaState) => {
   state.engine = { ...state.engine, view };
 };
 
-/** A quorum vouches for blocks that are asked for. */
+/** Makes the replica wait for blocks that a quorum has certified. */
 const asking = ({ wanted }: ReplicaState): void => {
   const request = { kind: 'final', from: 9 } as const;
   const rest = { view: 9, about: null, prefer: null, out: null, at: 0 };
@@ -67,7 +67,7 @@ const asking = ({ wanted }: ReplicaState): void => {
 };
 
 describe('status', () => {
-  test('says what is final, who is heard, and fits the contract', () => {
+  test('reports the final block and the seats heard from, and matches the schema', () => {
     const status = see({ seat: 2, heard: [0, 2, 3] });
     expect(statusSchema.parse(status)).toEqual(status);
     expect(status).toMatchObject({
@@ -165,7 +165,7 @@ describe('status', () => {
     if (status.reason !== null) expect(status.reason.remedy).not.toBe('');
   });
 
-  test('names the clocks that are off, the own one by the chain too', () => {
+  test('reports skewed clocks, and checks the local clock against chain time too', () => {
     const off = -300_000;
     const others = [0, 1, 2].map((seat) => [seat, off] as const);
     const word = (wish: Partial<NodeWish>, afterMs?: number) => see(wish, afterMs).clock;
@@ -186,7 +186,7 @@ describe('status', () => {
     expect(word({}, -900), 'what voters allow').toMatchObject({ text: null });
   });
 
-  test('what peers say of clocks is a warning; a clock behind the chain is a failure', async () => {
+  test('clock skew reported by peers is a warning; a clock behind the chain is a failure', async () => {
     const clock = async (timeMs: number, clocks: NodeWish['clocks'] = []) => {
       const chain = { ...tip, header: { ...tip.header, timeMs } };
       const node = viewNode({ rules, chain, clocks });
@@ -204,7 +204,7 @@ describe('status', () => {
     expect(await clock(Date.now() + 300_000)).toBe('failed');
   });
 
-  test('a code that nobody explains is a bug', () => {
+  test('throws on an undocumented reason code', () => {
     expect(() => reasonOf('NODE_SLEEPS')).toThrow();
   });
 });
@@ -232,7 +232,7 @@ describe('health', () => {
     expect(health.findings.at(-1)).toMatchObject({ name: 'sync' });
   });
 
-  test('a node that could not go on is unready, whatever it last saw', async () => {
+  test('a node that stopped on an error is unready, whatever its last state', async () => {
     const reason = new StorageError({ code: 'BLOB_NO_SPACE', directory: 'x', bytes: 1 });
     const node = viewNode({ rules, chain: tip, failure: { reason } });
     const status = statusOf(node, outside, chainMs + 1_000);
@@ -255,7 +255,7 @@ describe('health', () => {
 });
 
 describe('blocks', () => {
-  test('a view of a block names what it orders, and who signed', () => {
+  test("a block view lists the block's items and signers", () => {
     const block = { header: draft.header, signature: new Uint8Array(64), items: draft.items };
     const view = blockView({ block, certificate: world.certificate(tip.header.height) });
     expect(blockSchema.parse(view)).toEqual(view);
@@ -274,13 +274,13 @@ describe('blocks', () => {
     expect(odd.items).toEqual([{ kind: 'unknown', job: null, seat: null, lane: null, bytes: 8 }]);
   });
 
-  test('every final block fits the contract', () => {
+  test('every final block matches the schema', () => {
     for (const block of run.blocks)
       expect(blockSchema.safeParse(blockView({ block, certificate: null })).success).toBe(true);
   });
 });
 
-/** Writes a key of the state as people do. */
+/** Formats a state key in human-readable form. */
 function readable(key: Uint8Array): string {
   const text = new TextDecoder('latin1').decode(key);
   const slash = text.indexOf('/');
@@ -294,7 +294,7 @@ function readable(key: Uint8Array): string {
   return tag === 'expiry' ? `${tag}/${big(0)}/${big(8)}` : `${tag}/${big(0)}`;
 }
 
-describe('keys of the state', () => {
+describe('state keys', () => {
   const node = viewNode({ rules, chain: tip });
 
   test('law: every key of a state is shown with its value', () => {
@@ -318,7 +318,7 @@ describe('keys of the state', () => {
     );
   });
 
-  test('so is every key of a network of version 2', () => {
+  test('every state key of a version 2 network matches the schema', () => {
     const world = hiddenWorld(4, 2, { epochMs: 4_000 });
     world.roles.set(1, 'abstain');
     const tags = new Set<string>();
@@ -346,20 +346,20 @@ describe('keys of the state', () => {
     for (const tag of own) expect(tags).toContain(tag);
   });
 
-  test('what is not there is told as absent', () => {
+  test('a missing key has a null value', () => {
     expect(stateEntry(node, stateKeys.seat(4)).value).toBeNull();
     expect(stateEntry(node, stateKeys.seat(3)).value).not.toBeNull();
   });
 });
 
-test('the next leader is the one of whom a block is taken', () => {
+test('the reported next leader is the proposer of the next block', () => {
   for (const [place, { header }] of run.blocks.entries()) {
     const node = viewNode({ rules, chain: run.chains[place]! });
     expect(nextLeader(node)).toEqual({ seat: header.proposer, view: header.view });
   }
 });
 
-test('long lists of seats are cut, and say so', () => {
+test('long seat lists are truncated with a count of the rest', () => {
   expect(seatsText([3])).toBe('seat 3');
   expect(seatsText([1, 2])).toBe('seats 1, 2');
   const many = Array.from({ length: 25 }, (_, seat) => seat);
