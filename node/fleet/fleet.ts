@@ -142,7 +142,7 @@ function openLane(parts: FleetParts, { nameAt, program, windowMs }: LaneFacts): 
   let remoteCount = 0;
   let averageMs = 0;
 
-  // If a lease would outlast the window, run locally, but use workers after a quarter of the window.
+  // If a lease is longer than the window, run locally, but use workers after a quarter of the window.
   const isShort = (): boolean =>
     local && windowMs < leaseMs && performance.now() - begunMs < windowMs / 4;
 
