@@ -37,8 +37,8 @@ export function errorReason({ code, message }: StoreError): string {
 
 /** Decodes such a reason. @param url - The object to name if the reason has another format. */
 export function reasonError(reason: string, url: string): StoreError {
-  const [, code, named = url, said = reason] = /(OBJECT_\w+) (.*?): (.*)/.exec(reason) ?? [];
-  return new StoreError(codes.find((one) => one === code) ?? 'OBJECT_UNREACHABLE', named, said);
+  const [, code, named = url, details = reason] = /(OBJECT_\w+) (.*?): (.*)/.exec(reason) ?? [];
+  return new StoreError(codes.find((one) => one === code) ?? 'OBJECT_UNREACHABLE', named, details);
 }
 
 /** A name without the parts of a URL that may contain secrets: the user info and the query. */
