@@ -104,7 +104,7 @@ const listTopic = (names: NetworkNames): string => names.topic('served' as Topic
 
 /** Options of the gossip library for one network. @see spec/protocol/network.md W3, W5 */
 export function gossipOptions(names: NetworkNames): Partial<GossipsubOpts> {
-  const scored = Object.fromEntries(topics.map((word) => [names.topic(word), { ...topicScore }]));
+  const scored = Object.fromEntries(topics.map((name) => [names.topic(name), { ...topicScore }]));
   const allowedTopics = [...Object.keys(scored), listTopic(names)];
   mark('W3');
   return {

@@ -99,7 +99,7 @@ export function pageFetcher(
       (a, b) => rank(a) - rank(b) || costs.get(a)! - costs.get(b)!,
     );
     const average = averageMs[Math.clz32(pages.length)];
-    let patienceMs =
+    let delayMs =
       average === undefined ? hedgeMs.first : Math.max(hedgeFactor * average, hedgeMs.min);
     const over = new AbortController();
     const signal = AbortSignal.any([fetch.signal, over.signal]);
@@ -113,10 +113,10 @@ export function pageFetcher(
         }
         const asked = ask(peer, fetch, pages, signal).finally(() => running.delete(asked));
         running.add(asked);
-        await withTimeout(Promise.race(running), Math.min(patienceMs, hedgeMs.max), () => {
+        await withTimeout(Promise.race(running), Math.min(delayMs, hedgeMs.max), () => {
           // Back off, so that this node does not ask every peer when it is itself the slow one.
           mark('W75');
-          patienceMs *= 2;
+          delayMs *= 2;
         });
       }
     } finally {
