@@ -1,9 +1,9 @@
-/** Makes elements of a page. Texts become text nodes, so nothing that they say is markup. */
+/** Creates page elements. Strings become text nodes, so they are never interpreted as markup. */
 
 type Child = Node | string | null;
 type Properties<T> = Partial<Omit<T, 'innerHTML' | 'outerHTML' | 'style'>>;
 
-/** An element with properties and children; null is no child. */
+/** Creates an element with properties and children. Null children are skipped. */
 export function element<K extends keyof HTMLElementTagNameMap>(
   name: K,
   properties: Properties<HTMLElementTagNameMap[K]> = {},
@@ -14,14 +14,14 @@ export function element<K extends keyof HTMLElementTagNameMap>(
   return made;
 }
 
-/** An element that the page has from its start. */
+/** Looks up an element of the page's static HTML. */
 export function byId(id: string): HTMLElement {
   const found = document.getElementById(id);
   if (found === null) throw new Error(`the page lacks #${id}`);
   return found;
 }
 
-/** Gives a list these rows. Those that stay are not touched, so they keep the focus. */
+/** Sets the rows of a list. Rows that remain are not touched, so they keep the focus. */
 export function arrange(list: HTMLElement, rows: readonly HTMLElement[]): void {
   for (const row of [...list.children]) if (!rows.includes(row as HTMLElement)) row.remove();
   for (const [at, row] of rows.entries()) {
@@ -30,7 +30,7 @@ export function arrange(list: HTMLElement, rows: readonly HTMLElement[]): void {
   }
 }
 
-/** A stranger's text with its invisible characters written out, so that none can mislead. */
+/** Escapes the invisible characters in untrusted text, so that they cannot mislead the reader. */
 export function visible(text: string): string {
   return text.replace(
     /[^\P{C}\t\n]|[\u2028\u2029]/gu,

@@ -1,14 +1,14 @@
-/** Reproducible random numbers for simulations: each purpose has a stream of its own. */
+/** Reproducible random numbers for simulations, with a separate stream for each purpose. */
 
-/** Uniform numbers of one stream. */
+/** A stream of uniformly distributed numbers. */
 export type Chance = {
   /** An integer in `0..n-1`. */
   readonly below: (n: number) => number;
-  /** True in `percent` of 100 cases. */
+  /** True with a probability of `percent` %. */
   readonly percent: (percent: number) => boolean;
 };
 
-/** A stream of chance named by a seed and a purpose (splitmix32: not for secrets). */
+/** The random stream for a seed and a purpose. It uses splitmix32, which is not suitable for secrets. */
 export function chance(seed: number, purpose: string): Chance {
   let state = seed | 0;
   for (const letter of purpose) state = Math.imul(state ^ letter.charCodeAt(0), 0x9e3779b1);

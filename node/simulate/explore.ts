@@ -1,15 +1,15 @@
 /**
  * The simulator: runs a scenario from many seeds, and shrinks the first run that fails.
  *
- * A *scenario* declares *hosts* (`host.ts`), *machines* and *invariants*. One *run* of it (`world.ts`)
- * is a function of its seed, in virtual time.
+ * A *scenario* declares *hosts* (`host.ts`), *machines* and *invariants*. A *run* of it (`world.ts`)
+ * takes place in virtual time and is determined by its seed.
  *
- * - Hosts run the user's code, and collections by the real replication (`replica.ts`). Their messages
- *   cross `network.ts`.
+ * - Hosts run the user's code, and replicate collections with the real replication code
+ *   (`replica.ts`). Their messages pass through `network.ts`.
  * - Machines run on the real ledger (`ledger.ts`) with their real programs (`program.ts`). Only seats
- *   and consensus are left out. `snapshot.ts` moves that state to another run.
- * - `schedule.ts` makes every choice. Each action and each fault is a *step* of the run's *trace*. A run
- *   can be given a trace in place of its choices, so shrinking is leaving steps out.
+ *   and consensus are left out. `snapshot.ts` carries that state over to another run.
+ * - `schedule.ts` makes every random choice. Each action and each fault is a *step* in the run's
+ *   *trace*. A run can replay a trace instead of making choices, so shrinking just removes steps.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { demand, demandWhole, SimulationError } from './error.ts';
@@ -18,15 +18,15 @@ import type { TraceStep } from './schedule.ts';
 import { runScenario, type Scenario, type SimulatedRun } from './world.ts';
 
 export type ShrunkRun = SimulatedRun & {
-  /** Whether the violation needs each of the steps. False if shrinking reached its limit. */
+  /** Whether every step is needed for the violation. False if shrinking reached its limit. */
   readonly isMinimal: boolean;
-  /** The violation, the steps and the end of the log, for people. */
+  /** A readable report with the violation, the steps and the end of the log. */
   readonly report: string;
 };
 
 const reportedLineCountMax = 40;
 
-/** One run. With `steps`, exactly those actions and faults happen. */
+/** Runs a scenario once. If `steps` is given, exactly those actions and faults happen. */
 export async function simulate(
   scenario: Scenario,
   { seed = 0, steps }: { readonly seed?: number; readonly steps?: readonly TraceStep[] } = {},
@@ -37,8 +37,8 @@ export async function simulate(
 }
 
 /**
- * Null if no run violates an invariant.
- * @param options - `seeds` is their number or their list; `shrinkRuns` bounds the runs for shrinking.
+ * Returns the first failing run, shrunk, or null if no run violates an invariant.
+ * @param options - `seeds` is a count or a list of seeds; `shrinkRuns` limits the runs for shrinking.
  */
 export async function explore(
   scenario: Scenario,
@@ -63,7 +63,7 @@ export async function explore(
   return null;
 }
 
-/** Delta debugging: leaves out ever shorter stretches, as long as the same invariant fails. */
+/** Delta debugging: removes ever shorter ranges of steps, as long as the same invariant fails. */
 async function shrink(
   scenario: Scenario,
   failed: SimulatedRun,

@@ -9,34 +9,34 @@ import { type SimulatedCollection, SimulatedReplica } from './replica.ts';
 export type SimulatedHost = {
   readonly name: string;
   readonly isUp: boolean;
-  /** To a host or a machine. The options are for machines. */
+  /** Sends a message to a host or a machine. The options apply only to machines. */
   send(
     to: string,
     method: string,
     value?: unknown,
     options?: Pick<MachineCall, 'answered' | 'tokens' | 'budget'>,
   ): void;
-  /** Handlers, timers and actions end with a crash. */
+  /** A crash removes all handlers, timers and actions. */
   on(method: string, receive: (message: HostMessage) => void): void;
   after(ms: number, act: () => void): void;
   every(ms: number, act: () => void): void;
   /** An action that the simulator takes at random times, by default once a second. */
   sometimes(name: string, act: () => void, perSecond?: number): void;
-  /** It survives crashes, and replicates with each host that has the same name and algebra. */
+  /** A collection survives crashes, and replicates to each host that uses the same name and algebra. */
   collection<I = unknown, V = I>(name: string, algebra: Algebra<I, V>): SimulatedCollection<I, V>;
 };
 
 type HostProcessParts = {
   readonly links: SimulatedLinks;
   readonly calls: MachineCall[];
-  /** By the name and algebra of their collection. */
+  /** Keyed by the name and algebra of the collection. */
   readonly replicas: Map<string, SimulatedReplica[]>;
   readonly hosts: ReadonlyMap<string, HostProcess>;
-  /** Runs code of the scenario. */
+  /** Runs scenario code, and reports an exception as a violation. */
   readonly guard: (name: string, act: () => unknown) => void;
 };
 
-/** Between the hellos of a collection, and until an adapter looks for its messages again. */
+/** The interval between a collection's hellos, and before an adapter polls for its messages again. */
 const retryMs = 1_000;
 
 export class HostProcess implements SimulatedHost, Reach {
@@ -123,7 +123,7 @@ export class HostProcess implements SimulatedHost, Reach {
     this.#parts.guard(this.name, () => this.#start(this));
   }
 
-  /** A message of a machine waits on the ledger until its host has taken it. */
+  /** Retries until delivery, because a machine's message stays on the ledger until its host takes it. */
   fetch(message: HostMessage): void {
     const { links } = this.#parts;
     links.transmit({
@@ -135,7 +135,7 @@ export class HostProcess implements SimulatedHost, Reach {
     });
   }
 
-  /** Gives the schedule its occasions. */
+  /** Lets the schedule trigger this host's faults and actions. */
   tick(): void {
     const { name } = this;
     const { links, guard } = this.#parts;
@@ -156,7 +156,10 @@ export class HostProcess implements SimulatedHost, Reach {
       for (const replica of this.#replicas.values()) replica.greet(schedule.nowMs / retryMs);
   }
 
-  /** What is begun before `start` would end with the first crash, and the host be idle unnoticed. */
+  /**
+   * Whether the host is up. Throws before `start` has run: anything set up earlier would be lost at
+   * the first crash, and the host would silently go idle.
+   */
   #runs(): boolean {
     const { name } = this;
     demand(this.#starts > 0, `${name} has not started: do this in world.host('${name}', start)`);

@@ -1,4 +1,4 @@
-/** Entry of the package `anwansi/simulate`: hosts, machines and collections in virtual time. */
+/** The entry point of the package `anwansi/simulate`: hosts, machines and collections in virtual time. */
 export { SimulationError } from './error.ts';
 export { explore, type ShrunkRun, simulate } from './explore.ts';
 export type { SimulatedHost } from './host.ts';

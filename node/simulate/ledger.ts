@@ -34,22 +34,22 @@ import { answerAll, type SimulatedProgram } from './program.ts';
 import { type Schedule, tickMs } from './schedule.ts';
 import { type BlockState, formatSnapshot, parseSnapshot } from './snapshot.ts';
 
-/** Tokens of each account; of a new machine and of a budget, as the client gives them. */
+/** Each account's balance, and the client's default for a new machine's balance and for a budget. */
 const accountTokens = 10n ** 15n;
 const defaultTokens = 10_000n;
 /** A turn is ordered, drawn and published in three blocks. */
 const turnMs = 2 * tickMs;
-/** Blocks for all that follows from one message of the set-up. */
+/** Maximum number of blocks for processing one setup message and everything that it triggers. */
 const preparingBlockCountMax = 1_000;
 const seats = 4;
-/** The account that makes the machines. No host can have its name. */
+/** The account that creates the machines. No host can have this name. */
 const maker = 'the set-up';
 
 export type HostMessage = {
   readonly from: string;
   readonly method: string;
   readonly value: unknown;
-  /** If a machine wants an answer: the name to send `answer` to. */
+  /** If a machine expects an answer, the name to send `answer` to. */
   readonly reply?: string;
 };
 
@@ -73,7 +73,7 @@ type LedgerParts = {
   readonly seed: number;
   readonly schedule: Schedule;
   readonly log: (line: string) => void;
-  /** A message has reached the endpoint of a host. */
+  /** Called when a message has reached the endpoint of a host. */
   readonly arrived: (host: string, message: HostMessage) => void;
 };
 
@@ -86,14 +86,14 @@ function simulatedRules(): LedgerRules {
 }
 
 export class SimulatedLedger {
-  /** They go into the next block. */
+  /** The calls that will go into the next block. */
   readonly calls: MachineCall[] = [];
   readonly #rules = (knownRules ??= simulatedRules());
   readonly #parts: LedgerParts;
   readonly #programs = new Map<string, SimulatedProgram>();
-  /** By address. */
+  /** The names of accounts and machines, by address. */
   readonly #names = new Map<string, string>();
-  /** By the context of their replies. */
+  /** Callbacks that are waiting for an answer, by the context of the reply. */
   readonly #unanswered = new Map<string, MachineCall['answered']>();
   #accounts: readonly string[] = [maker];
   #last: BlockState;
@@ -116,7 +116,10 @@ export class SimulatedLedger {
     return formatSnapshot(this.#last, this.#rules.version);
   }
 
-  /** Makes the machines that are not there, lets all reach all, and sends the first messages of new machines. */
+  /**
+   * Creates the missing machines, gives every account capabilities for all hosts and machines, and
+   * sends the first messages to new machines.
+   */
   async populate(
     hosts: readonly string[],
     machines: ReadonlyMap<string, SimulatedProgram>,
@@ -166,7 +169,10 @@ export class SimulatedLedger {
     throw new SimulationError('SIMULATION_ENDLESS', `the machines do not rest after ${what}`);
   }
 
-  /** Applies a block at the time of the schedule. @param endsAll - Whether no lane has to be due. */
+  /**
+   * Applies a block at the schedule's current time.
+   * @param endsAll - Whether to end all lanes, even if they are not due yet.
+   */
   async block(endsAll = false): Promise<void> {
     const { seed, schedule } = this.#parts;
     const { height: below, timeMs: before, due } = this.#last;
@@ -202,7 +208,10 @@ export class SimulatedLedger {
     return entry === null ? undefined : dataOf(entry.value, names);
   }
 
-  /** Runs a step on the last state, and keeps nothing of it. @throws MachineError */
+  /**
+   * Runs a step on the latest state and discards its effects.
+   * @throws MachineError
+   */
   ask(name: string, method: string, data: unknown): unknown {
     const { entry, machine, price, timeMs } = this.#ledger;
     const to = this.#capability(name);
@@ -257,7 +266,7 @@ export class SimulatedLedger {
   }
 
   #send({ from, to, method, value, answered, ...paid }: MachineCall): Promise<void> {
-    // A serial of the ledger, so that no reply within a snapshot has this context.
+    // Use a ledger serial number, so that no reply in a snapshot has the same context.
     const context = `call ${this.#ledger.count('next')}`;
     if (answered) this.#unanswered.set(context, answered);
     const { tokens = 0n, budget = defaultTokens } = paid;
@@ -287,7 +296,7 @@ export class SimulatedLedger {
     this.#unanswered.delete(context);
   }
 
-  /** Leaves in the state what the statements of seats would. */
+  /** Ends a job by making the state changes that the seats' statements would make. */
   #endJob(id: Uint8Array): void {
     const { cursor, result, earners, finished } = this.#ledger;
     const value = this.#runLane(id);
@@ -302,7 +311,7 @@ export class SimulatedLedger {
     finished().set([...(finished().get() ?? []), id]);
   }
 
-  /** Null for a job of `compute`, for a program that nobody has, and where the schedule says so. */
+  /** Returns null for a `compute` job, for an unknown program, or if the schedule injects a failure. */
   #runLane(id: Uint8Array): Uint8Array | null {
     const task = this.#ledger.task(id).get()!;
     if (task.kind !== 'shared') return null;
@@ -315,10 +324,10 @@ export class SimulatedLedger {
       for (const [at, outcome] of outcomes.entries()) {
         const { owner, batches } = turns[turn]!;
         const { from, messages } = batches[at]!;
-        const said = messages.map(({ method, value }) => `${method} ${value.text}`).join('; ');
+        const summary = messages.map(({ method, value }) => `${method} ${value.text}`).join('; ');
         const end = outcome.kind === 'failed' ? `: ${outcome.code} ${outcome.detail}` : '';
         this.#parts.log(
-          `${this.#nameOf(owner.address)} runs ${said} from ${this.#nameOf(from)}${end}`,
+          `${this.#nameOf(owner.address)} runs ${summary} from ${this.#nameOf(from)}${end}`,
         );
       }
     return laneResultCodec.encode(done);

@@ -1,12 +1,12 @@
-/** Virtual time, and the links between simulated hosts, which lose, double and delay. */
+/** Virtual time, and the links between simulated hosts, which lose, duplicate and delay messages. */
 import { demandWhole } from './error.ts';
 import { queue } from './queue.ts';
 import type { Schedule } from './schedule.ts';
 
-/** Of a message that is not delayed. */
+/** The latency of a message that is not delayed. */
 const latencyMs = 10;
 
-/** A host that is apart reaches only those that are apart too. Machines are never down or apart. */
+/** A partitioned (`isApart`) host reaches only other such hosts. Machines are never down or apart. */
 export type Reach = { isUp: boolean; isApart: boolean };
 const reachable: Reach = { isUp: true, isApart: false };
 
@@ -15,7 +15,7 @@ export type Transmission = {
   readonly to: string;
   readonly what: string;
   readonly arrive: () => void;
-  /** Where the receiver drops copies by itself. */
+  /** Set if the receiver drops duplicates itself. */
   readonly isOnce?: boolean;
   readonly lost?: () => void;
 };

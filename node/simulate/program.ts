@@ -15,11 +15,11 @@ import { demand } from './error.ts';
 export type SimulatedProgram = {
   /** Its content id. */
   readonly id: string;
-  /** For the simulator; no stable interface. */
+  /** For use by the simulator; not a stable interface. */
   readonly call: (request: StepRequest) => StepReply;
 };
 
-/** Builds the folder of a machine from its sources, or reads a `.wasm` file. */
+/** Builds a machine's project folder from its sources, or reads a `.wasm` file. */
 export async function loadMachine(place: string | URL): Promise<SimulatedProgram> {
   checkNodeVersion('anwansi/simulate');
   const path = typeof place === 'string' ? resolve(place) : fileURLToPath(place);

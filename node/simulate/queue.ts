@@ -1,10 +1,10 @@
-/** The events of a simulation in order of time, first come first served among equals. */
+/** The events of a simulation in time order; simultaneous events keep their insertion order. */
 
 type QueuedEvent = { readonly at: number; readonly order: number; readonly act: () => void };
 
 export type EventQueue = {
   readonly add: (at: number, act: () => void) => void;
-  /** Takes the next event out, or null when none is left. */
+  /** Removes and returns the next event; null if the queue is empty. */
   readonly next: () => { readonly at: number; readonly act: () => void } | null;
   readonly size: () => number;
 };

@@ -1,4 +1,4 @@
-/** One collection on one simulated host: the real replication, on records in memory. */
+/** One collection on one simulated host: the real replication code, on records in memory. */
 
 import { hex } from '../../protocol/brand.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
@@ -18,7 +18,7 @@ import { addDraft, putDraft } from '../../protocol/replication/verbs.ts';
 import { nativeKeys, nativeSuite, rememberingSuite } from '../crypto.ts';
 import { demand } from './error.ts';
 
-/** Like a collection of `anwansi/replicate`, but at once. */
+/** Like a collection of `anwansi/replicate`, but synchronous. */
 export type SimulatedCollection<I = unknown, V = I> = {
   put(key: string, written: I): void;
   add(key: string, written: I): void;
@@ -35,9 +35,9 @@ type ReplicaParts = {
   readonly transmit: (to: string, what: string, arrive: () => void) => void;
 };
 
-/** The runs of a search sign much the same. */
+/** Cached, because the runs of a search produce mostly the same signatures. */
 const { verify } = rememberingSuite(nativeSuite);
-/** What the clocks of peers show when a simulation begins. */
+/** The time on the peers' clocks when a simulation starts. */
 const firstMs = 1_800_000_000_000;
 
 /** Runs work on records in memory, and stores its changes. */
@@ -57,14 +57,14 @@ export function transactOn<T>(
 }
 
 export class SimulatedReplica {
-  /** Lost in a crash. */
+  /** Pending pulls, which are lost in a crash. */
   readonly pulls = new Map<SimulatedReplica, PullQueue>();
   readonly #records = new Map<string, unknown>();
   readonly #parts: ReplicaParts;
   readonly #all: readonly SimulatedReplica[];
   readonly #scope: Omit<CollectionScope, 'draft' | 'nowMs'>;
 
-  /** @param all - Those of the same collection. This one joins them. */
+  /** @param all - The replicas of the same collection. This replica adds itself to the list. */
   constructor(name: string, algebra: string, all: SimulatedReplica[], parts: ReplicaParts) {
     const definition = { name, algebra, writers: null, order: null, salt: '' };
     let nonces = 0;
@@ -93,7 +93,7 @@ export class SimulatedReplica {
     };
   }
 
-  /** Says hello to the next of the others, and takes the open requests to it as lost. */
+  /** Sends a hello to the next replica in rotation, and treats pending requests to it as lost. */
   greet(round: number): void {
     const others = this.#all.filter((other) => other !== this);
     const to = others[(round + this.#all.indexOf(this)) % others.length];
@@ -117,13 +117,13 @@ export class SimulatedReplica {
     return pull;
   }
 
-  #write(wish: EntryDraft): void {
-    const { key } = wish;
+  #write(entryDraft: EntryDraft): void {
+    const { key } = entryDraft;
     demand(
       typeof key === 'string' && !isPermanent(key),
       'a key is text that does not begin with $',
     );
-    const { added, refusals } = this.#transact((scope) => writeEntries(scope, [wish]));
+    const { added, refusals } = this.#transact((scope) => writeEntries(scope, [entryDraft]));
     if (refusals[0]) throw new CollectionError(refusals[0].code, refusals[0].reason);
     for (const { value } of added) this.#parts.log(`writes ${key} = ${value}`);
     this.#spread(this.#transact(({ draft }) => newsOf(draft, added)));

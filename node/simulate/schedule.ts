@@ -1,8 +1,8 @@
-/** Every choice of a run: drawn from its seed, or read from a trace. */
+/** Makes every choice in a run, by drawing it from the seed or reading it from a trace. */
 import { chance } from './chance.ts';
 import { demand } from './error.ts';
 
-/** Probabilities: of each message, of each host in each second, and of each lane of turns. */
+/** Fault probabilities: per message, per host and second, or per lane of turns. */
 export type FaultRates = Readonly<Record<keyof typeof defaultFaults, number>>;
 
 const defaultFaults = {
@@ -22,18 +22,18 @@ export const noFaults: FaultRates = {
   failedTurns: 0,
 };
 
-/** Something that happened and need not have. */
+/** An action or fault that the schedule chose to trigger. */
 export type TraceStep = {
   readonly atMs: number;
   readonly kind: 'action' | keyof typeof faultKinds;
   readonly subject: string;
-  /** How often it could have happened before. */
+  /** The number of earlier opportunities for this step to happen. */
   readonly occasion: number;
-  /** How long it lasts, or how late the message or its copy is. */
+  /** How long the fault lasts, or how late the message or its duplicate is. */
   readonly ms: number;
 };
 
-/** Between two blocks, and two occasions for actions, crashes and partitions. */
+/** The interval between blocks, and between opportunities for actions, crashes and partitions. */
 export const tickMs = 100;
 const perTick = tickMs / 1_000;
 
@@ -48,7 +48,7 @@ const faultKinds = {
 
 type StepOccasion = Omit<TraceStep, 'ms'>;
 
-/** The steps to take. Found by their occasions, they can follow messages that now come at other times. */
+/** The steps to replay. Matching by `occasion` lets steps follow messages whose timing has changed. */
 export type GivenTrace = { readonly steps: readonly TraceStep[]; readonly by: 'atMs' | 'occasion' };
 
 const keyOf = (choice: StepOccasion, by: GivenTrace['by']): string =>
@@ -58,7 +58,7 @@ const keyOf = (choice: StepOccasion, by: GivenTrace['by']): string =>
 export class Schedule {
   readonly taken: TraceStep[] = [];
   nowMs = 0;
-  /** Otherwise there are no faults and no actions. */
+  /** While this is false, there are no faults and no actions. */
   isStormy = false;
   readonly #seed: number;
   readonly #rates: FaultRates;
@@ -77,7 +77,7 @@ export class Schedule {
     this.#given = (choice) => given.get(keyOf(choice, trace.by));
   }
 
-  /** Its milliseconds if it happens now, else null. */
+  /** Returns the fault's duration in milliseconds if it happens now, otherwise null. */
   fault(kind: keyof typeof faultKinds, subject: string): number | null {
     const { rate, scale, msMax } = faultKinds[kind];
     return this.#choose(kind, subject, this.#rates[rate] * scale, msMax);

@@ -1,4 +1,4 @@
-/** The state of simulated machines between two blocks, and its form as a text. */
+/** The state of simulated machines between two blocks, and its serialization as a string. */
 import { z } from 'zod';
 import { hex, unhex } from '../../protocol/brand.ts';
 import {

@@ -1,4 +1,4 @@
-/** One run of a scenario: its set-up, its events in order of time, and its invariants. */
+/** One run of a scenario: its setup, its events in time order, and its invariants. */
 import { publicAddress } from '../program/machine.ts';
 import { chance } from './chance.ts';
 import { demand, demandWhole, SimulationError } from './error.ts';
@@ -9,10 +9,10 @@ import type { SimulatedProgram } from './program.ts';
 import { type FaultRates, type GivenTrace, Schedule, type TraceStep, tickMs } from './schedule.ts';
 
 export type Scenario = {
-  /** Called anew for each run. All state of the scenario has to be made in it. */
+  /** Called again for each run. All of the scenario's state must be created in it. */
   readonly setup: (world: SimulatedWorld) => void;
   readonly faults?: Partial<FaultRates>;
-  /** The time with actions and faults, and that without, which follows. Each is 10 s by default. */
+  /** The time with actions and faults, and the quiet time after it. Each is 10 s by default. */
   readonly durationMs?: number;
   readonly settleMs?: number;
   /** A snapshot that the machines and the time continue from. */
@@ -20,11 +20,11 @@ export type Scenario = {
 };
 
 export type SimulatedMachine = {
-  /** A message that is handled before the run, without faults; not if the machine is from a snapshot. */
+  /** Sends a message before the run, without faults. Skipped if the machine comes from a snapshot. */
   prepare(method: string, value?: unknown): void;
   /** The value of an entry. */
   get<T>(key: string): T | undefined;
-  /** The answer of a step that is not kept. */
+  /** Runs a step and returns its answer, without keeping its effects. */
   ask<T>(method: string, value?: unknown): T;
 };
 
@@ -33,12 +33,15 @@ export type SimulatedWorld = {
   /** `start` runs at the beginning, and after each crash. */
   host(name: string, start?: (host: SimulatedHost) => void): SimulatedHost;
   machine(name: string, program: SimulatedProgram): SimulatedMachine;
-  /** Checked after each event, or at the end. An invariant fails if it returns false or throws. */
+  /**
+   * `always` is checked after each event, and `eventually` at the end. An invariant fails if it
+   * returns false or throws.
+   */
   always(name: string, holds: () => unknown): void;
   eventually(name: string, holds: () => unknown): void;
   /** A whole number from 0 to `count - 1`. */
   random(count: number): number;
-  /** All machines as of the last block, with the messages and timers that wait for them. */
+  /** All machines as of the last block, with their pending messages and timers. */
   snapshot(): string;
 };
 
@@ -47,14 +50,14 @@ export type SimulatedRun = {
   readonly violation: {
     readonly name: string;
     readonly atMs: number;
-    /** The message of what was thrown, if anything was. */
+    /** The message of the thrown error, if there was one. */
     readonly detail: string;
   } | null;
   readonly steps: readonly TraceStep[];
   readonly log: readonly string[];
 };
 
-/** Events of a run: a few seconds of processor time. */
+/** Maximum number of events in a run: a few seconds of CPU time. */
 const eventCountMax = 1_000_000;
 
 export async function runScenario(
@@ -131,7 +134,7 @@ export async function runScenario(
     eventually: invariant('eventually'),
     random: (count) => {
       demandWhole(count, 'the argument of random', 1);
-      // A stream for each moment: what is drawn stays when earlier steps are taken out.
+      // One stream per instant, so that removing earlier steps does not change later draws.
       const atMs = schedule.nowMs;
       if (stream.atMs !== atMs) stream = { atMs, ...chance(seed, `random ${atMs}`) };
       return stream.below(count);
@@ -166,7 +169,7 @@ export async function runScenario(
   return { seed, violation, steps: schedule.taken, log: links.lines };
 }
 
-/** What a promise does later would happen outside of virtual time, and an invariant would always hold. */
+/** Rejects promises: their work would run outside virtual time, and an invariant would always hold. */
 function synchronous(result: unknown, name: string): unknown {
   if (result instanceof Promise) result.catch(() => {});
   demand(!(result instanceof Promise), `${name}: the code of a scenario cannot be async`);

@@ -1,4 +1,4 @@
-/** Sorts the files that a reader drops on the page into copies for the verifier. */
+/** Classifies the files that a reader drops on the page as copies for the verifier. */
 import { isExportStart, isSideFile } from '../../node/client/tables/input.ts';
 import { type CopyRole, fileKindOf, fileKinds } from '../../node/client/verify/kinds.ts';
 import { moduleSource } from '../../node/client/verify/program.ts';
@@ -19,7 +19,8 @@ export type PageCopy = { readonly file: File; readonly role: CopyRole | 'supplie
 const bytesOf = async (file: Blob): Promise<Uint8Array> => new Uint8Array(await file.arrayBuffer());
 
 /**
- * The role of a file, by its content and name; null if it is chosen as a program and is not one.
+ * Determines a file's role from its content and name; null if it was chosen as a program but is not
+ * one.
  * @param earlier - The copies so far.
  */
 export async function roleOf(

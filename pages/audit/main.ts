@@ -1,12 +1,12 @@
 /**
  * The audit page: verifies a receipt or a proof, without any network.
  *
- * The files that a reader drops or chooses are sorted by their content (`take`): the file to verify, a
- * trust file, or the reader's own copies (`copies.ts`). Each change runs the verifier again (`audit`), and
- * its report replaces the previous one (`report.ts`). Programs run in a sandboxed worker.
+ * The files that a reader drops or chooses are classified by content (`take`) as the file to verify, a
+ * trust file, or the reader's own copies (`copies.ts`). Each change runs the verifier again (`audit`),
+ * and the new report replaces the previous one (`report.ts`). Programs run in a sandboxed worker.
  *
- * `packaging/bundle.ts` makes one HTML file of this folder. It puts in the worker's source, and the
- * meanings of the codes.
+ * `packaging/bundle.ts` bundles this folder into one HTML file. It embeds the worker's source and the
+ * descriptions of the error codes.
  */
 
 import { workerHost } from '../../node/client/verify/host.ts';
@@ -44,9 +44,9 @@ let trust: { readonly name: string; readonly trust: Trust } | null = null;
 let copies: readonly PageCopy[] = [];
 /** Whether the last report asked for another file. The next drop then adds to the copies. */
 let isFileNeeded = false;
-/** They move into each report. */
+/** These buttons are moved into each new report. */
 const buttons = byId('copies');
-/** Number of the latest audit: a report that comes after a later one began is dropped. */
+/** The number of the latest audit. A report is dropped if a newer audit has started. */
 let latest = 0;
 
 /** Whether this browser computes the digest that FIPS 180-4 gives for "abc". */
@@ -55,7 +55,7 @@ function computesRight(): boolean {
   return hex(sha256(utf8('abc'))) === known;
 }
 
-/** Takes files by their content, or in the role that the reader chose, and verifies again. */
+/** Adds files, classified by content or in the role that the reader chose, and verifies again. */
 async function take(files: readonly File[], chosen?: ChosenRole): Promise<void> {
   const notices: string[] = [];
   const note = (file: File, fault: string | null): void => {
@@ -68,10 +68,10 @@ async function take(files: readonly File[], chosen?: ChosenRole): Promise<void> 
     if (fault === undefined) others.push(file);
     else note(file, fault);
   }
-  // Copies belong to the receipt that they came with, or after.
+  // A new receipt discards the copies that were given for the previous one.
   const kept = proof === before ? copies : [];
   const given: PageCopy[] = [];
-  // A program or a side file says what the other files are, and linked files come after the input.
+  // Programs and side files go first, as they identify the other files. Linked files follow the input.
   const linked = proof === null ? [] : await linkedNames(proof.bytes, kept);
   const turn = ({ name }: File): number =>
     /\.(wasm|table)$/.test(name) ? 0 : linked.includes(name) ? 2 : 1;
@@ -101,7 +101,7 @@ async function take(files: readonly File[], chosen?: ChosenRole): Promise<void> 
   await audit();
 }
 
-/** Null if the file was taken; why it cannot be used; or undefined if it is neither of the two. */
+/** Returns null on success, an error message, or undefined if the file is not a proof or trust file. */
 async function takeProofOrTrust(file: File): Promise<string | null | undefined> {
   const start = new Uint8Array(await file.slice(0, trustTextLengthMax + 1).arrayBuffer());
   if (fileKindOf(start) !== null) {
@@ -124,7 +124,7 @@ function takeTrust(name: string, text: string): string | null {
   }
 }
 
-/** A file that the reader has chosen as a trust file, which is never taken for anything else. */
+/** Loads a file that the reader chose as a trust file. It is never treated as anything else. */
 async function takeAsTrust([file]: readonly File[]): Promise<void> {
   const start = new Uint8Array(await file!.slice(0, trustTextLengthMax + 1).arrayBuffer());
   const fault = takeTrust(file!.name, savedText(start) ?? '');
@@ -145,7 +145,7 @@ async function audit(): Promise<void> {
   byId('busy').textContent = 'Checking …';
   byId('no-copies').hidden = copies.length === 0;
   buttons.hidden = byId('no-copies').hidden;
-  // Lets the browser paint: the next step keeps it busy.
+  // Let the browser paint before the next step blocks it.
   await new Promise((resolve) => setTimeout(resolve, 40));
   const report = await reportOf(name, bytes, copies).catch((error: unknown) => `${error}`);
   if (turn !== latest) return;
@@ -158,7 +158,7 @@ async function audit(): Promise<void> {
   byId('report').replaceChildren(...sections);
   byId('report').querySelector('.question')?.append(buttons);
   showButtons(report);
-  // If only the trust is missing, it is what to look at next.
+  // If only the trust file is missing, show that control next.
   if (needsTrust) sections[0]!.after(byId('trust'));
   sections[0]!.focus();
 }
@@ -193,13 +193,13 @@ async function reportOf(
 function showTrust(): void {
   const isDev = trust?.trust.kind === 'dev';
   byId('trust-dev').ariaPressed = String(isDev);
-  const told = trust === null ? 'None yet: nothing can be verified without it.' : trustWords(trust);
-  byId('trusted').replaceChildren(told);
+  const description = trust === null ? 'None yet: nothing can be verified without it.' : trustWords(trust);
+  byId('trusted').replaceChildren(description);
 }
 
-function trustWords({ name, trust: believed }: NonNullable<typeof trust>): string {
-  if (believed.kind === 'dev') return 'Every development network, whose keys are public.';
-  const { network, seats, policy, renewed } = believed;
+function trustWords({ name, trust: trusted }: NonNullable<typeof trust>): string {
+  if (trusted.kind === 'dev') return 'Every development network, whose keys are public.';
+  const { network, seats, policy, renewed } = trusted;
   const since = renewed === undefined ? '' : ` at its start, known up to epoch ${renewed.epoch}`;
   return (
     `${visible(name)}: network ${hex(network).slice(0, 12)} of ${count(seats.length, 'seat')}${since}. ` +
@@ -211,7 +211,7 @@ function chooseWith(id: string, use: (files: readonly File[]) => Promise<void>):
   const input = byId(id) as HTMLInputElement;
   input.addEventListener('change', () => {
     const files = [...(input.files ?? [])];
-    // The same file may have changed when it is chosen again.
+    // Reset, so that choosing the same file again works: it may have changed.
     input.value = '';
     if (files.length > 0) void use(files);
   });
@@ -231,7 +231,7 @@ byId('trust-dev').addEventListener('click', () => {
   showTrust();
   void audit();
 });
-// Files may be dropped anywhere: beside the field, the browser would leave the page to show them.
+// Accept drops anywhere. Otherwise a drop outside the field would make the browser open the file.
 document.addEventListener('dragover', (event) => {
   event.preventDefault();
   byId('drop').classList.add('over');

@@ -1,4 +1,4 @@
-/** Displays the report of the verifier: the verdict, what was asked, the result, how sure it is, the findings. */
+/** Displays the verifier's report: the verdict, the question, the result, the assurance and the findings. */
 
 import type { JobReport } from '../../node/client/verify/chain.ts';
 import type { Fact, ReportFinding } from '../../node/client/verify/evidence.ts';
@@ -11,13 +11,13 @@ import { element, visible } from '../elements.ts';
 import { resultView, textView } from './result.ts';
 import { seatsView } from './seats.ts';
 
-/** Meaning and remedy of the codes that an audit can give, put here by the bundler. */
+/** The meaning and remedy of each code that an audit can report, injected by the bundler. */
 declare const codes: Readonly<Record<string, readonly [meaning: string, remedy: string]>>;
 
 export type ReportView = {
-  /** The first one has the verdict and takes the focus. */
+  /** The first section has the verdict and receives the focus. */
   readonly sections: readonly HTMLElement[];
-  /** Whether another choice of whom to trust could bring a verdict. */
+  /** Whether a different trust setting could lead to a verdict. */
   readonly needsTrust: boolean;
 };
 
@@ -27,7 +27,7 @@ const verdictWords = {
   'cannot-tell': 'CANNOT TELL',
 } as const;
 
-/** What to do here, where the command line has options. */
+/** Remedies for this page, replacing those that refer to command-line options. */
 const remedies: Readonly<Record<string, string>> = {
   AUDIT_NO_TRUST: 'Choose the trust file of its network.',
   AUDIT_OTHER_NETWORK: 'Choose the trust file of its network, if you trust that network.',
@@ -50,7 +50,7 @@ const trustCodes = [
 
 /**
  * @param file - The name of the verified file.
- * @param howToGive - Tells the reader how to give a copy that was not compared.
+ * @param howToGive - Tells the reader how to supply a copy that was not compared.
  */
 export function reportView(report: VerifyReport, file: string, howToGive: string): ReportView {
   const { code, result, facts, assumptions, warnings } = report;
@@ -100,7 +100,7 @@ function codeWords({ verdict, code, isDevelopment }: VerifyReport): string {
   if (code === 'AUDIT_NO_TRUST' && isDevelopment)
     return 'It is from a development network, whose keys are public. If that is what you expect, accept development networks.';
   const [meaning, remedy] = codes[code!] ?? [`The code is ${code}.`, ''];
-  // What to do is the same for all that is refuted: the verdict says it.
+  // All refuted files have the same remedy, which the verdict already states.
   return verdict === 'refuted' ? meaning : `${meaning} ${remedies[code!] ?? remedy}`;
 }
 

@@ -1,4 +1,4 @@
-/** Shows a verified result: a table, a number, JSON as a tree, a text, or bytes; and saves it to a file. */
+/** Shows a verified result as a table, a number, a JSON tree, text or bytes, and saves it to a file. */
 import { formatResult } from '../../node/sql/format.ts';
 import type { SqlResult } from '../../node/sql/result.ts';
 import { utf8Text } from '../../node/text.ts';
@@ -7,18 +7,18 @@ import { sha256 } from '../../protocol/crypto/hash.ts';
 import { count, element, visible } from '../elements.ts';
 import { tableView } from './table.ts';
 
-/** Characters of a text that are shown; the file has all. */
+/** Maximum number of characters shown. The saved file has the full text. */
 const shownLengthMax = 100_000;
 /** Entries of a list or object that are shown at once. */
 const entryCountMax = 200;
-/** Entries of a list or object inside the result, up to which it is open at first. */
+/** A nested list or object with up to this many entries starts out expanded. */
 const openCountMax = 30;
-/** Entries of a list or object that is shown on one line. */
+/** Maximum entries of a list or object that is shown on one line. */
 const lineCountMax = 4;
-/** Digits of a number that is shown as one. */
+/** Maximum length of a result that is formatted as a number. */
 const digitCountMax = 60;
 
-/** @param table - The rows of the result, if it is that of a query. */
+/** @param table - The rows of the result, if the job was a query. */
 export function resultView(
   result: Uint8Array,
   receiptName: string,
@@ -31,7 +31,7 @@ export function resultView(
     const download = `${receiptName.replace(/\.receipt$/, '')}.${type}`;
     return element('a', { className: 'button', download, href: URL.createObjectURL(blob) }, words);
   };
-  // Without the mark, Excel takes the file for Windows-1252.
+  // Without a byte order mark, Excel reads the file as Windows-1252.
   const csv = table && link('Save as CSV', `\ufeff${formatResult(table, 'csv')}`, 'csv');
   return element(
     'section',
@@ -70,7 +70,7 @@ export function textView(text: string, rest = 'The saved file has the rest.'): H
   return element('pre', { tabIndex: 0, dir: 'auto' }, shown, more);
 }
 
-/** Digits in groups of three; what is copied has no gaps. */
+/** Groups the digits in threes. Copied text has no gaps. */
 function numberView(text: string): HTMLElement {
   const [whole = '', rest] = text.split('.');
   const groups = whole.split(/(?=(?:\d{3})+$)/).map((digits) => element('span', {}, digits));
@@ -79,7 +79,7 @@ function numberView(text: string): HTMLElement {
 
 // JSON as a tree.
 
-/** A number as it was written, because reading it could change it. */
+/** A number as it was written, because parsing it could change its value. */
 class WrittenNumber {
   readonly text: string;
   constructor(text: string) {
@@ -89,7 +89,7 @@ class WrittenNumber {
 
 type Container = readonly unknown[] | Readonly<Record<string, unknown>>;
 
-/** A list or an object; null for other texts. */
+/** Parses a JSON array or object; null for any other text. */
 function jsonOf(text: string): Container | null {
   if (!/^\s*[[{]/.test(text)) return null;
   const keep = (_: string, value: unknown, context?: { readonly source?: string }): unknown =>
@@ -118,7 +118,7 @@ function tree(name: string | null, value: unknown, depth = 0): HTMLElement {
     ? `[${count(entries.length, 'item')}]`
     : `{${count(entries.length, 'entry', 'entries')}}`;
   const made = element('details', {}, element('summary', {}, label, size));
-  // Children are made when they are first looked at: a result can have millions.
+  // Create children on first expansion, because a result can have millions.
   made.addEventListener('toggle', () => addEntries(made, entries, depth + 1), { once: true });
   made.open = depth === 0 || (depth === 1 && entries.length <= openCountMax);
   return made;

@@ -4,7 +4,7 @@ import { count, element } from '../elements.ts';
 
 type SeatVerdict = LaneReport['seats'][number]['verdict'];
 
-/** A sign for each, so that no one needs the colours; the gravest first. */
+/** A symbol for each verdict, so that color is not needed; the most serious first. */
 const signs: Readonly<Record<SeatVerdict, readonly [sign: string, meaning: string]>> = {
   equivocating: ['‼', 'contradicted itself'],
   dissenting: ['✗', 'had another result'],
@@ -19,18 +19,18 @@ export function seatsView(lanes: readonly LaneReport[], seatCount: number): HTML
   const slots = lanes.flatMap(({ lane, seats }) => seats.map((slot) => ({ ...slot, lane })));
   const drawn = [...new Set(slots.map(({ seat }) => seat))].sort((a, b) => a - b);
   const rows = drawn.map((seat) => {
-    const deeds = (Object.keys(signs) as SeatVerdict[]).flatMap((verdict) => {
+    const outcomes = (Object.keys(signs) as SeatVerdict[]).flatMap((verdict) => {
       const own = slots.filter((slot) => slot.seat === seat && slot.verdict === verdict);
       const parts = new Set(own.map(({ lane }) => lane)).size;
       const where = lanes.length === 1 ? '' : ` in ${count(parts, 'part')}`;
       return parts === 0 ? [] : [{ verdict, words: signs[verdict][1] + where }];
     });
-    const { verdict } = deeds[0]!;
+    const { verdict } = outcomes[0]!;
     return element(
       'li',
       {},
       element('span', { className: `seat ${verdict}`, ariaHidden: 'true' }, signs[verdict][0]),
-      ` Seat ${seat} ${deeds.map(({ words }) => words).join(', ')}`,
+      ` Seat ${seat} ${outcomes.map(({ words }) => words).join(', ')}`,
     );
   });
   const parts = lanes.length === 1 ? '' : `, for the ${lanes.length} parts of the job`;

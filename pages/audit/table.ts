@@ -7,9 +7,9 @@ import { count, element } from '../elements.ts';
 const cellCountMax = 2_000;
 
 export function tableView({ columns, rows }: SqlResult): readonly HTMLElement[] {
-  const areTexts = columns.map((_, at) => rows.some((row) => typeof row[at] === 'string'));
-  const classOf = (at: number): string => (areTexts[at] ? '' : 'figure');
-  const titles = columns.map((title, at) =>
+  const hasStrings = columns.map((_, at) => rows.some((row) => typeof row[at] === 'string'));
+  const classOf = (at: number): string => (hasStrings[at] ? '' : 'figure');
+  const headers = columns.map((title, at) =>
     element('th', { scope: 'col', className: classOf(at) }, cellText(title)),
   );
   const body = element('tbody');
@@ -33,7 +33,7 @@ export function tableView({ columns, rows }: SqlResult): readonly HTMLElement[] 
   };
   more.addEventListener('click', addRows);
   addRows();
-  const table = element('table', {}, element('thead', {}, element('tr', {}, ...titles)), body);
+  const table = element('table', {}, element('thead', {}, element('tr', {}, ...headers)), body);
   const frame = element(
     'div',
     { className: 'rows', tabIndex: 0, role: 'region', ariaLabel: 'Rows of the result' },

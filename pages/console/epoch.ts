@@ -1,11 +1,11 @@
-/** Shows the epoch, and which seats come and go. */
+/** Shows the epoch, and which seats are joining or leaving. */
 import { readinessTexts } from '../../node/api-schema/readiness-text.ts';
 import type { EpochSeat, EpochView } from '../../node/client/http.ts';
 import { spanText } from '../../node/text.ts';
 import { byId, element } from '../elements.ts';
 import { say } from './overview.ts';
 
-/** Changes that are listed; the others are counted. */
+/** Maximum number of changes listed; the rest are only counted. */
 const changesShownMax = 8;
 
 export function showEpoch(view: EpochView): void {

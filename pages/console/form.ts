@@ -1,4 +1,4 @@
-/** The form that runs a query or a program with files of the reader's. */
+/** The form that runs a query or a program on the reader's files. */
 
 import type { RunEvent } from '../../node/client/run.ts';
 import { plainText } from '../../node/text.ts';
@@ -17,7 +17,7 @@ import type { PageWork } from './worker.ts';
 const jobNameMax = 100;
 
 export type RunForm = {
-  /** On a development network a public account pays; on others the reader's own. */
+  /** On a development network a public account pays; on other networks the reader's account does. */
   readonly isFor: (isDev: boolean) => void;
 };
 
@@ -49,7 +49,7 @@ export function openForm(network: WatchedNetwork, panel: JobPanel): RunForm {
     byId('file-words').textContent = input;
   };
 
-  /** What is to be computed, and what to call it. */
+  /** Returns the work to run and its name. */
   const workOf = async (): Promise<readonly [PageWork, string]> => {
     const { name, bytes, input, fields: wanted } = program();
     const files = input === null ? [] : [...(file.files ?? [])];
@@ -66,7 +66,7 @@ export function openForm(network: WatchedNetwork, panel: JobPanel): RunForm {
       ];
     const module = own.files?.[0];
     if (module === undefined) throw new Error('Choose your program first.');
-    // One byte too many is enough to have it refused for its size.
+    // Reading one byte over the limit is enough to get an oversized module rejected.
     const built = new Uint8Array(await module.slice(0, largeProgramBytesMax + 1).arrayBuffer());
     return [{ program: built, input: chosen, params: values[0]!.trim() }, titled(module.name)];
   };
@@ -83,7 +83,7 @@ export function openForm(network: WatchedNetwork, panel: JobPanel): RunForm {
       say(byId('run-state'), eventWords(event));
       if (event.kind === 'ended') receipt.resolve(event.receipt);
       if (event.kind !== 'progress' || event.job === job) return;
-      // Opened once: after that, the reader may look at another job.
+      // Open the job only once, so that the reader can then switch to another job.
       job = event.job;
       network.look();
       panel.open(job, receipt.promise);
@@ -159,7 +159,7 @@ async function seedOf(file: File | null): Promise<Uint8Array> {
   const text = file.size > 1_024 ? '' : await file.text();
   const seed = unhex(text.trim());
   if (seed?.length === seedBytes) return seed;
-  // Never the content: it may be most of a secret.
+  // Never show the content, which may be most of a secret.
   throw new Error(
     `${visible(file.name)} is no key file: it has ${2 * seedBytes} hexadecimal digits.`,
   );

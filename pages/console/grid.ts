@@ -1,13 +1,13 @@
 /**
  * Draws the subtasks of a job as a grid of cells.
  *
- * Subtasks in the same state lie side by side, so a stretch of them is at most three rectangles: a
- * redraw takes as long for a hundred thousand subtasks as for a few.
+ * Subtasks in the same state are adjacent, so a run of them is at most three rectangles. A redraw
+ * therefore takes no longer for a hundred thousand subtasks than for a few.
  */
 
 export type CellState = 'waiting' | 'executed' | 'committed' | 'accepted' | 'failed' | 'none';
 
-/** Neighbouring subtasks in the same state. */
+/** Adjacent subtasks in the same state. */
 export type CellRun = { readonly count: number; readonly state: CellState };
 
 export type GridShape = {
@@ -15,7 +15,7 @@ export type GridShape = {
   readonly side: number;
   readonly columns: number;
   readonly rows: number;
-  /** Subtasks that one cell stands for. */
+  /** The number of subtasks that one cell represents. */
   readonly each: number;
 };
 
@@ -24,7 +24,7 @@ const sideMax = 20;
 /** Cells smaller than this have no gaps. */
 const gapSideMin = 5;
 
-/** The largest cells with which all subtasks fit. */
+/** Chooses the largest cell size at which all subtasks fit. */
 export function gridShape(subtasks: number, width: number, heightMax: number): GridShape {
   const fits = (side: number): number => Math.floor(width / side) * Math.floor(heightMax / side);
   let side = sideMax;
@@ -32,13 +32,13 @@ export function gridShape(subtasks: number, width: number, heightMax: number): G
   const each = Math.max(1, Math.ceil(subtasks / Math.max(1, fits(side))));
   const cells = Math.ceil(subtasks / each);
   const rows = Math.ceil(cells / Math.max(1, Math.floor(width / side)));
-  // Rows of about the same length: a last one with a single cell would look like a mistake.
+  // Balance the rows, because a last row with a single cell would look like a mistake.
   return { side, columns: Math.ceil(cells / rows), rows, each };
 }
 
 type Rectangle = (x: number, y: number, width: number, height: number) => void;
 
-/** What the grid needs of a canvas. */
+/** The canvas operations that the grid needs. */
 type Brush = { readonly fillRect: Rectangle; readonly clearRect: Rectangle; fillStyle: unknown };
 
 /** Fills the cells of all runs, and draws the gaps between them. */
@@ -64,7 +64,7 @@ export function paintGrid(
   for (let row = 1; row <= rows; row++) brush.fillRect(0, row * side - gap, columns * side, gap);
 }
 
-/** Cells `first` to `end - 1`: the rest of a row, whole rows, the begin of a row. */
+/** Fills cells `first` to `end - 1`: the rest of a row, whole rows, then the start of a row. */
 function fillCells(brush: Brush, first: number, end: number, side: number, columns: number): void {
   for (let at = first; at < end; ) {
     const column = at % columns;

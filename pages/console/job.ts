@@ -1,4 +1,4 @@
-/** Shows one job as it runs, and what the audit of its receipt says. */
+/** Shows one job as it runs, and the outcome of auditing its receipt. */
 
 import { isEnd } from '../../node/client/gateway.ts';
 import type { JobView } from '../../node/client/http.ts';
@@ -14,9 +14,9 @@ import { openGrid } from './subtasks.ts';
 import { failureText, jobTitle, stateWords } from './words.ts';
 
 export type JobPanel = {
-  /** Shows a job, and checks its receipt as soon as it comes. */
+  /** Shows a job, and checks its receipt as soon as it arrives. */
   readonly open: (id: string, receipt: Promise<Uint8Array | null>) => void;
-  /** The latest jobs: the newest one is shown until the reader chooses another. */
+  /** Receives the latest jobs. The newest is shown until the reader chooses another. */
   readonly offer: (jobs: readonly JobView[]) => void;
 };
 
@@ -83,7 +83,7 @@ function openJob(id: string, network: WatchedNetwork): OpenJob {
     say(badge, stateWords[job.state].name);
     badge.className = `badge ${job.state}`;
     say(state, sentenceOf(job));
-    // One that ended early did not take them all.
+    // Hide the steps of a job that ended early, since it did not go through them all.
     course.hidden = isEnd(job) && job.state !== 'settled' && job.state !== 'failed';
     for (const [at, mark] of stepMarks.entries()) {
       mark.className = at < step ? 'done' : '';
@@ -131,7 +131,7 @@ function sentenceOf(job: JobView): string {
   const isBad = state === 'expired' || state === 'voided' || state === 'failed';
   if (reason !== null && (isBad || reason.code === 'NETWORK_NO_QUORUM'))
     return `${sentence} ${visible(reason.meaning)}`;
-  // What a running job waits for is told lane by lane.
+  // For a running job, the lane list shows what each lane is waiting for.
   return awaits === null || provisional !== null ? sentence : `${sentence} ${visible(awaits)}`;
 }
 

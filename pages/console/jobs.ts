@@ -19,7 +19,7 @@ export function openJobList(): JobList {
       for (const id of rows.keys()) if (!jobs.some((job) => job.id === id)) rows.delete(id);
       for (const job of jobs) {
         const row = rows.get(job.id) ?? element('li');
-        // Kept as it is if nothing changed, so that the focus stays.
+        // Leave an unchanged row alone, so that it keeps the focus.
         const state = `${job.state} ${jobTitle(job)}`;
         if (row.dataset.state !== state) row.replaceChildren(jobLink(job));
         row.dataset.state = state;
@@ -45,7 +45,7 @@ function jobLink(job: JobView): HTMLElement {
   );
 }
 
-/** The job in the address of the page; null if none was chosen. */
+/** The job id in the page's URL; null if no job was chosen. */
 export function chosenJob(): string | null {
   return /^#job=([0-9a-f]{64})$/.exec(location.hash)?.[1] ?? null;
 }

@@ -6,7 +6,7 @@ import { clockText } from './words.ts';
 
 type Lane = NonNullable<JobView['provisional']>['lanes'][number];
 
-/** Lanes that are listed; unfinished ones first. */
+/** Maximum number of lanes listed, unfinished ones first. */
 const shownCountMax = 12;
 
 export function laneList({ provisional }: JobView): readonly HTMLElement[] {
@@ -36,7 +36,7 @@ function laneRow(lane: Lane): HTMLElement {
   );
 }
 
-/** A dot for each seat that must agree, filled if one does. */
+/** One dot for each seat that must agree, filled for each seat that does. */
 function votesPicture({ votes, needed }: Lane): HTMLElement {
   const dots = Array.from({ length: Math.max(votes, needed) }, (_, at) =>
     element('i', { className: at < votes ? 'given' : '' }),

@@ -1,4 +1,4 @@
-/** Lists the machines, and shows one: its state, inbox, turns and holders. All on the node's word. */
+/** Lists machines and shows one's state, inbox, turns and holders, as reported by the node (unverified). */
 
 import { capabilityText, short } from '../../node/client/capability-text.ts';
 import type { Client, EntryView, MachineView } from '../../node/client/http.ts';
@@ -7,24 +7,24 @@ import { unhex } from '../../protocol/brand.ts';
 import { byId, count, element, visible } from '../elements.ts';
 import { listed, lookingAt, renew } from './panel.ts';
 
-/** Rows of each list, and characters of an entry. */
+/** Maximum rows per list, and maximum characters per entry. */
 const limit = 20;
 const textLengthMax = 300;
 
-/** Returns what to call when there may be news. */
+/** Returns a function that refreshes the panel. */
 export function openMachines(node: Client): () => void {
   const search = byId('machine-search') as HTMLInputElement;
   let chosen: string | undefined;
   const show = async (): Promise<void> => {
-    const front = search.value.trim().toLowerCase();
-    const { data, next } = await node.machines({ limit, cursor: front });
-    const found = data.filter(({ address }) => address.startsWith(front));
+    const prefix = search.value.trim().toLowerCase();
+    const { data, next } = await node.machines({ limit, cursor: prefix });
+    const found = data.filter(({ address }) => address.startsWith(prefix));
     chosen = /^#machine=([0-9a-f]{64})$/.exec(location.hash)?.[1] ?? chosen ?? found[0]?.address;
     renew(
       byId('machines'),
       found.map((machine) => machineRow(machine, chosen)),
     );
-    const more = next?.startsWith(front) ? 'There are more: type an address.' : '';
+    const more = next?.startsWith(prefix) ? 'There are more: type an address.' : '';
     byId('machines-more').textContent = found.length === 0 ? 'No machine found.' : more;
     if (chosen !== undefined) renew(byId('machine'), await machineParts(node, unhex(chosen)!));
   };

@@ -1,15 +1,15 @@
 /**
  * The console: shows a network as one of its nodes sees it, and runs jobs on it.
  *
- * - `network.ts` asks the node again and again, and hands on what changed.
- * - `overview.ts` shows the state, the seats and the blocks, `epoch.ts` who comes and goes.
- * - `jobs.ts` lists the jobs, `machines.ts` shows machines, `tables.ts` tables.
- * - `job.ts` shows one job: its lanes, its subtasks (`grid.ts`), a guess of its result, its receipt.
- * - `form.ts` runs a query or a program (`programs.ts`) with files of the reader's.
- * - `worker.ts` is what takes long: running a job and auditing a receipt. `tasks.ts` starts it.
+ * - `network.ts` polls the node and reports what changed.
+ * - `overview.ts` shows the state, the seats and the blocks. `epoch.ts` shows who joins and leaves.
+ * - `jobs.ts` lists the jobs, `machines.ts` shows machines, and `tables.ts` shows tables.
+ * - `job.ts` shows one job: its lanes, its subtasks (`grid.ts`), a provisional result and its receipt.
+ * - `form.ts` runs a query or a program (`programs.ts`) on the reader's files.
+ * - `worker.ts` does the slow work: running a job and auditing a receipt. `tasks.ts` starts it.
  *
- * `packaging/bundle.ts` makes one HTML file of this folder. Its only script is also that of the
- * worker, so that nothing is loaded or kept twice.
+ * `packaging/bundle.ts` bundles this folder into one HTML file. The page and the worker share its only
+ * script, so that nothing is loaded or stored twice.
  */
 import './zod-no-eval.ts';
 

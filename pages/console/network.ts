@@ -1,4 +1,4 @@
-/** Follows a network through the node that served this page, as long as somebody looks. */
+/** Polls a network through the node that served this page, while the page is visible. */
 
 import { wait } from '../../node/async.ts';
 import {
@@ -14,7 +14,7 @@ import {
 import { isDevGenesis } from '../../protocol/receipt/trust.ts';
 import { failureText } from './words.ts';
 
-/** What is new of a network. */
+/** An update about the network. */
 export type NetworkChange =
   | { readonly kind: 'status'; readonly status: Status }
   | { readonly kind: 'epoch'; readonly epoch: EpochView }
@@ -24,7 +24,7 @@ export type NetworkChange =
   /** The latest jobs, newest first. */
   | { readonly kind: 'jobs'; readonly jobs: readonly JobView[] }
   | { readonly kind: 'network'; readonly isDev: boolean; readonly rules: number }
-  /** The node asks for a token, or for another one. */
+  /** The node requires a token, or rejected the current one. */
   | { readonly kind: 'refused' }
   | { readonly kind: 'lost'; readonly reason: string };
 
@@ -35,14 +35,14 @@ export type WatchedNetwork = {
   readonly access: NodeAccess;
   readonly node: Client;
   readonly watch: (listener: (change: NetworkChange) => void) => void;
-  /** Looks at once, for example after a job was submitted. */
+  /** Polls immediately, for example after a job was submitted. */
   readonly look: () => void;
 };
 
-/** Milliseconds between two looks: about the time of a block. */
-const lookMs = 1_000;
-/** Looks after which the jobs are asked for even if no block has named one. */
-const quietLooks = 10;
+/** Milliseconds between polls: about one block time. */
+const pollMs = 1_000;
+/** Number of polls after which jobs are fetched even if no block has mentioned one. */
+const quietPolls = 10;
 const blockCount = 8;
 const jobCount = 20;
 
@@ -64,11 +64,11 @@ export function clientOf({ url, token }: NodeAccess): Client {
 
 async function follow(
   node: Client,
-  tell: (change: NetworkChange) => void,
+  emit: (change: NetworkChange) => void,
   waking: (wake: () => void) => void,
 ): Promise<never> {
   let height = -1;
-  let looks = 0;
+  let polls = 0;
   let hasEpochs = true;
   let rules: number | null = null;
   for (;;) {
@@ -77,37 +77,37 @@ async function follow(
     waking(resolve);
     try {
       const status = await node.status();
-      tell({ kind: 'status', status });
+      emit({ kind: 'status', status });
       if (rules === null || (status.rules ?? rules) !== rules) {
         const genesis = await node.genesis();
         rules = status.rules ?? genesis.version;
-        tell({ kind: 'network', isDev: isDevGenesis(genesis), rules });
+        emit({ kind: 'network', isDev: isDevGenesis(genesis), rules });
       }
-      let hasNews = looks % quietLooks === 0;
+      let hasNews = polls % quietPolls === 0;
       if (status.final.height !== height) {
         const { data: blocks } = await node.blocks({ limit: blockCount });
         hasNews ||= blocks.some(({ header, items }) => header.height > height && items.length > 0);
         height = status.final.height;
-        tell({ kind: 'blocks', blocks });
+        emit({ kind: 'blocks', blocks });
         if (hasEpochs) {
           const epoch = await node.epoch();
           hasEpochs = epoch.ends !== null;
-          tell({ kind: 'epoch', epoch });
+          emit({ kind: 'epoch', epoch });
         }
       }
-      if (hasNews) tell({ kind: 'jobs', jobs: (await node.jobs({ limit: jobCount })).data });
-      if (hasNews) tell({ kind: 'dissent', dissent: await node.dissent() });
-      looks += 1;
+      if (hasNews) emit({ kind: 'jobs', jobs: (await node.jobs({ limit: jobCount })).data });
+      if (hasNews) emit({ kind: 'dissent', dissent: await node.dissent() });
+      polls += 1;
     } catch (error) {
       const isRefused = error instanceof ApiError && error.code === 'API_UNAUTHORIZED';
-      tell(isRefused ? { kind: 'refused' } : { kind: 'lost', reason: failureText(error) });
+      emit(isRefused ? { kind: 'refused' } : { kind: 'lost', reason: failureText(error) });
     }
-    const isWoken = await Promise.race([wait(lookMs).then(() => false), woken.then(() => true)]);
-    if (isWoken) looks = 0;
+    const isWoken = await Promise.race([wait(pollMs).then(() => false), woken.then(() => true)]);
+    if (isWoken) polls = 0;
   }
 }
 
-/** Resolves when this tab can be seen: a hidden one asks nothing. */
+/** Resolves when this tab is visible. A hidden tab does not poll. */
 async function visible(): Promise<void> {
   while (document.hidden)
     await new Promise((resolve) =>

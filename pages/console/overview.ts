@@ -5,9 +5,9 @@ import { seatsText } from '../../node/text.ts';
 import { arrange, byId, count, element, visible } from '../elements.ts';
 import { clockText } from './words.ts';
 
-/** Seats that are shown one by one; of more, the text says who is missing. */
+/** Maximum seats shown individually. Beyond that, the text still says which seats are missing. */
 const seatsShownMax = 100;
-/** Of more, each is a small square without its number. */
+/** With more seats than this, each is a small square without its number. */
 const seatsNumberedMax = 32;
 
 const syncWords = {
@@ -96,7 +96,7 @@ function blockRow({ header, items }: BlockView): HTMLElement {
   return row;
 }
 
-/** Changes a text only if it is another: a live region reads out each change. */
+/** Sets the text only if it differs, because screen readers announce each change in a live region. */
 export function say(place: HTMLElement, text: string): void {
   if (place.textContent !== text) place.textContent = text;
 }

@@ -1,9 +1,9 @@
-/** What the panels of machines and of tables share. */
+/** Helpers that the machine and table panels share. */
 import type { Page } from '../../node/client/http.ts';
 import { arrange, element, visible } from '../elements.ts';
 import { failureText } from './words.ts';
 
-/** Returns what shows a panel anew: one look at a time, and at most one more that waits. */
+/** Returns a function that refreshes a panel. One refresh runs at a time, and at most one is queued. */
 export function lookingAt(
   panel: HTMLElement,
   details: HTMLElement,
@@ -25,7 +25,7 @@ export function lookingAt(
   return look;
 }
 
-/** Children that are as before stay, with their focus and selection. */
+/** Replaces an element's children. Unchanged children are kept, with their focus and selection. */
 export function renew(parent: HTMLElement, children: readonly HTMLElement[]): void {
   const old = [...parent.children] as HTMLElement[];
   const focused = parent.querySelector<HTMLAnchorElement>('a:focus')?.hash;

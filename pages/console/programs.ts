@@ -1,4 +1,4 @@
-/** What the form offers: a query, the example programs, and a program of the reader's own. */
+/** What the form offers: a query, the example programs, and the reader's own program. */
 import matmul from '../../programs/matmul/matmul.wasm';
 import mean from '../../programs/mean/mean.wasm';
 import montecarlo from '../../programs/montecarlo/montecarlo.wasm';
@@ -12,16 +12,16 @@ export type ProgramField = {
   readonly name: string;
   readonly label: string;
   readonly value: string;
-  /** Whether a text is allowed instead of a number. */
+  /** Whether a string is allowed instead of a number. */
   readonly isText?: boolean;
 };
 
 export type OfferedProgram = {
   readonly name: string;
-  /** The module; or that the reader brings a query, or a module of his own. */
+  /** The module, or a marker that the reader supplies a query or their own module. */
   readonly bytes: Uint8Array | 'sql' | 'own';
   readonly about: string;
-  /** What to choose as its input; null if it needs none. */
+  /** The prompt for choosing its input; null if it needs none. */
   readonly input: string | null;
   readonly fields: readonly ProgramField[];
 };

@@ -1,11 +1,11 @@
-/** Shows what the result of a running job would be if the values that lead now were accepted. */
+/** Shows what the result of a running job would be if the currently leading values were accepted. */
 import type { JobView } from '../../node/client/http.ts';
 import { valueView } from '../audit/result.ts';
 import { count, element, visible } from '../elements.ts';
 import type { WatchedNetwork } from './network.ts';
 import { perform } from './tasks.ts';
 
-/** Bytes up to which a guess is shown in full: it changes often. */
+/** Maximum size of a guess that is shown in full. It is small because a guess changes often. */
 const shownBytesMax = 16 * 1024;
 const excerptLength = 300;
 
@@ -20,7 +20,7 @@ export function openGuess({ access }: WatchedNetwork, signal: AbortSignal): Best
   let isBusy = false;
   let shown = '';
 
-  /** Folds one guess at a time: while it does, the job may have gone on several times. */
+  /** Folds one guess at a time. The job may be updated several times during one fold. */
   const update = async (): Promise<void> => {
     for (let asked = questionOf(latest); asked !== null; asked = questionOf(latest)) {
       const { values, lanes } = asked;
@@ -45,7 +45,7 @@ export function openGuess({ access }: WatchedNetwork, signal: AbortSignal): Best
       if (isBusy) return;
       isBusy = true;
       update()
-        // Nothing is lost: the result comes later.
+        // Errors can be ignored, because the real result comes later.
         .catch(() => undefined)
         .finally(() => {
           isBusy = false;
@@ -54,11 +54,11 @@ export function openGuess({ access }: WatchedNetwork, signal: AbortSignal): Best
   };
 }
 
-/** What to fold; null if there is nothing yet, or nothing any more. */
+/** The values to fold; null if there are none yet, or the job has ended. */
 function questionOf(job: JobView | null) {
   const { provisional = null, program, parameters } = job ?? {};
   const values = (provisional?.lanes ?? []).flatMap(({ leading }) => leading?.cid ?? []);
-  // Long parameters come truncated, and would give another result.
+  // Long parameters arrive truncated, and would give a different result.
   const isWhole = parameters != null && !parameters.endsWith('…');
   if (provisional === null || values.length === 0 || program == null || !isWhole) return null;
   const { lanes, lanesAll } = provisional.coverage;

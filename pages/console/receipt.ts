@@ -9,7 +9,7 @@ import { failureText, jobTitle } from './words.ts';
 export type ReceiptPanel = {
   readonly views: readonly HTMLElement[];
   readonly show: (job: JobView) => void;
-  /** Checks a receipt as soon as it comes; null if none will. */
+  /** Checks a receipt as soon as it arrives. The promise resolves to null if there will be none. */
   readonly expect: (receipt: Promise<Uint8Array | null>) => Promise<void>;
 };
 

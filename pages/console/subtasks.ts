@@ -1,4 +1,4 @@
-/** Shows the subtasks of a job in a canvas, with what their colours mean. */
+/** Shows the subtasks of a job in a canvas, with a legend for their colors. */
 import { isEnd } from '../../node/client/gateway.ts';
 import type { JobView } from '../../node/client/http.ts';
 import { count, element } from '../elements.ts';
@@ -49,9 +49,9 @@ export function openGrid(): SubtaskGrid {
     view,
     show: (job) => {
       runs = runsOf(job);
-      const said = runs.map((run) => `${run.count} ${meanings[run.state]}`).join(', ');
-      if (said === drawn) return;
-      drawn = said;
+      const summary = runs.map((run) => `${run.count} ${meanings[run.state]}`).join(', ');
+      if (summary === drawn) return;
+      drawn = summary;
       view.hidden = runs.length === 0;
       const totals = totalsOf(runs);
       const words = totals.map(([state, number]) => `${number} ${meanings[state]}`).join(', ');

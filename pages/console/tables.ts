@@ -1,4 +1,4 @@
-/** Lists the tables, and shows one: the rounds of its transitions, and its pages. All on the node's word. */
+/** Lists tables and shows one's transition rounds and pages, as reported by the node (unverified). */
 
 import type { TableView, TransitionView } from '../../node/api-schema/table-views.ts';
 import { short } from '../../node/client/capability-text.ts';
@@ -16,28 +16,28 @@ import { byId, element, visible } from '../elements.ts';
 import { listed, lookingAt, renew } from './panel.ts';
 import { failureText } from './words.ts';
 
-/** Rows of each list, and pages that are drawn. */
+/** Maximum rows per list, and maximum pages drawn. */
 const limit = 20;
 const pageCountMax = 2_048;
 
-/** Returns what to call when there may be news. */
+/** Returns a function that refreshes the panel. */
 export function openTablePanel(node: Client): () => void {
   const ask = tableQuestions(node);
   const search = byId('table-search') as HTMLInputElement;
   let chosen: string | undefined;
-  /** The pages of a version never change, and fetching them may take a holder. */
+  /** Cached, because the pages of a version never change and may have to be fetched from a holder. */
   let drawn: { readonly of: string; readonly parts: readonly HTMLElement[] } | null = null;
   const show = async (): Promise<void> => {
-    const front = search.value.trim().toLowerCase();
-    const { data, next } = await ask.tables({ limit, cursor: front });
-    const found = data.filter(({ address }) => address.startsWith(front));
+    const searchPrefix = search.value.trim().toLowerCase();
+    const { data, next } = await ask.tables({ limit, cursor: searchPrefix });
+    const found = data.filter(({ address }) => address.startsWith(searchPrefix));
     const [, named, number] = /^#table=([0-9a-f]{64})(?:\/(\d{1,14}))?$/.exec(location.hash) ?? [];
     chosen = named ?? chosen ?? found[0]?.address;
     renew(
       byId('tables'),
       found.map((table) => tableRow(table, chosen)),
     );
-    const more = next?.startsWith(front) ? 'There are more: type an address.' : '';
+    const more = next?.startsWith(searchPrefix) ? 'There are more: type an address.' : '';
     byId('tables-more').textContent = found.length === 0 ? 'No table found.' : more;
     if (chosen === undefined) return;
     const address = unhex(chosen)!;
@@ -95,7 +95,7 @@ function headParts(table: TableView): readonly HTMLElement[] {
   ];
 }
 
-/** @param last - What became of the last stage, or what it does now. */
+/** @param last - The outcome of the last stage, or its current activity. */
 function stages(title: string, count: number, rounds: number, ...last: (string | HTMLElement)[]) {
   const names = Array.from({ length: rounds }, (_, at) => `Round ${at + 1}`);
   const all = ['Sorting', ...names, 'Storing'].slice(0, count);
@@ -108,8 +108,8 @@ function stages(title: string, count: number, rounds: number, ...last: (string |
 function runParts(run: NonNullable<TableView['run']>): readonly HTMLElement[] {
   const { round, stage, job } = run;
   const now = stageText(run).replace(/^round \d+: /, '');
-  const said = job === null ? now : element('a', { href: `#job=${job}` }, now);
-  return stages('Under way', round + (stage === 'storing' ? 2 : 1), round, said);
+  const status = job === null ? now : element('a', { href: `#job=${job}` }, now);
+  return stages('Under way', round + (stage === 'storing' ? 2 : 1), round, status);
 }
 
 function endedParts(ended: TransitionView | undefined): readonly HTMLElement[] {

@@ -13,7 +13,7 @@ declare const trustedTypes:
 
 const scriptUrl = typeof document === 'undefined' ? '' : ownScriptUrl();
 
-/** Must run while the script starts: later the browser does not tell which one runs. */
+/** Must run during script startup, because `document.currentScript` is not available later. */
 function ownScriptUrl(): string {
   const text = document.currentScript?.textContent ?? '';
   const url = URL.createObjectURL(new Blob([text], { type: 'text/javascript' }));
@@ -22,9 +22,9 @@ function ownScriptUrl(): string {
 }
 
 /**
- * Performs a task in a worker of its own, which ends with it.
- * @param last - The kind of the answer that ends it.
- * @throws Error with a sentence for the reader; the signal's reason
+ * Performs a task in a new worker, which is terminated afterwards.
+ * @param last - The kind of the answer that ends the task.
+ * @throws Error with a message for the reader; the signal's reason
  */
 export function perform<K extends TaskAnswer['kind']>(
   task: PageTask,

@@ -5,7 +5,7 @@ const storageKey = 'anwansi-token';
 
 export type TokenForm = {
   readonly given: () => string | null;
-  /** Asks the reader for a token, perhaps because the node refused; it loads the page again. */
+  /** Asks the reader for a token, possibly after a rejection. Submitting one reloads the page. */
   readonly ask: (isRefused: boolean) => void;
   readonly accepted: () => void;
 };
@@ -26,7 +26,7 @@ export function openToken(): TokenForm {
       form.hidden = false;
       if (isRefused && given() !== null) {
         byId('notice').textContent = 'The node does not accept this token.';
-        // Without it, the page may at least be allowed to read.
+        // Without the token, the page may at least get read access.
         sessionStorage.removeItem(storageKey);
       }
       field.focus();

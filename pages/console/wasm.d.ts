@@ -1,4 +1,4 @@
-/** What the bundler makes of an imported program. */
+/** The type of an imported program after bundling. */
 declare module '*.wasm' {
   const bytes: Uint8Array;
   export default bytes;

@@ -1,9 +1,9 @@
-/** Words for what a node says: states of jobs, errors, times. */
+/** Display text for what a node reports: job states, errors and times. */
 import type { JobView } from '../../node/client/http.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 import { visible } from '../elements.ts';
 
-/** Meaning and remedy of codes, put here by the bundler. */
+/** The meaning and remedy of each code, injected by the bundler. */
 declare const codes: Readonly<Record<string, readonly [meaning: string, remedy: string]>>;
 
 type StateWords = { readonly name: string; readonly sentence: string };
@@ -22,7 +22,7 @@ export const stateWords: Readonly<Record<JobView['state'], StateWords>> = {
   cancelled: { name: 'cancelled', sentence: 'It was withdrawn before a block took it in.' },
 };
 
-/** What to call a job: the submitter's name, or that of its program. */
+/** A job's title: the name that the submitter gave it, or the name of its program. */
 export function jobTitle({ id, name, program }: JobView): string {
   return visible(name ?? program?.name ?? `Job ${id.slice(0, 8)}`);
 }
@@ -37,7 +37,7 @@ export function failureSentence(code: string | null, message: string): string {
   const [first = '', ...rest] = visible(message);
   const remedy = codes[code ?? '']?.[1] ?? '';
   const sentence = `${first.toUpperCase()}${rest.join('')}`.replace(/[.!]?$/, '.');
-  // Some remedies are for the command line, and some messages have theirs already.
+  // Omit remedies meant for the command line, and remedies that the message already includes.
   const isKnown = sentence.toLowerCase().includes(remedy.toLowerCase());
   return isKnown || /--|`/.test(remedy) ? sentence : `${sentence} ${remedy}`;
 }

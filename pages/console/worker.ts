@@ -20,7 +20,7 @@ import { claimedJob } from '../../protocol/receipt/bundle.ts';
 import { parseTrust } from '../../protocol/receipt/trust.ts';
 import { clientOf, type NodeAccess } from './network.ts';
 
-/** The program that runs queries, in base64; put here by the bundler. */
+/** The program that runs queries, in Base64; injected by the bundler. */
 declare const sqlEngineText: string;
 
 export type PageWork =
@@ -33,7 +33,7 @@ export type PageTask =
       readonly access: NodeAccess;
       readonly work: PageWork;
       readonly name: string;
-      /** The key of the account that pays; null for a public one of development networks. */
+      /** The key of the paying account; null to use a public account of a development network. */
       readonly seed: Uint8Array | null;
     }
   | {
@@ -51,27 +51,27 @@ export type PageTask =
       readonly values: readonly string[];
     };
 
-/** What the worker says; the last one is not an `event`. */
+/** Messages from the worker. The last message of a task is never an `event`. */
 export type TaskAnswer =
   | { readonly kind: 'event'; readonly event: RunEvent }
   | { readonly kind: 'ran' }
   | { readonly kind: 'audited'; readonly report: VerifyReport }
-  /** Null if the program cannot show it yet. */
+  /** Null if the program cannot render the result yet. */
   | { readonly kind: 'guessed'; readonly result: Uint8Array | null }
   | { readonly kind: 'failed'; readonly code: string | null; readonly message: string };
 
-/** Answers one task after the other; the page ends the worker to stop one. */
+/** Serves tasks one after another. To cancel a task, the page terminates the worker. */
 export function serveTasks(): void {
   addEventListener('message', ({ data }: MessageEvent<PageTask>) => {
-    const tell = (answer: TaskAnswer): void => postMessage(answer);
-    perform(data, tell).then(tell, (error: unknown) => {
+    const post = (answer: TaskAnswer): void => postMessage(answer);
+    perform(data, post).then(post, (error: unknown) => {
       const code = error instanceof ProtocolError ? error.code : null;
-      tell({ kind: 'failed', code, message: error instanceof Error ? error.message : `${error}` });
+      post({ kind: 'failed', code, message: error instanceof Error ? error.message : `${error}` });
     });
   });
 }
 
-async function perform(task: PageTask, tell: (answer: TaskAnswer) => void): Promise<TaskAnswer> {
+async function perform(task: PageTask, post: (answer: TaskAnswer) => void): Promise<TaskAnswer> {
   switch (task.kind) {
     case 'run': {
       const { access, work, name, seed } = task;
@@ -83,7 +83,7 @@ async function perform(task: PageTask, tell: (answer: TaskAnswer) => void): Prom
         'query' in work
           ? runSql({ ...sqlRequest(work), name }, options)
           : runJob({ ...work, name }, options);
-      for await (const event of events) tell({ kind: 'event', event });
+      for await (const event of events) post({ kind: 'event', event });
       return { kind: 'ran' };
     }
     case 'audit': {
@@ -109,7 +109,7 @@ function sandbox() {
   return { executor, files: executor.files, signal: new AbortController().signal };
 }
 
-/** The result if the values that lead now were accepted. */
+/** The result if the currently leading values were accepted. */
 async function guess({
   access,
   program,
@@ -132,7 +132,7 @@ async function guess({
   return fold.kind === 'rendered' ? fold.result : null;
 }
 
-/** A table is the files of its name or pattern, or the one that has its name before an ending. */
+/** Maps each table to the files that match its name or pattern, or to the one file named `TABLE.*`. */
 function sqlRequest({ query, files }: Extract<PageWork, { readonly query: string }>): SqlRequest {
   const { tables: names } = parseQuery(query);
   const sorted = files.toSorted((a, b) => (a.name < b.name ? -1 : 1));

@@ -1,4 +1,4 @@
-/** Keeps schemas from making code of texts, which the page's policy forbids; imported first. */
+/** Stops schemas from compiling strings to code, which the page's policy forbids; imported first. */
 import { config } from 'zod';
 
 config({ jitless: true });
