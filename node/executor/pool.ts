@@ -9,7 +9,7 @@
  *    and runs the test vectors of the WebAssembly engine in a child (`self-test.ts`).
  * 2. Tasks are queued here by turn. Each gets a child for a time *slice*. If another turn is waiting,
  *    the task is halted and later resumes in the same child. Starting a child costs as much as
- *    hundreds of short tasks, so the pool exceeds one child per core only when tasks outlast a slice.
+ *    hundreds of short tasks, so the pool exceeds one child per core only when tasks overrun a slice.
  * 3. `process.ts` starts a child, sends it one task at a time, and kills it when a task takes too
  *    long.
  * 4. In the child, `child.ts` compiles the program and `instance.ts` makes each call in a fresh
