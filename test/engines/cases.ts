@@ -1,4 +1,4 @@
-/** List what every engine runs: the example programs, the hostile ones, and kernels of our own. */
+/** The cases that every engine runs: the example programs, the hostile programs and our own kernels. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { callFuel } from '../../protocol/execution/fuel.ts';
 import { running } from '../fixtures/hostile/running.ts';
@@ -12,7 +12,7 @@ const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
 const lines = (line: (at: number) => string): string =>
   Array.from({ length: 120 }, (_, at) => line(at)).join('\n');
 
-/** Parameters of each example program, and an item where it does not make its own. */
+/** The parameters of each example program, and an input item unless the program generates its own. */
 const samples: Readonly<Record<string, readonly [parameters: string, item: string | null]>> = {
   wordcount: ['', lines((at) => `Word${at % 37} and ${at * at} more, naïve`)],
   topwords: ['{"top":8,"seed":3}', lines((at) => `Word${at % 37} and ${at * at} more`)],
@@ -29,7 +29,7 @@ const samples: Readonly<Record<string, readonly [parameters: string, item: strin
   ],
 };
 
-/** The programs that lie in `programs/`; one without a sample is a fault of this list. */
+/** The programs in `programs/`. Each of them must have an entry in `samples`. */
 export function exampleNames(): readonly string[] {
   return readdirSync(root).filter((name) => existsSync(new URL(`${name}/${name}.wasm`, root)));
 }
@@ -43,7 +43,7 @@ function moduleOfExample(name: string): Uint8Array {
   return new Uint8Array(readFileSync(new URL(`${name}/${name}.wasm`, root)));
 }
 
-/** Calls of an example program, each given what the ones before it gave. */
+/** The calls of an example program. Each call takes the results of the earlier calls as arguments. */
 export function exampleCalls(
   name: string,
   call: (one: EngineCase) => Uint8Array | null,
@@ -77,7 +77,7 @@ export function exampleCalls(
   return calls;
 }
 
-/** A hostile program's map of a short item. */
+/** For each hostile program, a call of its `map` on a short item. */
 function hostileCases(): readonly EngineCase[] {
   const item = encode('item');
   const fates = Object.entries(running)
@@ -92,10 +92,10 @@ function hostileCases(): readonly EngineCase[] {
   }));
 }
 
-/** Programs for a network that are refused before they run. */
+/** The hostile network programs that are rejected before they run. */
 const unfit = new Set(['not-wasm', 'truncated', 'empty', 'no-map', 'imports', 'gigabyte-memory']);
 
-/** Made-up functions that branch, loop, call each other and trap. */
+/** Generated functions that branch, loop, call each other and trap. */
 function madeUpCases(): readonly EngineCase[] {
   return Array.from({ length: 40 }, (_, seed): EngineCase => {
     const functions = makeUp(seed, 3);
@@ -111,7 +111,7 @@ function madeUpCases(): readonly EngineCase[] {
   });
 }
 
-/** All but the example programs, whose arguments one run gives to the next. */
+/** All cases except those of the example programs, whose arguments come from earlier calls. */
 export function plainCases(): readonly EngineCase[] {
   return [...kernels(), ...hostileCases(), ...madeUpCases()];
 }

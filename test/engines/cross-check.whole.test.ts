@@ -1,5 +1,6 @@
-// Goal: what compares engines notices every bend, and what mutants are made of breaks nothing.
-// Method: observations bent one by one; a text of the suite written again and run; some mutants.
+// Goal: the engine comparison detects every altered result, and mutated modules break nothing.
+// Method: alter observations one field at a time; convert a sample of the spec suite to text and run
+// another sample; fuzz with a small number of mutants.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -21,7 +22,7 @@ describe('observations', () => {
   );
   const once = cases.map((one) => observe(one));
 
-  test('are the same a second time', () => {
+  test('are identical when the cases run again', () => {
     expect(once.length).toBe(4);
     expect(
       differences(
@@ -31,7 +32,7 @@ describe('observations', () => {
     ).toEqual([]);
   });
 
-  test('a run out of fuel ends below 0, an exact one at 0', () => {
+  test('fuel ends below 0 when it runs out, and at 0 when the limit is exact', () => {
     for (const { runs } of once) {
       const [, exact, less] = runs;
       if (runs[0]!.outcome === 'ok') expect(exact).toMatchObject({ outcome: 'ok', fuel: '0' });
@@ -55,13 +56,13 @@ describe('observations', () => {
     'pages',
     'sha256',
     'digest',
-  ] as const)('a bent %s is noticed', (key) => {
+  ] as const)('the comparison detects an altered %s', (key) => {
     const [first, ...rest] = once;
     const runs = first!.runs.map((run, at) => (at === 2 ? { ...run, [key]: 'bent' } : run));
     expect(differences(once, [{ ...first!, runs }, ...rest])).toHaveLength(1);
   });
 
-  test('other bytes, a missing run and a missing case are noticed', () => {
+  test('the comparison detects different module bytes, a missing run and a missing case', () => {
     const [first, ...rest] = once;
     expect(differences(once, [{ ...first!, sha256: '' }, ...rest])).toHaveLength(1);
     expect(differences(once, [{ ...first!, runs: first!.runs.slice(1) }, ...rest])).toHaveLength(1);
@@ -69,8 +70,8 @@ describe('observations', () => {
   });
 });
 
-describe('the suite', () => {
-  test('is written again as text', () => {
+describe('the WebAssembly spec suite', () => {
+  test('is converted from JavaScript back to the text format', () => {
     const program = [
       'let $0 = instantiate(`(module (func $$f (export "f") (param i32) (result f32)))`);',
       'register($0, `M`);',
@@ -91,7 +92,7 @@ describe('the suite', () => {
     ]);
   });
 
-  test('what is otherwise than it says is noticed, as it is and rewritten', () => {
+  test('failing assertions are reported, with and without rewriting', () => {
     const folder = mkdtempSync(join(tmpdir(), 'anwansi-suite-'));
     const same = { name: 'same', params: [0x7f], results: [0x7f], body: [0x20, 0] };
     const endless = { name: 'endless', body: [0x10, 1] };
@@ -147,7 +148,7 @@ describe('the suite', () => {
 });
 
 describe('mutants', () => {
-  test('of all kinds are answered, and run alike on both compilers', () => {
+  test('are all accepted or rejected cleanly, and behave the same on both compilers', () => {
     const figures = fuzz(1_500, 1729, seeds(), { depth: depthLimit / 2 });
     expect(figures.mutants).toBe(1_500);
     for (const kind of ['invalidRefused', 'invalidTaken', 'validTaken'] as const)
@@ -155,7 +156,7 @@ describe('mutants', () => {
     expect(figures.calls.ok).toBeGreaterThan(20);
   });
 
-  test('a rewriter that throws, breaks a module or makes it differ is told with the mutant', () => {
+  test('the fuzzer reports the mutant if the rewriter throws, corrupts it or gives a bad offset', () => {
     const thrown = (): never => {
       throw new RangeError('offset is out of bounds');
     };

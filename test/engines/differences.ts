@@ -1,7 +1,7 @@
-/** Compare what two engines observed. */
+/** Compares the observations of two engines. */
 import type { Observed } from './observe.ts';
 
-/** Each line names a case, a limit and what was otherwise; none if all is the same. */
+/** One line for each difference, naming the case, the limit and the field. Empty if the engines agree. */
 export function differences(
   expected: readonly Observed[],
   found: readonly Observed[],
@@ -24,7 +24,7 @@ export function differences(
   return lines;
 }
 
-/** Runs that are there to be compared. */
+/** The total number of runs in the observations. */
 export function runCount(observed: readonly Observed[]): number {
   return observed.reduce((sum, { runs }) => sum + runs.length, 0);
 }

@@ -1,4 +1,6 @@
-/** Write a module that drives another one: the same call, without JavaScript, on any engine. */
+/**
+ * Generates a driver module that calls another module, so that any engine can run a case without JavaScript.
+ */
 
 import { startExport } from '../../protocol/wasm/abi.ts';
 import { header, section, unsigned } from '../fixtures/programs/assemble.ts';
@@ -26,8 +28,9 @@ function constant(type: 'i32' | 'i64', value: bigint): number[] {
 }
 
 /**
- * A module that imports the rewritten one as `p` and exports `set` (fuel and depth left), `run`
- * (the start function, then the case's call, its result as 64 bits), `fuel`, `depth`, `pages` and `digest` (of the memory).
+ * A module that imports the rewritten module as `p`. It exports `set` (sets the remaining fuel and
+ * depth), `run` (runs the start function, then the case's call, and returns the result as 64 bits),
+ * `fuel`, `depth`, `pages` and `digest` (a hash of the memory).
  */
 export function driverOf(one: EngineCase): Uint8Array {
   const starts = startsOf(one.module);
@@ -40,7 +43,8 @@ export function driverOf(one: EngineCase): Uint8Array {
   const of = (given: readonly number[], taken: readonly number[]): number[] => [
     ...[0x60, ...vector(given.map((type) => [type])), ...vector(taken.map((type) => [type]))],
   ];
-  // 0 the call, 1 the allocation, 2 set, 3 a number of 64 bits, 4 one of 32, 5 the start.
+  // Type indexes: 0 the call, 1 the allocator, 2 `set`, 3 returns i64, 4 returns i32, 5 the start
+  // function.
   const signatures = [
     of(parameters, results),
     of([0x7f], [0x7f]),
@@ -96,7 +100,7 @@ function startsOf(module: Uint8Array): boolean {
   return false;
 }
 
-/** Starts, allocates and copies each argument in turn, then calls; locals hold the pointers. */
+/** Runs the start function, allocates and copies each argument, then calls. Locals hold the pointers. */
 function runBody({ bytes, numbers, result }: EngineCase, starts: boolean): number[] {
   const allocate = starts ? 2 : 1;
   const copies = bytes.flatMap(({ length }, at) => {

@@ -1,5 +1,5 @@
-// Goal: engines agree at length: all cases on all of them, and a million mutants.
-// Method: the command that a person runs, in a process of its own.
+// Goal: all engines agree on all cases, and on a million mutants.
+// Method: run `npm run test:engines` in a separate process, as a developer would.
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';

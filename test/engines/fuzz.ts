@@ -1,4 +1,4 @@
-/** Rewrite mutants by the thousand, and run what is left of them on two compilers at once. */
+/** Fuzzes the rewriter with mutated modules, and compares the valid ones on two compilers. */
 import { setFlagsFromString } from 'node:v8';
 import { type Exports, engine, validateModule } from '../../node/executor/engine.ts';
 import { instrument } from '../../protocol/wasm/instrument.ts';
@@ -9,22 +9,22 @@ import { exampleModules, plainCases } from './cases.ts';
 import type { EngineCase } from './kernels.ts';
 import { mutate, type Pick } from './mutate.ts';
 
-/** What became of mutants. */
+/** Counts of the mutants by outcome. */
 export type FuzzFigures = {
   mutants: number;
   invalidRefused: number;
   invalidTaken: number;
   validRefused: number;
   validTaken: number;
-  /** Calls of functions of valid ones that both compilers ran alike, by how they ended. */
+  /** Calls into valid mutants on which both compilers agreed, counted by outcome. */
   readonly calls: Record<string, number>;
 };
 
 const fuelOfCall = 20_000n;
-/** No function of a mutant is given more than this: a value for each parameter, all alike. */
+/** The maximum number of exports called for each mutant. All parameters get the same value. */
 const callsMax = 4;
 
-/** Modules to begin with: small enough to be changed a thousand times a second. */
+/** The seed modules, which are small enough to be mutated a thousand times a second. */
 export function seeds(): readonly Uint8Array[] {
   const small = (one: EngineCase): boolean => one.module.length < 4_000;
   const unlike = new Map(
@@ -37,11 +37,11 @@ export function seeds(): readonly Uint8Array[] {
 
 export type FuzzOptions = {
   readonly rewrite?: typeof instrument;
-  /** Depth units of a call; less where the stack of this process is not that of a sandbox. */
+  /** The depth units for a call. Use fewer if this process has a smaller stack than a sandbox. */
   readonly depth?: number;
 };
 
-/** Runs mutants until `count` are done; says how the first fault came about by throwing it. */
+/** Runs `count` mutants. At the first failure, throws an error that says how to reproduce it. */
 export function fuzz(
   count: number,
   seed: number,
@@ -85,7 +85,8 @@ function judge(
   figures[valid ? 'validTaken' : 'invalidTaken'] += 1;
   if (!valid) return;
   if (!validateModule(made.bytes)) throw new Error('what was valid became invalid');
-  // A table or memory of its own that is too large for many instances is not run.
+  // With the wide limits, a table or memory may be too large to instantiate many times, so do not run
+  // it.
   if (free) return;
   const plain = rewrite(mutant, { limits: { unrolledBytes: 0 } });
   if (plain.kind === 'rejected') throw new Error('refused without unrolled loops only');
@@ -95,8 +96,9 @@ function judge(
 const tiers = ['--liftoff-only', '--no-liftoff'] as const;
 
 /**
- * Calls the exported functions on both compilers, the baseline one without unrolled loops, which
- * nobody may see. The bytes always differ a little, or both would share one code.
+ * Calls the exported functions on both compilers. The baseline compiler gets the module without
+ * unrolled loops, because unrolling must not be observable. The two modules always differ by a few
+ * bytes; otherwise they would share the same compiled code.
  */
 function compareCompilers(bytes: readonly Uint8Array[], figures: FuzzFigures, depth: number): void {
   const [baseline, optimized] = tiers.map((tier, at) => {
@@ -141,7 +143,7 @@ function callOne(exports: Exports, call: Call, units: number): string {
   let [result, returned] = ['', true];
   try {
     (exports.__anw_start as (() => void) | undefined)?.();
-    // An i64 takes no number: then each parameter is tried as one.
+    // An i64 parameter does not accept a number. Such a call is reported as `untyped`.
     result = String(call(...new Array<number>(call.length).fill(3)));
   } catch (error) {
     if (error instanceof TypeError) return 'untyped';
@@ -155,7 +157,7 @@ function callOne(exports: Exports, call: Call, units: number): string {
   return `${runOutcome({ returned, fuel, depth })} ${result} ${fuel} ${depth} ${sum}`;
 }
 
-/** Enough to tell apart what two compilers left in the first pages of a memory. */
+/** A checksum of the first pages of a memory, good enough to detect a difference between compilers. */
 function sumOf(buffer: ArrayBuffer): number {
   let sum = 0;
   for (const word of new Int32Array(buffer, 0, Math.min(buffer.byteLength, 131_072) >> 2))

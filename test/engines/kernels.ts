@@ -1,23 +1,25 @@
-/** Make small functions whose bits engines are known to differ in, or that end in each way. */
+/**
+ * Small functions whose results are known to differ between engines, or that end with each possible outcome.
+ */
 import { op, unsigned } from '../fixtures/programs/assemble.ts';
 import { f32, f64, i32, i64, moduleOf, type Source, v128 } from '../support/modules.ts';
 
-/** One call: an allocation and a copy for each argument that is bytes, then numbers. */
+/** One call. Each byte argument is allocated and copied into memory; the numeric arguments follow. */
 export type EngineCase = {
   readonly name: string;
   readonly module: Uint8Array;
   readonly call: string;
   readonly bytes: readonly Uint8Array[];
-  /** Arguments behind the bytes, by type. */
+  /** The arguments that follow the byte arguments, with their types. */
   readonly numbers: readonly (readonly [type: 'i32' | 'i64', value: bigint])[];
   readonly result: 'none' | 'i32' | 'i64' | 'f32' | 'f64';
-  /** The largest limit. */
+  /** The highest fuel limit with which the case is run. */
   readonly fuel: bigint;
 };
 
 const repeat = (count: number, ...code: number[]): number[] =>
   new Array<readonly number[]>(count).fill(code).flat();
-/** Does something for each value of local 0 down to 1; local 1 is for the body. */
+/** Runs `body` for each value of local 0, counting down to 1. The body may use local 1. */
 const countDown = (...body: number[]): number[] => [
   ...[0x02, 0x40, 0x03, 0x40, 0x20, 0, 0x45, 0x0d, 1],
   ...[...body, 0x20, 0, 0x41, 1, 0x6b, 0x21, 0, 0x0c, 0, 0x0b, 0x0b],
@@ -40,14 +42,14 @@ function kernel(
   return { name, module, call: 'run', bytes: [], numbers, result, fuel: 30_000_000n };
 }
 
-/** Four numbers to begin with: a NaN with payload, one that signals, infinity, and 1.5. */
+/** The four initial values in memory: a NaN with a payload, a signaling NaN, infinity and 1.5. */
 const floats = [
   ...[0xbc, 0x0a, 0, 0, 0, 0, 0xf8, 0xff, 1, 0, 0, 0, 0, 0, 0xf0, 0x7f],
   ...[0, 0, 0, 0, 0, 0, 0xf0, 0x7f, 0, 0, 0, 0, 0, 0, 0xf8, 0x3f],
 ];
 const load64 = (at: number): number[] => [0x41, 0, 0x2b, 3, 8 * at];
 const load128 = (at: number): number[] => [0x41, 0, ...simd(0), 4, 16 * at];
-/** Stores what is on top in a place that follows from local 0. */
+/** Stores the top of the stack at an address derived from local 0. */
 const keep64 = [0x21, 1, 0x20, 0, 0x41, 3, 0x74, 0x20, 1, 0x39, 3, ...unsigned(1_024)];
 const keep128 = [0x21, 1, 0x20, 0, 0x41, 4, 0x74, 0x20, 1, ...simd(11), 4, ...unsigned(1_024)];
 

@@ -1,4 +1,4 @@
-/** Cross-check engines: the same bytes, fuel, outcomes and memory wherever a program runs. */
+/** Checks that a program gives the same bytes, fuel, outcome and memory on every engine. */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -23,7 +23,7 @@ const scratch = mkdtempSync(join(tmpdir(), 'anwansi-engines-'));
 const score = { passed: 0, failed: 0 };
 const here = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
 
-/** A row of the table: what was tried, how many held, and the first things that did not. */
+/** Prints a table row: the name of the check, how many runs passed, and the first failures. */
 function row(what: string, passed: number, faults: readonly string[], startMs: number): void {
   score.passed += passed;
   score.failed += faults.length;
@@ -35,7 +35,10 @@ function row(what: string, passed: number, faults: readonly string[], startMs: n
   for (const fault of faults.slice(0, 10)) console.log(`    ${fault}`);
 }
 
-/** Node 22 from npm, into a folder that goes when we do; null where npm has none for this machine. */
+/**
+ * Installs Node 22 from npm into the scratch folder. Returns null if npm has no build for this
+ * platform.
+ */
 function bringNode22(): string | null {
   const name = `node-${process.platform}-${process.arch}`;
   const words = ['install', '--no-audit', '--no-fund', '--ignore-scripts', '--silent'];
@@ -54,7 +57,7 @@ function run(node: string, words: readonly string[]): { out: string; fault: stri
   return { out: stdout, fault: error?.message ?? stderr.trim().slice(-400) };
 }
 
-/** Every case on one engine, compared with what this process observed. */
+/** Runs every case on one engine and compares the results with those of this process. */
 function onEngine(name: string, node: string, flags: readonly string[], base: Observed[]): void {
   const start = performance.now();
   const { out, fault } = run(node, [...flags, here('./observe.ts'), '--print']);
@@ -100,7 +103,7 @@ function onWabt(cases: ReturnType<typeof observeAll>['cases'], base: readonly Ob
   });
   row('wabt, an interpreter', agreed, faults, start);
   console.log(`    left out: ${tooDeep} runs that are deeper than its own stack`);
-  // A result that is bent must not pass.
+  // An altered result must not pass.
   const [first, observed] = [cases[0]!, base[0]!];
   const fuel = `${BigInt(observed.runs[0]!.fuel) + 1n}`;
   const bent = { ...observed, runs: [{ ...observed.runs[0]!, fuel }] };

@@ -1,11 +1,11 @@
-/** Change modules a little: in their sections, in what they count, in their instructions, anywhere. */
+/** Makes small random changes to a module's sections, numbers, instructions or raw bytes. */
 import { section, unsigned } from '../fixtures/programs/assemble.ts';
 
 export type Pick = (below: number) => number;
 
 type Part = { readonly id: number; readonly start: number; readonly end: number };
 
-/** A number in LEB128 that begins at a place; the place behind it. Null where none does. */
+/** Reads the LEB128 number at `at`. Returns its value and end offset, or null if there is none. */
 function readLeb(bytes: Uint8Array, at: number): { value: number; end: number } | null {
   let value = 0;
   for (let place = 0; place < 5; place++) {
@@ -17,13 +17,13 @@ function readLeb(bytes: Uint8Array, at: number): { value: number; end: number } 
   return null;
 }
 
-/** The contents of the sections, as far as there are such. */
+/** The byte ranges of the section contents, as far as the sections can be parsed. */
 export function partsOf(bytes: Uint8Array): readonly Part[] {
   const parts: Part[] = [];
   for (let at = 8; at < bytes.length; ) {
     const size = readLeb(bytes, at + 1);
     if (size === null) break;
-    // An earlier change may have made this a number far beyond the module.
+    // After an earlier mutation, the size may point far beyond the end of the module.
     const end = Math.min(size.end + size.value, bytes.length);
     parts.push({ id: bytes[at]!, start: size.end, end });
     at = end;
@@ -50,7 +50,9 @@ function joined(bytes: Uint8Array, parts: readonly (Part | Uint8Array)[]): Uint8
   return whole;
 }
 
-/** Instructions that take and give nothing, and such that are refused, or change control. */
+/**
+ * Instructions to insert: some leave the stack unchanged, some are rejected, some change control flow.
+ */
 const inserted: readonly (readonly number[])[] = [
   [0x01],
   [0x00],
@@ -68,7 +70,7 @@ const inserted: readonly (readonly number[])[] = [
   [0xfe, 0, 0, 0],
 ];
 
-/** Single opcodes of one type: exchanged for one another, code often stays valid. */
+/** Ranges of one-byte opcodes with the same type. A swap within a range often keeps the code valid. */
 const families: readonly (readonly [first: number, last: number])[] = [
   ...([
     [0x46, 0x4f],
@@ -92,7 +94,7 @@ const families: readonly (readonly [first: number, last: number])[] = [
   ] as const),
 ];
 
-/** Writes a body of the code section again, with its length, so that the frame still fits. */
+/** Mutates one function body and updates the lengths, so that the code section still parses. */
 function inBody(bytes: Uint8Array, pick: Pick): Uint8Array | null {
   const parts = partsOf(bytes);
   const code = parts.find(({ id }) => id === 10);
@@ -130,7 +132,7 @@ function changed(body: Uint8Array, pick: Pick): readonly number[] {
       rest.splice(at, 1 + pick(6));
       return rest;
     case 2: {
-      // A piece of the body once more, elsewhere.
+      // Insert a copy of a part of the body somewhere else.
       const from = pick(body.length);
       rest.splice(at, 0, ...body.subarray(from, from + 1 + pick(24)));
       return rest;
@@ -169,7 +171,7 @@ function inSections(bytes: Uint8Array, pick: Pick): Uint8Array {
   return joined(bytes, parts);
 }
 
-/** A number somewhere is written longer, or is exchanged for a telling one. */
+/** Gives a number at a random offset a longer encoding, or replaces it with a boundary value. */
 function inNumbers(bytes: Uint8Array, pick: Pick): Uint8Array {
   const at = 8 + pick(bytes.length - 8);
   const found = readLeb(bytes, at);
@@ -195,7 +197,7 @@ function anywhere(bytes: Uint8Array, pick: Pick): Uint8Array {
   return pick(20) === 0 ? made.slice(0, pick(made.length)) : made;
 }
 
-/** One change, or three, of the four kinds; most of them inside of a body. */
+/** Applies one or three mutations of the four kinds. Most mutations are inside a function body. */
 export function mutate(bytes: Uint8Array, pick: Pick): Uint8Array {
   let made = bytes;
   for (let change = pick(8) < 6 ? 0 : 2; change >= 0; change--) {

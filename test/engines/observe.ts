@@ -1,4 +1,4 @@
-/** Run every case at every limit on the engine of this process, and say all that can be seen. */
+/** Runs every case at every fuel limit on this process's engine, and records everything observable. */
 import { createHash } from 'node:crypto';
 import { type Exports, engine } from '../../node/executor/engine.ts';
 import { instrument } from '../../protocol/wasm/instrument.ts';
@@ -7,25 +7,25 @@ import { exampleCalls, exampleNames, plainCases } from './cases.ts';
 import { driverOf } from './driver.ts';
 import type { EngineCase } from './kernels.ts';
 
-/** What can be seen of a run; integers as text. */
+/** Everything observable about one run. 64-bit integers are strings. */
 export type Observation = {
   readonly limit: string;
-  /** Depth units at its beginning. */
+  /** The depth units at the start of the run. */
   readonly units: number;
-  /** As `runOutcome` says; `stack` where the engine's own stack was full. */
+  /** The result of `runOutcome`, or `stack` if the engine's own stack overflowed. */
   readonly outcome: string;
   readonly returned: boolean;
   readonly value: string;
   readonly fuel: string;
   readonly depth: number;
   readonly pages: number;
-  /** Of the memory, as it is then. */
+  /** The hash of the memory after the run. */
   readonly sha256: string;
   readonly digest: string;
 };
 export type Observed = {
   readonly name: string;
-  /** Of the rewritten module. */
+  /** The hash of the rewritten module. */
   readonly sha256: string;
   readonly runs: readonly Observation[];
 };
@@ -40,7 +40,7 @@ export function rewrite(one: EngineCase): Uint8Array {
 
 type Driver = Readonly<Record<string, (fuel?: bigint, depth?: number) => bigint | number>>;
 
-/** Depth for which the value stack of wabt's interpreter, 32 768 values, is enough. */
+/** A depth limit that fits the value stack of wabt's interpreter, which holds 32,768 values. */
 const shallowUnits = 25_000;
 
 function runOnce(rewritten: object, driver: object, limit: bigint, units = depthLimit) {
@@ -50,7 +50,7 @@ function runOnce(rewritten: object, driver: object, limit: bigint, units = depth
   try {
     program = instance(rewritten, {});
   } catch (error) {
-    // Segments that do not fit: there is nothing that could be looked at.
+    // The segments do not fit, so there is no instance to inspect.
     if (!(error instanceof engine.RuntimeError)) throw error;
     return { seen: unmade(limit), memory: new Uint8Array(0) };
   }
@@ -81,7 +81,7 @@ const unmade = (limit: bigint): Observation => ({
   ...{ pages: -1, sha256: '', digest: '' },
 });
 
-/** Runs a case with its largest limit, and then with lower ones that follow from what it used. */
+/** Runs a case with its highest fuel limit, then with lower limits derived from the fuel it used. */
 export function observe(one: EngineCase): Observed & { readonly result: Uint8Array | null } {
   const bytes = rewrite(one);
   const rewritten = new engine.Module(bytes);
@@ -103,7 +103,7 @@ export function observe(one: EngineCase): Observed & { readonly result: Uint8Arr
   return { name: one.name, sha256: sha256(bytes), runs: [seen, ...runs], result };
 }
 
-/** All cases, with the calls of the example programs made one after another. */
+/** Observes all cases. The calls of each example program are made in sequence. */
 export function observeAll(): { readonly cases: readonly EngineCase[]; readonly all: Observed[] } {
   const all: Observed[] = [];
   const keep = (one: EngineCase): Uint8Array | null => {
@@ -113,7 +113,7 @@ export function observeAll(): { readonly cases: readonly EngineCase[]; readonly 
   };
   const countIsValue = (one: EngineCase): Uint8Array | null => {
     const result = keep(one);
-    // The count is the result itself, not a place where bytes lie.
+    // `anw_count` returns the count itself, not a pointer to bytes.
     return one.call === 'anw_count' ? new Uint8Array(8) : result;
   };
   const examples = exampleNames().flatMap((name) => exampleCalls(name, countIsValue));

@@ -1,4 +1,4 @@
-/** Bring a folder of the suite's texts into a form that can be run, and add up what came out. */
+/** Converts a folder of spec suite files into a runnable form, runs them and totals the results. */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,12 +14,12 @@ export type SuiteResult = {
   readonly faults: readonly string[];
 };
 
-/** What the rewriter may change: a memory that is imported grows no further than it can. */
+/** The one deviation that rewriting may cause: `host-oom` when an imported memory cannot grow further. */
 const allowed = /: assert_return: it ended with host-oom$/;
 
 /**
- * Runs the `.wast` files of a folder, and `.wast.js` files that are made into such ones first.
- * A text that Debian's `wast2json` cannot read is named in the table and left out.
+ * Runs the `.wast` files of a folder, and its `.wast.js` files after converting them to `.wast`. A file
+ * that Debian's `wast2json` cannot read is listed in the table and skipped.
  */
 export function runSuite(
   folder: string,

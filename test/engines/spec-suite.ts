@@ -1,4 +1,6 @@
-/** Run WebAssembly's own test suite, first as it is, then rewritten: the same must come out. */
+/**
+ * Runs the WebAssembly spec suite on the original and the rewritten modules, which must give equal results.
+ */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Exports, engine } from '../../node/executor/engine.ts';
@@ -25,17 +27,20 @@ type Command = {
   readonly expected?: readonly SpecValue[];
 };
 
-/** Assertions that held, by kind, and what did not. */
+/** Counts of the assertions by kind, and the list of those that failed. */
 export type SuiteFigures = {
   readonly modules: number;
   readonly returns: number;
   readonly traps: number;
   readonly exhaustions: number;
-  /** Modules that must not be: refused by this engine, or younger than the suite. */
+  /**
+   * Modules that the suite calls invalid: `refused` if this engine rejects them, `younger` if it
+   * accepts them because it is newer than the suite.
+   */
   readonly refused: number;
   readonly younger: number;
   readonly nans: NanCount;
-  /** `file:line: what was expected, what came`. */
+  /** Each entry is `file:line: what was expected, what happened`. */
   readonly deviations: readonly string[];
 };
 
@@ -51,10 +56,10 @@ type Run = {
 };
 
 const plenty = 2n ** 62n;
-/** Ends of a run beside those of a program: the engine's own stack, or a module it cannot link. */
+/** A program's outcomes, plus two of the engine: its own stack overflowed, or linking failed. */
 type End = RunOutcome | 'stack' | 'link';
 
-/** Runs the files that `wast2json` made of one text; `name` is the file without its ending. */
+/** Runs the files that `wast2json` generated from one `.wast` file. `name` has no extension. */
 export function runSpecFile(folder: string, name: string, rewrites: boolean): SuiteFigures {
   const { commands } = JSON.parse(readFileSync(join(folder, `${name}.json`), 'utf8'));
   const run: Run = {
@@ -83,7 +88,7 @@ export function runSpecFile(folder: string, name: string, rewrites: boolean): Su
   return { ...run.figures, deviations };
 }
 
-/** What the suite lets its modules import. */
+/** The `spectest` imports that the suite's modules may use. */
 function spectest(): object {
   const web = globalThis as unknown as {
     WebAssembly: Record<'Global' | 'Table' | 'Memory', new (...given: unknown[]) => object>;
@@ -102,7 +107,7 @@ function spectest(): object {
   };
 }
 
-/** Says what went otherwise; null if nothing did. */
+/** Runs a command. Returns a description of the deviation, or null if there was none. */
 function perform(run: Run, command: Command): string | null {
   switch (command.type) {
     case 'module': {
@@ -141,7 +146,9 @@ function perform(run: Run, command: Command): string | null {
 const readModule = ({ folder }: Run, { filename }: Command): Uint8Array =>
   new Uint8Array(readFileSync(join(folder, filename!)));
 
-/** A module that must not be: the engine refuses it, and the rewriter answers all the same. */
+/**
+ * Checks a module that the suite calls invalid: the rewriter must not throw, whatever the engine says.
+ */
 function refuse(run: Run, command: Command): string | null {
   if (command.module_type !== 'binary') return null;
   const bytes = readModule(run, command);
@@ -154,7 +161,7 @@ function refuse(run: Run, command: Command): string | null {
   return null;
 }
 
-/** Sets the counters of all instances, runs, and reads them. */
+/** Resets the counters of all instances, runs `body`, and derives the outcome from the counters. */
 function metered(run: Run, body: () => void): End {
   for (const { fuel, depth } of run.counters) {
     fuel.value = plenty;
@@ -224,7 +231,7 @@ function act(run: Run, { type, action, expected = [] }: Command): string | null 
   return end === (run.rewrites ? 'too-deep' : 'stack') ? null : `it ended with ${end}`;
 }
 
-/** A global is read as JavaScript reads it: that is enough for numbers that are no NaN. */
+/** Compares a global through its JavaScript value, which is exact for every number except NaN. */
 function sameGlobal(found: unknown, { type, value }: SpecValue): boolean {
   if (type.endsWith('ref')) return (found === null) === (value === 'null');
   const view = new DataView(new ArrayBuffer(8));

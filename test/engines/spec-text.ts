@@ -1,17 +1,18 @@
-/** Write the specification's tests as text again, where they were turned into JavaScript. */
+/** Converts spec tests that were translated to JavaScript back to the WebAssembly text format. */
 import { runInNewContext } from 'node:vm';
 
 /**
- * Debian's `mozjs128` source has most of the suite in `js/src/jit-test/tests/wasm/spec/spec`, each
- * file a JavaScript program of calls such as ``assert_return(() => invoke($0, `f`, [1]), [...])``.
- * The texts of the modules are in it as they were. The program is run with functions that write.
+ * Debian's `mozjs128` source has most of the suite in `js/src/jit-test/tests/wasm/spec/spec`. Each file
+ * is a JavaScript program with calls such as ``assert_return(() => invoke($0, `f`, [1]), [...])``, and
+ * contains the original text of its modules. We run the program with replacements for these functions
+ * that output text.
  */
 export function textOf(program: string): string {
   const lines: string[] = [];
-  /** The function that was asked for last, as the last module declares it. */
+  /** The latest module, and its declaration of the function that was invoked last. */
   const last = { module: '', declared: '' };
   const assertion = (name: string) => (run: () => unknown, expected: unknown) => {
-    // What instantiates inside an assertion writes no line of its own.
+    // A module that is instantiated inside an assertion does not get its own line.
     const [before, { module }] = [lines.length, last];
     const what = name === 'assert_malformed' ? asQuoted(run()) : String(run());
     lines.length = before;
@@ -60,7 +61,7 @@ export function textOf(program: string): string {
       new Written(`(v128.const ${shape} ${values.map(number).join(' ')})`);
   for (const kind of ['return', 'trap', 'exhaustion', 'invalid', 'malformed', 'unlinkable'])
     context[`assert_${kind}`] = assertion(`assert_${kind}`);
-  // A call that stands alone is a statement: it is the last thing that `invoke` was asked for.
+  // An `invoke` outside an assertion is a statement, and needs its own line in the output.
   const statements = program.replace(/^invoke\(/gm, 'alone(invoke)(');
   context.alone =
     (invoke: (...given: unknown[]) => unknown) =>
@@ -73,7 +74,7 @@ export function textOf(program: string): string {
   return `${lines.join('\n')}\n`;
 }
 
-/** A piece of text that was written, told apart from names and numbers. */
+/** A fragment of generated text, wrapped to distinguish it from names and numbers. */
 class Written {
   readonly written: string;
 
@@ -92,7 +93,7 @@ function moduleText(text: string): string {
   return /^\(module\b/.test(text) ? text : `(module ${text})`;
 }
 
-/** What is malformed as text would not be read even where it is expected to be malformed. */
+/** Quotes a malformed text module. Unquoted, it would fail to parse even inside `assert_malformed`. */
 function asQuoted(text: unknown): string {
   return /^\(module\s+binary\b/.test(String(text))
     ? String(text)
@@ -116,7 +117,7 @@ function constant(type: string, value: unknown): string {
   return `(${type}.const ${number(type === 'f32' ? Math.fround(value as number) : value)})`;
 }
 
-/** A constant of these bytes: floats among them are NaNs, or too small to be written shortly. */
+/** A constant with these bytes. Floats given as bytes are NaNs, or too small for a short literal. */
 function bits(type: string, bytes: Uint8Array): string {
   const view = new DataView(bytes.buffer);
   if (type === 'v128') {
@@ -141,7 +142,7 @@ function argument(value: unknown, declared: string): string {
 
 const written = (value: unknown): string => (value as Written).written;
 
-/** A lane of a pattern: `canonical_nan`, or a constant of which only the value is kept. */
+/** One lane of a pattern: a NaN pattern such as `canonical_nan`, or the value of a constant. */
 function lane(value: unknown): string {
   if (typeof value === 'string')
     return value === 'canonical_nan' ? 'nan:canonical' : 'nan:arithmetic';
@@ -155,7 +156,7 @@ const lanes = (shape: string) =>
     }
   };
 
-/** What a call has to give; of which type a NaN is only the function says. */
+/** The expected results of a call. The type of a NaN is taken from the function's declaration. */
 function results(expected: unknown, declared: string): string {
   const type = /\(result (f32|f64)\b/.exec(declared)?.[1];
   return (expected as unknown[])

@@ -1,4 +1,4 @@
-/** Call a function of a module with exact bits: each call is a small module of its own. */
+/** Calls a WebAssembly function with bit-exact arguments, by generating a small module for each call. */
 import { engine } from '../../node/executor/engine.ts';
 import { header, section, unsigned } from '../fixtures/programs/assemble.ts';
 
@@ -36,7 +36,7 @@ function signed(value: bigint, bits: number): number[] {
   }
 }
 
-/** The lanes of a value: a number is one lane. */
+/** The lanes of a value. A scalar has one lane. */
 function lanes({ type, value = [], lane_type }: SpecValue): { width: number; lanes: string[] } {
   const all = typeof value === 'string' ? [value] : [...value];
   return { width: widths[lane_type ?? type]!, lanes: all };
@@ -52,12 +52,12 @@ function constant(value: SpecValue): number[] {
   return [...opcode, ...bytes];
 }
 
-/** What a call gave: a slot of 16 bytes for each result that is a number, and a reference. */
+/** The results of a call: a 16-byte slot in `memory` for each numeric result, and one reference. */
 export type Given = { readonly memory: Uint8Array; readonly reference: unknown };
 export type Callee = (...values: never[]) => unknown;
 
 const objects = new Map<string, object>();
-/** The reference that the suite calls by a number. */
+/** The object for a reference that the suite identifies by number. */
 function reference({ value }: SpecValue): unknown {
   if (value === 'null' || typeof value !== 'string') return null;
   const known = objects.get(value) ?? { reference: value };
@@ -65,7 +65,7 @@ function reference({ value }: SpecValue): unknown {
   return known;
 }
 
-/** @throws what the callee throws. */
+/** @throws whatever the callee throws. */
 export function callExactly(
   callee: Callee,
   given: readonly SpecValue[],
@@ -127,10 +127,10 @@ export function callExactly(
   };
 }
 
-/** How a NaN was asked for, and which one came. */
+/** How often each kind of NaN was returned where a NaN pattern was expected. */
 export type NanCount = { canonical: number; negative: number; other: number };
 
-/** Whether a call gave what it should; NaNs that are patterns are counted. */
+/** Whether a call returned the expected values. Results of NaN patterns are counted in `nans`. */
 export function gave(
   { memory, reference: found }: Given,
   expected: readonly SpecValue[],
@@ -164,7 +164,7 @@ function isNanAsked(pattern: string, bits: bigint, width: number, nans: NanCount
   if (bits === canonical) nans.canonical += 1;
   else if (magnitude === canonical) nans.negative += 1;
   else nans.other += 1;
-  // Arithmetic: any quiet one.
+  // `nan:arithmetic` matches any quiet NaN.
   return (
     magnitude === canonical ||
     (pattern === 'nan:arithmetic' && (magnitude & canonical) === canonical)

@@ -1,4 +1,4 @@
-/** Let Debian's wabt, an interpreter that shares no code with V8, check what was observed. */
+/** Checks the observations with Debian's wabt, an interpreter that shares no code with V8. */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,11 +6,11 @@ import { driverOf } from './driver.ts';
 import type { EngineCase } from './kernels.ts';
 import { type Observation, type Observed, rewrite } from './observe.ts';
 
-/** Pages of which the interpreter is asked for a digest: it takes 2 ms for one. */
+/** The largest memory, in pages, whose digest is checked. The interpreter takes 2 ms per page. */
 const digestPagesMax = 256;
 const interpreter = 'spectest-interp';
 
-/** A sentence about what is missing; null when the tools are there, or could be installed. */
+/** Installs wabt if needed. Returns null if it is available, and otherwise an error message. */
 export function installWabt(): string | null {
   const has = (): boolean => spawnSync(interpreter, ['--version']).status === 0;
   if (has()) return null;
@@ -23,17 +23,17 @@ export function installWabt(): string | null {
   );
 }
 
-/** What the interpreter made of the runs of one case: how many were as observed, and the others. */
+/** The interpreter's verdict on the runs of one case: how many matched, and how the others differed. */
 export type WabtAnswer = {
   readonly agreed: number;
-  /** Runs for which its own stack is too small, so that they say nothing. */
+  /** Runs that overflowed the interpreter's own stack, and are therefore inconclusive. */
   readonly tooDeep: number;
   readonly differences: readonly string[];
 };
 
 /**
- * Writes a case with its observations as assertions, one line for each run, and runs them.
- * A module that cannot be instantiated has nothing that could be asked.
+ * Writes the observations of a case as assertions, with one line number for each run, and runs them. A
+ * module that cannot be instantiated is skipped, because it has no state to check.
  */
 export function askWabt(folder: string, one: EngineCase, { name, runs }: Observed): WabtAnswer {
   mkdirSync(folder, { recursive: true });
@@ -54,7 +54,7 @@ export function askWabt(folder: string, one: EngineCase, { name, runs }: Observe
   const tooDeep = new Set<number>();
   for (const text of stdout.split('\n')) {
     const line = Number(/case\.wast:(\d+)/.exec(text)?.[1] ?? 0);
-    // A trap that was asked for is told as well.
+    // The interpreter also prints a line for each expected trap.
     if (text.includes('call stack exhausted')) tooDeep.add(line);
     const asked = text.includes('assert_trap passed');
     if (line > 0 && !asked && !tooDeep.has(line) && !wrong.has(line)) wrong.set(line, text);
@@ -96,7 +96,7 @@ function commandsOf(run: Observation, line: number): object[] {
   ];
 }
 
-/** Integers are written without a sign. */
+/** The JSON format requires unsigned integers. */
 function unsigned(type: 'i32' | 'i64', value: string | number): string {
   return `${BigInt.asUintN(type === 'i32' ? 32 : 64, BigInt(value))}`;
 }
