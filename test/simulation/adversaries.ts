@@ -1,4 +1,4 @@
-/** Play the faulty seats of a simulated world: only with their own keys. */
+/** Plays the faulty seats of a simulated world, using only their own keys. */
 import { type Hex, hex } from '../../protocol/brand.ts';
 import { type VoteKind, voteMessage } from '../../protocol/consensus/message.ts';
 import { type Digest, hash, zeroDigest } from '../../protocol/crypto/hash.ts';
@@ -17,8 +17,13 @@ import { ballotCodec, pushedBlockCodec, type SealedBlock } from '../../protocol/
 import type { SimulatedNetwork } from './network.ts';
 
 /**
- * silent: says nothing. equivocating: says two things. lying: executes falsely, votes honestly.
- * miscounting: executes truly, and claims another fuel. withholding: proposes and never serves the body. forging: proposes wrong state roots.
+ * The ways in which a seat can be faulty.
+ * - silent: sends nothing.
+ * - equivocating: sends conflicting messages.
+ * - lying: reports wrong results, but votes honestly.
+ * - miscounting: reports correct results with the wrong fuel.
+ * - withholding: proposes blocks and never serves their bodies.
+ * - forging: proposes wrong state roots.
  */
 export const roles = [
   'silent',
@@ -30,20 +35,20 @@ export const roles = [
 ] as const;
 export type Role = (typeof roles)[number];
 
-/** What a faulty seat sends to one listener in place of a message of its own. */
+/** The messages that a faulty seat sends to one listener instead of its honest message. */
 export type Speech = (topic: Topic, bytes: Uint8Array, listener: number) => readonly Uint8Array[];
 
-/** A faulty seat's tongue, and the blocks that it made beside its own. */
+/** A faulty seat's filter for outgoing messages, and the extra blocks that it has made. */
 export type Adversary = {
   readonly speak: Speech;
-  /** Block of the same seat that has the body of another one, by hash. */
+  /** The extra blocks by hash. Each has the body of another block of this seat, whose hash is `of`. */
   readonly twins: ReadonlyMap<
     Hex,
     { readonly block: Omit<SealedBlock, 'items'>; readonly of: Hex }
   >;
 };
 
-/** The adversary for a role; null for one that speaks the truth, if it speaks. */
+/** The adversary for a role, or null if the role does not alter outgoing messages. */
 export function adversary(
   role: Role | null,
   network: SimulatedNetwork,
@@ -58,7 +63,7 @@ function resealed(header: Header, keys: SeatKeys): Omit<SealedBlock, 'items'> {
   return { header, signature: keys.sign(proposalMessage(header)) };
 }
 
-/** Announces headers, and never lets go of a body. */
+/** Announces headers, but never sends a body. */
 const withholder: Adversary = {
   speak: (topic, bytes) => {
     const message = topic === 'proposals' ? readGossip(topic, bytes) : null;
@@ -67,7 +72,7 @@ const withholder: Adversary = {
   twins: new Map(),
 };
 
-/** An announcement, or a pushed block, with another header. */
+/** Encodes an announcement or a pushed block with a replaced header. */
 function announced(
   block: Omit<SealedBlock, 'items'>,
   { items, proposal }: { items: readonly Uint8Array[] | null; proposal: Proposal },
@@ -91,9 +96,9 @@ function forger(keys: SeatKeys): Adversary {
 }
 
 /**
- * Says two things: two blocks in a view, both with a body that can be had; Notar for both; Final to
- * some and Skip to others; two commits. Half of the listeners hear the true one first, half hear
- * only the other.
+ * Sends conflicting messages: two blocks in a view, both with an available body; Notar for both; Final
+ * to some listeners and Skip to others; two commits. Half of the listeners receive the honest message
+ * first, and the other half receive only the conflicting one.
  */
 function equivocator(network: SimulatedNetwork, keys: SeatKeys): Adversary {
   const twins = new Map<Hex, { block: Omit<SealedBlock, 'items'>; of: Hex }>();

@@ -1,20 +1,20 @@
-/** Count the votes of a simulated world, honest or not, and look for quorums that must not be. */
+/** Counts all votes in a simulated world, honest or not, and detects quorums that must never form. */
 import { hex } from '../../protocol/brand.ts';
 import { type Certificate, type Vote, voteMessage } from '../../protocol/consensus/message.ts';
 import { readGossip } from '../../protocol/replica/validate-gossip.ts';
 import type { SimulatedNetwork } from './network.ts';
 import type { Violate } from './oaths.ts';
 
-/** I4: no two certificates of a kind in a view, never Final beside Skip. */
+/** I4: a view never has two certificates of one kind, nor both a Final and a Skip certificate. */
 export type Ballots = {
-  /** A message on the wire, whoever sent it. */
+  /** Records a message on the wire, from any sender. */
   readonly heard: (topic: string, bytes: Uint8Array) => void;
-  /** Whether a certificate is Final for a block, by a quorum of true signatures. */
+  /** Whether a certificate is a Final certificate for the block, with a quorum of valid signatures. */
   readonly certifies: (certificate: Certificate, block: string) => boolean;
 };
 
 export function ballots({ rules, book }: SimulatedNetwork, violate: Violate): Ballots {
-  // A faulty machine can be the first to vote in an epoch, before the book knows its seats.
+  // A faulty node can be the first to vote in an epoch, before `book` knows the epoch's seats.
   const quorumOf = (epoch: number): number =>
     Math.floor((2 * (book.seats(epoch)?.length ?? Infinity)) / 3) + 1;
   const voters = new Map<string, Set<number>>();

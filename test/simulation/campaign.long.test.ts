@@ -1,6 +1,6 @@
-// Goal: the campaigns of n4, n7 and crash, at length, each seed on rules 1, 2 and 4.
-// Method: 10 000 seeds, continuing where the quick ones end. A failure names the line that runs its
-// seed alone, through the quick files.
+// Goal: the n4, n7 and crash campaigns pass on many more seeds, each under rules 1, 2 and 4.
+// Method: 10,000 seeds that continue after those of the quick tests. A failure prints the command that
+// reruns its seed through the quick test files.
 import { expect, test } from 'vitest';
 import { caseOf, faultsOf } from './campaign.ts';
 
@@ -21,7 +21,7 @@ const chunks = campaigns.flatMap(({ seats, crashes, from, count }) =>
 );
 
 test.each(chunks)(
-  'rules $version, $seats seats, crashes $crashes, a hundred seeds from $from',
+  'rules $version, $seats seats, crashes $crashes, no violation in 100 seeds from $from',
   (one) => {
     const { seats, crashes, from, version } = one;
     const cases = Array.from({ length: chunk }, (_, i) => ({

@@ -1,4 +1,4 @@
-/** Plan a world from a seed, run it, and say what went wrong. */
+/** Derives a world from a seed, runs it, and reports the violations. */
 
 import { type Job, jobId, type SignedJob } from '../../protocol/job/job.ts';
 import { sameClaim } from '../../protocol/lane/revealed/lane.ts';
@@ -11,12 +11,12 @@ import { chance } from './random.ts';
 import { type WeatherName, weathers } from './weather.ts';
 import { type Plan, World } from './world.ts';
 
-/** What the f faulty seats of a campaign do; `none`: there are none. */
+/** The behavior of the f faulty seats in a campaign. With `none`, all seats are honest. */
 export const campaignRoles = ['none', 'silent', 'equivocating', 'lying', 'miscounting'] as const;
 export const campaignWeathers = ['delayed', 'lossy', 'doubled', 'shuffled', 'stormy'] as const;
 export type CampaignRole = (typeof campaignRoles)[number];
 
-/** One seed of a campaign: everything else follows from these. */
+/** One case of a campaign. These fields determine the whole run. */
 export type Case = {
   readonly seed: number;
   readonly seats: number;
@@ -27,14 +27,14 @@ export type Case = {
   readonly version?: number;
 };
 
-/** Seed s of a campaign: each role meets each weather once in 25 seeds. */
+/** The case for a seed. Every 25 seeds cover each combination of role and weather once. */
 export function caseOf(seed: number, seats: number): Case {
   const role = campaignRoles[seed % campaignRoles.length]!;
   const place = Math.floor(seed / campaignRoles.length) % campaignWeathers.length;
   return { seed, seats, role, weather: campaignWeathers[place]! };
 }
 
-/** Faulty seats: the last ones, as many as consensus bears. */
+/** Makes the last seats faulty, as many as consensus tolerates. */
 export function rolesOf({ seats, role }: Pick<Case, 'seats' | 'role'>): Map<number, Role> {
   const faulty = Math.floor((seats - 1) / 3);
   const entries: [number, Role][] = [];
@@ -42,7 +42,7 @@ export function rolesOf({ seats, role }: Pick<Case, 'seats' | 'role'>): Map<numb
   return new Map(entries);
 }
 
-/** A few crashes a second at first, and the directed fault at one height in four. */
+/** A few crashes a second at the start, and a targeted fault at one height in four. */
 const crashChaos = { untilMs: 15_000, crashPerEffects: 15, triggerPercent: 25 };
 /** Virtual time in which everything must have ended. */
 const limitMs = 600_000;
@@ -51,7 +51,7 @@ export type Outcome = {
   readonly violations: readonly string[];
   readonly world: World;
   readonly virtualMs: number;
-  /** How each job ended, such as `settled`; null where it did not. */
+  /** The final state of each job, such as `settled`, or null if the job did not end. */
   readonly ends: readonly (JobRecord['state'] | null)[];
 };
 
@@ -62,7 +62,7 @@ type Work = {
   readonly afterMs: number;
 };
 
-/** Jobs of a seed: one or two, of which some fail and some cannot be run at all. */
+/** The one or two jobs of a seed. Some of them fail, and some cannot be run at all. */
 function workOf(world: World, { seed, seats, role }: Case): readonly Work[] {
   const pick = chance(seed, 'workload');
   const anchor = world.nodes[0]!.state!.final.header;
@@ -86,8 +86,8 @@ function workOf(world: World, { seed, seats, role }: Case): readonly Work[] {
 }
 
 /**
- * Runs a case up to its end, or up to a violation whose name `until` describes.
- * @param plan - Replaces parts of the plan: rules taken out, disks that forget.
+ * Runs a case to its end, or until a violation whose name matches `until`.
+ * @param plan - Overrides parts of the plan, for example to remove a rule or make disks lose data.
  */
 export function runCase(one: Case, plan: Partial<Plan> = {}, until = /./): Outcome {
   const { seed, seats, weather, version = usualRules } = one;
@@ -121,7 +121,7 @@ export function runCase(one: Case, plan: Partial<Plan> = {}, until = /./): Outco
   return { violations, world, virtualMs: world.now - world.network.startMs, ends };
 }
 
-/** I12: what was accepted is what the model says; liars are never more than assumed here. */
+/** I12: the accepted result matches the model. These worlds never have more liars than a job assumes. */
 function unsound(job: Job, behaviour: Behaviour, record: JobRecord): string[] {
   if (record.state === 'voided' || record.state === 'expired')
     return behaviour.abstain === undefined && record.reason === 'LANE_CONTRADICTION'
@@ -149,7 +149,7 @@ function stuckAt(world: World, ids: readonly Uint8Array[]): string {
     .join(', ');
 }
 
-/** What runs a case again alone, and what it is like. */
+/** The command that reruns only this case, followed by a description of the case. */
 export function nameOf({
   seed,
   seats,
@@ -162,7 +162,7 @@ export function nameOf({
   return `SEED=${seed}${version === usualRules ? '' : ` RULES=${version}`} npx vitest run test/simulation/${file}.test.ts (${seats} seats, ${role}, ${weather})`;
 }
 
-/** Cases of a campaign by what they are like; `SEED` in the environment names a single one. */
+/** The cases of a campaign, grouped by role and weather. The variable `SEED` selects a single case. */
 export function casesOf(
   seats: number,
   count: number,
@@ -183,7 +183,7 @@ export function casesOf(
   return [...groups];
 }
 
-/** Runs cases and tells what went wrong, with the line that runs each again alone. */
+/** Runs the cases and returns their violations, each with the command that reruns its case. */
 export function faultsOf(cases: readonly Case[]): readonly string[] {
   return cases.flatMap((one) => {
     const { violations } = runCase(one);
@@ -191,7 +191,7 @@ export function faultsOf(cases: readonly Case[]): readonly string[] {
   });
 }
 
-/** What must be equal for equal plans. */
+/** The record of a run, which must be identical for identical plans. */
 export function traceOf(one: Case): unknown {
   const { world, virtualMs, ends } = runCase(one);
   const { trace, events, crashes, traffic } = world;

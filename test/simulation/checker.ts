@@ -1,4 +1,4 @@
-/** Watch a simulated world and report whatever the theorems forbid. */
+/** Watches a simulated world and reports anything that the theorems forbid. */
 import { hex } from '../../protocol/brand.ts';
 import { genesisChain } from '../../protocol/ledger/chain.ts';
 import { headerHash } from '../../protocol/ledger/header.ts';
@@ -9,41 +9,47 @@ import { ballots } from './ballots.ts';
 import type { SimulatedNetwork } from './network.ts';
 import { oaths, type Violate } from './oaths.ts';
 
-/** A violated invariant by its name on the reliability page, and what violated it. */
+/** A violation: the invariant's name on the reliability page, and a description of what happened. */
 export type Violation = { readonly name: string; readonly detail: string };
 
 export type Finalized = Extract<Effect, { kind: 'finalize' }>;
 
 export type Checker = {
   readonly violations: readonly Violation[];
-  /** One effect of an honest seat, in the order in which it is performed. */
+  /** Records one effect of an honest seat. Call it in the order in which the effects are performed. */
   readonly performed: (seat: number, effect: Effect) => void;
-  /** Made durable though it was never performed: the step stopped before it. */
+  /** Records an effect that was persisted but never performed, because the node crashed first. */
   readonly durable: (seat: number, effect: Effect) => void;
-  /** A message on the wire, whoever sent it. */
+  /** Records a message on the wire, from any sender. */
   readonly heard: (topic: string, bytes: Uint8Array) => void;
-  /** Honest messages must pass every honest judge. */
+  /**
+   * Reports a refused message of an honest seat. Such messages must pass every honest node's
+   * validation.
+   */
   readonly refused: (seat: number, code: string) => void;
   readonly bounded: (seat: number, state: ReplicaState) => void;
   readonly violate: Violate;
-  /** Hashes of final blocks by height, as the first seat made them final. */
+  /** The hashes of final blocks by height, as reported by the first seat to finalize each. */
   readonly finals: ReadonlyMap<number, string>;
-  /** Called when an honest seat is the first to make a height final, even if it crashes right then. */
+  /** Called when an honest seat is the first to finalize a height, even if it crashes immediately. */
   readonly onNewHeight: ((effect: Finalized) => void)[];
-  /** Codes that honest seats refused blocks for, and how often. */
+  /** How often honest seats refused a block, by error code. */
   readonly notices: ReadonlyMap<string, number>;
 };
 
-/** Violations of one invariant that are told. */
-const toldCountMax = 3;
+/** The maximum number of violations reported for one invariant. */
+const reportedCountMax = 3;
 
-/** A checker of one world. Its rules are its own: it asks no part of the product for a verdict. */
+/**
+ * Creates the checker for one world. It has its own rules, and takes no verdict from the code under
+ * test.
+ */
 export function checker(network: SimulatedNetwork, faulty: ReadonlySet<number>): Checker {
   const seats = network.rules.genesis.seats.length;
   const violations: Violation[] = [];
   const violate: Violate = (name, detail) => {
-    const told = violations.filter((each) => each.name === name).length;
-    if (told < toldCountMax) violations.push({ name, detail });
+    const reported = violations.filter((each) => each.name === name).length;
+    if (reported < reportedCountMax) violations.push({ name, detail });
   };
   const { keys, book } = network;
   const { logged, published } = oaths(violate, (machine, epoch) => {
@@ -55,7 +61,7 @@ export function checker(network: SimulatedNetwork, faulty: ReadonlySet<number>):
   const { finals, finalize, onNewHeight } = chainWatch(network, certifies, violate);
   const notices = new Map<string, number>();
   const noticed = (notice: Notice): void => {
-    // Where seats change their numbers, epoch-laws.ts looks at keys.
+    // With epochs, seat numbers change, so epoch-laws.ts checks this by key instead.
     const isFixed = (network.rules.genesis.epochMs ?? 0) === 0;
     if (notice.kind === 'equivocation' && isFixed && !faulty.has(notice.seat))
       violate('I8 accusation', `seat ${notice.seat} is honest and was accused`);
@@ -87,7 +93,7 @@ export function checker(network: SimulatedNetwork, faulty: ReadonlySet<number>):
   };
 }
 
-/** I1 agreement, I2 validity, I3 finality for ever, I7 conservation of tokens. */
+/** Checks I1 (agreement), I2 (validity), I3 (permanent finality) and I7 (conservation of tokens). */
 function chainWatch(
   { rules, book }: SimulatedNetwork,
   certifies: ReturnType<typeof ballots>['certifies'],
@@ -122,11 +128,11 @@ function chainWatch(
     const certified = above === undefined ? last : hex(headerHash(above.header));
     if (!certifies(effect.certificate, certified))
       violate('I4 certificates', `seat ${seat} made height ${top} final without a certificate`);
-    // Equal blocks have equal states: one look a height is enough.
+    // Equal blocks have equal states, so one check for each height is enough.
     if (news) {
       const change = tokenChange(highest, effect.chain.map);
       highest = effect.chain.map;
-      // Transactions and lost bonds destroy some; without them there is no reason to.
+      // Transactions and slashed bonds burn tokens. Without them, the total must not fall either.
       if (change > 0n || (change < 0n && !mayDestroy))
         violate('I7 conservation', `tokens came or went up to height ${top}`);
       for (const listener of onNewHeight) listener(effect);
@@ -135,7 +141,10 @@ function chainWatch(
   return { finals, finalize, onNewHeight };
 }
 
-/** What a replica holds, and how much it may: most grows with the views without a final block. */
+/**
+ * The sizes of a replica's collections, with their limits. Most limits grow with the number of views
+ * since the last final block.
+ */
 export function sizes(
   state: ReplicaState,
   seats: number,

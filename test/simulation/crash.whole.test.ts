@@ -1,25 +1,26 @@
-// Goal: machines that stop between any two effects, all at once, or right after somebody made a
-// height final, go on from their disks: nothing is signed twice, nothing final is lost, jobs end.
-// Method: seeded worlds with crashes, isolation and clocks that are off and set; half of the hosts
-// make a step durable as a whole, half effect by effect. SEED=… runs one alone.
+// Goal: nodes recover from their disks after a crash between any two effects, a crash of all nodes, or
+// a crash just after a height became final. Nothing is signed twice, nothing final is lost, and jobs
+// end.
+// Method: seeded worlds with crashes, isolation, and clocks that are skewed and reset. Half of the
+// hosts persist a step atomically, and half effect by effect. SEED=… runs a single seed.
 import { expect, test } from 'vitest';
 import { caseOf, casesOf, faultsOf, runCase, traceOf } from './campaign.ts';
 
-test.each(casesOf(4, 16, true))('4 seats with crashes, %s', (_title, cases) => {
+test.each(casesOf(4, 16, true))('4 seats keep all invariants through crashes: %s', (_title, cases) => {
   expect(faultsOf(cases)).toEqual([]);
 });
 
-test.each(casesOf(7, 8, true))('7 seats with crashes, %s', (_title, cases) => {
+test.each(casesOf(7, 8, true))('7 seats keep all invariants through crashes: %s', (_title, cases) => {
   expect(faultsOf(cases)).toEqual([]);
 });
 
-test('crashes happen, and happen again with the same seed', () => {
+test('nodes do crash, and the same seed reproduces the run', () => {
   const one = { ...caseOf(3, 4), crashes: true };
   expect(runCase(one).world.crashes).toBeGreaterThan(2);
   expect(traceOf(one)).toEqual(traceOf(one));
 });
 
-test('a network cut in two halves stands still, and goes on when it heals', () => {
+test('a network partitioned into halves stalls, and resumes when the partition heals', () => {
   for (const [seed, version] of [1, 1, 1, 1, 1, 2, 2, 2, 4, 4].entries()) {
     const halves = {
       groups: [

@@ -1,4 +1,4 @@
-/** Stand in for cryptography in a simulated world: keyed hashes that only the world can make. */
+/** Fast substitute cryptography for a simulated world: keyed hashes that only the world can compute. */
 import { assert } from '../../protocol/assert.ts';
 import { concatBytes, sameBytes, utf8 } from '../../protocol/brand.ts';
 import { hmacSha256 } from '../../protocol/crypto/hash.ts';
@@ -10,7 +10,9 @@ import {
   vrfProofBytes,
 } from '../../protocol/params.ts';
 
-/** What is hashed, as the first word of every hash: no two purposes share an answer. */
+/**
+ * Domain separation tags. The tag is the first word hashed, so different purposes get different hashes.
+ */
 const purposes = {
   signingKey: 1,
   vrfKey: 2,
@@ -22,17 +24,17 @@ const purposes = {
 } as const;
 type Purpose = keyof typeof purposes;
 
-/** Bytes of a key that name it; the rest prove that the world made it. */
+/** The number of bytes that identify a key. The remaining bytes prove that the world generated it. */
 const keyNameBytes = 16;
 const vrfOutputBytes = 64;
 
 /**
- * The cryptography of one simulated world, a few microseconds a call.
+ * The cryptography of one simulated world, at a few microseconds per call.
  *
- * Not cryptography: a 128-bit mixing function under a secret of the world. Nobody forges, because
- * a seat in the simulation, honest or not, is handed `keys` of its own and nothing else.
- * Keys that the world did not make are invalid, as almost all byte strings are in the real suite,
- * and verify nothing because nobody holds a signature of theirs.
+ * This is not real cryptography, but a 128-bit mixing function keyed with a secret of the world.
+ * Forgery is impossible because every simulated seat, honest or not, is given only its own `keys`. Keys
+ * that the world did not generate are invalid, like almost all byte strings in the real suite, and
+ * verify nothing because nobody has a signature for them.
  */
 export function simulatedCrypto(worldSeed: Uint8Array): {
   readonly suite: CryptoSuite;
@@ -111,7 +113,7 @@ function mixed(
   };
   absorb(purpose);
   for (const part of parts) {
-    // Lengths go in as well, so that parts cannot run into one another.
+    // Hash the lengths too, so that the boundaries between parts are unambiguous.
     absorb(part.length);
     let at = 0;
     for (; at + 4 <= part.length; at += 4)

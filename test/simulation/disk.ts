@@ -1,4 +1,4 @@
-/** Keep what survives a crash of a simulated machine, and nothing else. */
+/** A simulated disk, which holds exactly the data that survives a crash of its node. */
 
 import { hex } from '../../protocol/brand.ts';
 import type { Certificate, Vote } from '../../protocol/consensus/message.ts';
@@ -11,24 +11,29 @@ import { openDrawHeights } from '../../protocol/replica/duty.ts';
 import type { Effect } from '../../protocol/replica/effect.ts';
 import type { SealedBlock } from '../../protocol/replica/wire.ts';
 
-/** What a disk can be made to forget: each is a twin that must fail, or cost something. */
+/**
+ * The data that a disk can be made to lose. Each loss is a planted fault that must fail or have a cost.
+ */
 export type Forgets = 'votes' | 'proposals' | 'statements' | 'certificates' | 'blocks';
 
 export type Disk = {
   votes: Vote[];
   statements: SignedStatement[];
   certificates: Certificate[];
-  /** Own proposals, and blocks voted for. */
+  /** The node's own proposals, and the blocks that it voted for. */
   blocks: SealedBlock[];
   readonly jobs: Map<string, SignedJob>;
   readonly beacons: Map<number, Uint8Array>;
   final: ChainState | null;
   finalCertificate: Certificate | null;
-  /** All final blocks from height 1 on, and the certificates of those that are directly final. */
+  /**
+   * All final blocks from height 1. `finalCertificates` has the certificates of directly finalized
+   * ones.
+   */
   readonly chain: SealedBlock[];
   readonly heights: Map<string, number>;
   readonly finalCertificates: Map<number, Certificate>;
-  /** What made the ends of epochs final, by height, where that were blocks above them. */
+  /** The later blocks that finalized the last block of an epoch, by the height of that last block. */
   readonly overruns: Map<number, readonly SealedBlock[]>;
 };
 
@@ -49,7 +54,7 @@ export function emptyDisk(): Disk {
   };
 }
 
-/** Makes durable what an effect asks for. */
+/** Persists the data of an effect. */
 export function store(disk: Disk, effect: Effect): void {
   switch (effect.kind) {
     case 'log-vote':
@@ -95,7 +100,7 @@ function finalize(
   disk.blocks = disk.blocks.filter(({ header }) => header.view > view);
 }
 
-/** What a replica is booted with after a crash. */
+/** The data from which a replica boots after a crash. */
 export function keptOn(disk: Disk, forgets: ReadonlySet<Forgets>, seat: number): Kept {
   const { final, finalCertificate, votes, statements, certificates, jobs } = disk;
   const blocks = disk.blocks.filter(

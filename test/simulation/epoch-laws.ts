@@ -1,4 +1,4 @@
-/** Watches every final state of a world for what the rules of epochs forbid. */
+/** Checks every final state of a world against the rules of epochs. */
 import { hex, sameBytes } from '../../protocol/brand.ts';
 import type { ChainState } from '../../protocol/ledger/chain.ts';
 import type { Seat } from '../../protocol/ledger/genesis.ts';
@@ -9,15 +9,15 @@ import type { World } from './world.ts';
 export type EpochLaws = {
   /** The highest final block of any honest machine. */
   readonly top: () => ChainState;
-  /** Keys that an honest machine saw equivocate, and that are members without a conviction. */
+  /** The keys of members that an honest machine saw equivocate, and that have not been slashed. */
   readonly unpaid: () => readonly string[];
-  /** What happened, so that a test can tell a world in which nothing did. */
+  /** Counts of events, so that a test can detect a world in which nothing happened. */
   readonly counts: () => { readonly changes: number; readonly convictions: number };
 };
 
 const keyOf = ({ publicKey }: Pick<Seat, 'publicKey'>): string => hex(publicKey);
 
-/** @param spent - Tokens that an account may have paid for its transactions. */
+/** @param spent - The maximum number of tokens that an account may have paid for its transactions. */
 export function epochLaws(world: World, spent: bigint): EpochLaws {
   const { violate } = world.checker;
   const { keys, book } = world.network;
@@ -42,7 +42,7 @@ export function epochLaws(world: World, spent: bigint): EpochLaws {
     }
     const [now, then] = [cursor.seats(seats)?.length ?? 0, cursor.seats(next)!.length];
     const most = Math.max(1, Math.floor(now / 10));
-    // As many silent seats can give way as others leave.
+    // In addition to the seats that leave, the same number of silent seats can be removed.
     if (then < 4 || then > now + most || then < now - 2 * most)
       violate('churn', `${now} seats become ${then}`);
   };
@@ -105,7 +105,7 @@ export function epochLaws(world: World, spent: bigint): EpochLaws {
   };
 }
 
-/** The tokens of an account, with those that it has staked. */
+/** The tokens of an account, including those that it has staked. */
 function wealth(cursor: StateCursor, account: Uint8Array): bigint {
   const stakes = [
     ...cursor.members(),

@@ -1,6 +1,6 @@
-// Goal: as in epochs.whole.test.ts, for 4 to 13 seats over 20 epochs; each rule of epochs is needed.
-// Method: the same worlds from SEED on: 20,000, or as many as fit into MINUTES. Then each rule is cut
-// out of the source, and some world must tell.
+// Goal: the same as epochs.whole.test.ts, for 4 to 13 seats over 20 epochs. Every epoch rule is needed.
+// Method: the same worlds, starting at SEED: 20,000 of them, or as many as fit into MINUTES. Then each
+// rule is removed from the source, and some world must report a violation.
 import { expect, test } from 'vitest';
 import {
   crashAtBoundary,
@@ -17,7 +17,7 @@ const msMax = Number(process.env.MINUTES ?? 10) * 60_000;
 const first = Number(process.env.SEED ?? 1_000);
 
 test(
-  'worlds of 4 to 13 seats over 20 epochs',
+  'worlds of 4 to 13 seats keep all invariants over 20 epochs',
   () => {
     const until = performance.now() + msMax;
     const sum = { worlds: 0, jobs: 0, changes: 0, convictions: 0 };
@@ -33,11 +33,11 @@ test(
   msMax + 600_000,
 );
 
-test('nine of thirteen seats die for good, one after another', () => {
+test('the chain continues when 9 of 13 seats fail and are replaced one after another', () => {
   expect(replaceDying(13, 9)).toEqual([]);
 });
 
-test.each(['one', 'all'] as const)('a crash of %s after each effect between two epochs', (who) => {
+test.each(['one', 'all'] as const)('survives a crash of %s at each effect of an epoch change', (who) => {
   let effects = 0;
   for (; effects < 2_000; effects++) {
     const violations = crashAtBoundary(effects, who);
@@ -134,7 +134,7 @@ test.each(bugs)('a planted bug is caught: $bug', async ({ told, world, ...cut })
   expect(found).toMatch(told);
 });
 
-test('a planted bug is caught: a silent seat keeps its place', async () => {
+test('a planted bug is caught: a silent seat is never replaced', async () => {
   const cut = {
     file: 'ledger/epochs/epoch-change.ts',
     text: 'missedViews >= missedViewsMax',

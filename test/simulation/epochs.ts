@@ -1,4 +1,4 @@
-/** Worlds whose seats join, leave, change their keys, crash and lie, over many epochs. */
+/** Worlds whose seats join, leave, change their keys, crash and lie over many epochs. */
 
 import { offerSeat } from '../../protocol/account/seat.ts';
 import type { Action, Transaction } from '../../protocol/account/transaction.ts';
@@ -31,7 +31,7 @@ const limitMs = 400_000;
 const submitter = 1_000;
 
 const roles = ['none', 'silent', 'equivocating', 'none', 'lying'] as const;
-const skies = ['calm', 'delayed', 'lossy', 'shuffled', 'stormy'] as const;
+const weatherNames = ['calm', 'delayed', 'lossy', 'shuffled', 'stormy'] as const;
 
 export function epochCaseOf(seed: number, epochs = 20): EpochCase {
   const { below } = chance(seed, 'case');
@@ -39,13 +39,13 @@ export function epochCaseOf(seed: number, epochs = 20): EpochCase {
     epochs,
     seed,
     seats: 4 + below(10),
-    weather: skies[below(skies.length)]!,
+    weather: weatherNames[below(weatherNames.length)]!,
     role: roles[below(roles.length)]!,
     crashes: below(3) === 0,
   };
 }
 
-/** A world with f faulty seats, if it has any, and four more machines. */
+/** Creates a world with four spare machines, and with f faulty seats unless the role is `none`. */
 export function epochWorld(one: EpochCase, plan: Partial<Plan> = {}): World {
   const { seed, seats, weather, role, crashes, epochs } = one;
   const chaos = { untilMs: epochs * epochMs, crashPerEffects: 4, triggerPercent: 10 };
@@ -63,7 +63,7 @@ export function epochWorld(one: EpochCase, plan: Partial<Plan> = {}): World {
     roles: new Map(machines.slice(seats - faulty, seats).map((seat) => [seat, role as Role])),
     genesis: { epochMs, leastFee: 0n, leastBond: bond, accounts },
     ...(crashes ? { chaos, skewMs: 200 } : {}),
-    // Two halves of the network, for the time of two epochs.
+    // Partition the network into halves for about two epochs.
     ...(seed % 4 === 1 ? { partition: { groups, untilMs: 2 * epochMs + 1_500 } } : {}),
     ...plan,
   });
@@ -74,13 +74,13 @@ export type EpochOutcome = ReturnType<EpochLaws['counts']> & {
   readonly jobs: number;
 };
 
-/** Runs a case: in each of its epochs an owner wants something, and a job is submitted. */
+/** Runs a case. In each epoch, owners request seat changes and a job is submitted. */
 export function runEpochs(one: EpochCase, world = epochWorld(one)): EpochOutcome {
   const { seed, epochs } = one;
   const { violate } = world.checker;
   const laws = epochLaws(world, BigInt(2 * epochs));
   const pick = chance(seed, 'epochs');
-  const wish = wishes(world, pick);
+  const nextRequest = seatRequests(world, pick);
   const ids: Uint8Array[] = [];
   let nonce = 1n;
   for (let epoch = 0; epoch < epochs; epoch++) {
@@ -89,17 +89,17 @@ export function runEpochs(one: EpochCase, world = epochWorld(one)): EpochOutcome
     if (node !== undefined) {
       const signed = simulatedJob(world.network, node.state!.final.header, {
         ...{ nonce: nonce++, subtasks: 2, input: { kind: 'generated', items: 4 } },
-        // A world has f liars, which is more than a fifth from ten seats on.
+        // A world has f liars, which is more than a fifth of the seats if there are ten or more.
         adversary: 'max',
       });
       world.submit(node.seat, signed, { runMs: pick.below(4_000) });
       ids.push(jobId(signed.job));
       for (let count = 1 + pick.below(2); count > 0 && node.state !== null; count--) {
-        const wanted = wish(new StateCursor(laws.top().map));
+        const wanted = nextRequest(new StateCursor(laws.top().map));
         if (wanted !== null) order(world, node.seat, wanted.who, wanted.what, nonce++);
       }
     }
-    // Some machines are cut off while the others may pass the ends of epochs.
+    // Isolate some machines, so that the others may cross epoch boundaries without them.
     if (seed % 2 === 1 && pick.percent(25))
       for (const other of up)
         if (pick.percent(25))
@@ -109,7 +109,7 @@ export function runEpochs(one: EpochCase, world = epochWorld(one)): EpochOutcome
     violate('progress', `epoch ${epoch} does not end`);
     break;
   }
-  // A job can run out of time before anybody hears of it.
+  // A job can expire before any other node receives it.
   const ordered = () => ids.filter((id) => new StateCursor(laws.top().map).job(id) !== null);
   if (world.checker.violations.length === 0) {
     if (!world.run(limitMs, () => world.ended(ordered())))
@@ -129,8 +129,8 @@ export function runEpochs(one: EpochCase, world = epochWorld(one)): EpochOutcome
 }
 
 /**
- * Crashes machines at one effect after the proposal that ends an epoch whose seats change.
- * @returns What was violated; null if all machines are in the next epoch before that effect.
+ * Crashes machines `effects` effects after the proposal that ends an epoch with a seat change.
+ * @returns The violations, or null if all machines reach the next epoch before that effect.
  */
 export function crashAtBoundary(effects: number, who: 'one' | 'all'): readonly string[] | null {
   const one = {
@@ -160,8 +160,8 @@ export function crashAtBoundary(effects: number, who: 'one' | 'all'): readonly s
 }
 
 /**
- * Seats of a world die for good, one after another, each after a newcomer has taken the place of the one
- * before. At the end the dead come back with their old disks.
+ * Stops seats one after another, each after a newcomer has replaced the previous one. At the end, the
+ * stopped machines come back with their old disks.
  */
 export function replaceDying(
   seats: number,
@@ -201,8 +201,8 @@ export function replaceDying(
 }
 
 /**
- * Two strangers stake bonds in a healthy network, and their machines never start.
- * @returns The blocks that became final long after both had asked.
+ * Two outsiders stake bonds in a healthy network, but their machines never start.
+ * @returns The number of blocks finalized in a period long after both requested to join.
  */
 export function joinInAbsence(): number {
   const seed = 5;
@@ -224,7 +224,9 @@ export function joinInAbsence(): number {
   return Math.max(...world.checker.finals.keys()) - height;
 }
 
-/** Accusations that honest nodes still repeat, long after a seat of seven was convicted. */
+/**
+ * The number of accusations that honest nodes still repeat, long after one of seven seats was slashed.
+ */
 export function repeatedAccusations(): number {
   const world = new World({
     ...{ seed: 5, seats: 7, weather: weathers.calm },
@@ -242,7 +244,7 @@ function offer({ network: { keys, rules } }: World, index: number, owner = index
   return offerSeat(keys(index), keys(owner).publicKey, rules.network);
 }
 
-/** Gives a node a transaction of an account. */
+/** Signs a transaction with an account's key and submits it to a node. */
 function order(world: World, node: number, who: number, action: Action, nonce = 1n): void {
   const { rules, keys } = world.network;
   const { timeMs } = world.nodes[node]!.state!.final.header;
@@ -256,8 +258,11 @@ function order(world: World, node: number, who: number, action: Action, nonce = 
 
 type OwnerWish = { readonly who: number; readonly what: Action };
 
-/** What honest owners may want of a state. None leaves if more than f of the rest could be faulty. */
-function wishes(world: World, pick: Chance): (cursor: StateCursor) => OwnerWish | null {
+/**
+ * Generates the seat changes that honest owners request in a state. No seat leaves if more than f of
+ * the remaining seats could then be faulty.
+ */
+function seatRequests(world: World, pick: Chance): (cursor: StateCursor) => OwnerWish | null {
   const machineOf = new Map(
     world.honest().map(({ seat }) => [hex(world.network.keys(seat).publicKey), seat]),
   );
@@ -284,7 +289,7 @@ function wishes(world: World, pick: Chance): (cursor: StateCursor) => OwnerWish 
   };
 }
 
-/** Convictions in a world whose one liar says two things on one topic, or on none. */
+/** The number of slashings in a world where one seat equivocates only on `topic` (null: on no topic). */
 export function convictionsFor(topic: Topic | null): number {
   const one = {
     seed: 4,

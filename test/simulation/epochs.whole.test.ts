@@ -1,5 +1,7 @@
-// Goal: seats come and go while the chain goes on: one chain, every job ends, no honest seat pays.
-// Method: seeded worlds in which owners wish, seats lie and machines crash; a twin must fail.
+// Goal: while seats join and leave, there is one chain, every job ends, and no honest seat is
+// penalized.
+// Method: seeded worlds in which owners request seat changes, seats lie and machines crash. Planted
+// faults must be caught.
 import { expect, test } from 'vitest';
 import { linesElsewhere } from '../support/line-shares.ts';
 import { reachEveryLine } from '../support/lines.ts';
@@ -19,7 +21,7 @@ reachEveryLine('epochs', linesElsewhere('epochs', [[40, 45]]));
 
 const seeds = Array.from({ length: 24 }, (_, seed) => seed);
 
-test('two dozen worlds of four to seven seats over four epochs', () => {
+test('24 worlds of 4 to 7 seats keep all invariants over 4 epochs', () => {
   const outcomes = seeds.map((seed) => {
     const one = { ...epochCaseOf(seed, 4), seats: 4 + (Math.floor(seed / 2) % 4) };
     const outcome = runEpochs(one, epochWorld(one, { newcomers: 2 }));
@@ -30,35 +32,35 @@ test('two dozen worlds of four to seven seats over four epochs', () => {
   expect(outcomes.some(({ convictions }) => convictions > 0)).toBe(true);
 }, 180_000);
 
-test('two votes, two proposals or two commits each convict by themselves', () => {
+test('conflicting votes, proposals or commits are each enough to slash a seat', () => {
   const topics = ['votes', 'proposals', 'statements', null] as const;
   expect(topics.map(convictionsFor)).toEqual([1, 1, 1, 0]);
 });
 
-test.each([0, 30, 60])('all machines crash %i effects into the end of an epoch', (effects) => {
+test.each([0, 30, 60])('recovers when all nodes crash %i effects into an epoch change', (effects) => {
   expect(crashAtBoundary(effects, 'all')).toEqual([]);
 });
 
-test('three of four seats die for good, each after a newcomer has taken the place of the last', () => {
+test('the chain continues when 3 of 4 seats fail and are replaced one after another', () => {
   expect(replaceDying(4, 3)).toEqual([]);
 });
 
-test('strangers that pay for seats and never start do not stop the chain', () => {
+test('outsiders that pay for seats and never start do not stop the chain', () => {
   expect(joinInAbsence()).toBeGreaterThan(10);
 });
 
-test('one accusation is enough: nobody repeats his own once a seat is convicted', () => {
+test('nodes stop repeating their accusations once the seat is slashed', () => {
   expect(repeatedAccusations()).toBe(0);
 });
 
-test('who asks nobody for final blocks stays behind in an epoch that is long over', () => {
+test('a node that cannot fetch final blocks is stuck in an old epoch', () => {
   const step: Machine['step'] = (state, input) =>
     realMachine.step(state, input.kind === 'answered' ? { ...input, response: null } : input);
   const found = replaceDying(4, 1, { machine: { ...realMachine, step } });
   expect(found.join()).toMatch(/some stay behind/);
 });
 
-test('a disk that forgets votes is caught: its seat signs twice', () => {
+test('a seat whose disk loses votes is caught equivocating', () => {
   const forgets = new Set(['votes'] as const);
   const chaos = { untilMs: 12_000, crashPerEffects: 80, triggerPercent: 60 };
   const found = [0, 1, 2].flatMap((seed) => {
@@ -68,7 +70,7 @@ test('a disk that forgets votes is caught: its seat signs twice', () => {
   expect(found.join('\n')).toMatch(/I10 equivocation/);
 });
 
-test('under rules 4 no honest seat is convicted, however often it crashes and starts again', () => {
+test('under rules 4 no honest seat is slashed, however often it crashes and restarts', () => {
   const chaos = { untilMs: 12_000, crashPerEffects: 20, triggerPercent: 40 };
   for (const seed of [0, 2, 4, 6]) {
     const one = { ...epochCaseOf(seed, 4), seats: 4, role: 'none', weather: 'lossy' } as const;

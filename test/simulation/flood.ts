@@ -1,4 +1,4 @@
-/** Make what a hostile peer sends: junk, and whatever faulty seats and strangers can sign. */
+/** Generates a hostile peer's messages: junk, and anything that faulty seats and outsiders can sign. */
 import { type VoteKind, voteMessage } from '../../protocol/consensus/message.ts';
 import { leaderOf } from '../../protocol/consensus/seats.ts';
 import { type Digest, hash, zeroDigest } from '../../protocol/crypto/hash.ts';
@@ -19,24 +19,24 @@ import { type Chance, chance } from './random.ts';
 
 type Message = readonly [topic: Topic, bytes: Uint8Array];
 
-/** Messages without end; each looks at the state of a victim, as a peer that follows it could. */
+/** An endless source of messages. It reads the victim's state, as a peer that follows the chain could. */
 export type Flood = (victim: ReplicaState) => Message;
 
 const topics: readonly Topic[] = ['jobs', 'proposals', 'votes', 'statements'];
 const kinds: readonly VoteKind[] = ['notar', 'skip', 'final'];
 
-/** What the makers of hostile messages share. */
+/** The context shared by the generators of hostile messages. */
 type Hand = {
   readonly network: SimulatedNetwork;
   readonly faulty: readonly number[];
   readonly chance: Chance;
-  /** A fresh number, a fresh digest, a seat of ours. */
+  /** These return a fresh number, a fresh digest and a random faulty seat. */
   readonly serial: () => number;
   readonly digest: () => Digest;
   readonly liar: () => number;
 };
 
-/** A flood by the holders of some seats. */
+/** Creates a flood from an attacker who holds the `faulty` seats. */
 export function flood(network: SimulatedNetwork, faulty: readonly number[], seed: number): Flood {
   const numbers = chance(seed, 'flood');
   const { below } = numbers;

@@ -1,4 +1,4 @@
-/** Plays lanes on the real draw and rules, with seats that work, copy, guess, lie or keep silent. */
+/** Simulates lanes with the real draw and rules, and seats that work, copy, guess, lie or stay silent. */
 import { assert } from '../../protocol/assert.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
 import { stream } from '../../protocol/crypto/stream.ts';
@@ -7,11 +7,17 @@ import type { DrawPlan } from '../../protocol/sampling/plan.ts';
 import { claimOf, HiddenScene, truth } from '../support/hidden-scene.ts';
 
 /**
- * honest: works. copier: repeats the most common name, with a proof of its own, if there is one; else it
- * works. gossip: the same, but believes claims that are told outside. The others are adversarial. liar:
- * one common lie, always told at once. sly: the lie, but silent where it cannot win. leaker: a liar that
- * tells the lie outside. silent, keeper: keep back what the lane needs. late: a liar that commits
- * only once a further wave is drawn. guesser: does not work, and makes a claim up.
+ * How a seat behaves. All habits except the first three are adversarial.
+ * - honest: runs the program.
+ * - copier: repeats the most common name, if there is one, with its own proof. Otherwise runs the
+ *   program.
+ * - gossip: like a copier, but also believes claims that are shared outside the protocol.
+ * - liar: always reports the common lie immediately.
+ * - sly: reports the lie, but stays silent if it cannot win.
+ * - leaker: a liar that also shares the lie outside the protocol.
+ * - silent, keeper: withhold what the lane needs.
+ * - late: a liar that commits only after a further wave is drawn.
+ * - guesser: makes up a claim without running the program.
  */
 export type Habit =
   | 'honest'
@@ -34,15 +40,15 @@ type Play = {
   readonly plan: DrawPlan;
   readonly habits: readonly Habit[];
   readonly run: number;
-  /** Beacons of which the adversary takes the one that it likes best. */
+  /** The number of beacons from which the adversary picks the most favorable. */
   readonly choices?: number;
-  /** Lies that anyone can guess. */
+  /** Whether anyone can guess the lie. */
   readonly guessable?: boolean;
-  /** Told of each seat that runs the program. */
+  /** Called for each seat that runs the program. */
   readonly onWork?: (seat: number) => void;
 };
 
-/** Plays one lane to its end. */
+/** Simulates one lane until it ends. */
 export function play({
   plan,
   habits,
@@ -58,7 +64,7 @@ export function play({
     loss: plan.loss,
   });
   const isBad = (seat: number): boolean => !['honest', 'copier', 'gossip'].includes(habits[seat]!);
-  const isTold = guessable || habits.includes('leaker');
+  const isLeaked = guessable || habits.includes('leaker');
   const badIn = (order: readonly number[]): number => order.slice(0, perLane).filter(isBad).length;
   const orderOf = (wave: number): readonly number[] => {
     const orders = Array.from({ length: choices }, (_, choice) => {
@@ -86,7 +92,7 @@ export function play({
       if (!claimed.has(key)) {
         const hasName = scene.lane.names.length > 0;
         const believes =
-          isTold && hasName && (habit === 'gossip' || (habit === 'copier' && guessable));
+          isLeaked && hasName && (habit === 'gossip' || (habit === 'copier' && guessable));
         if (habit === 'guesser') claimed.set(key, claimOf(2 + seat));
         else if (isBad(seat) && habit !== 'keeper') claimed.set(key, lie);
         else if (believes) claimed.set(key, lie);
@@ -94,15 +100,16 @@ export function play({
         if (claimed.get(key) === truth) onWork?.(seat);
       }
       const claim = claimed.get(key)!;
-      // Who copies can only repeat a name: its proof is made up.
+      // A copier can only repeat a name, so its proof is made up.
       const made = claim === 'copy' ? madeUp(seat, wave) : undefined;
-      const told = claim === 'copy' ? truth : claim;
-      scene.say(scene.commit(seat, told, made));
-      names.push(() => scene.say(scene.name(seat, told, made)));
+      const reported = claim === 'copy' ? truth : claim;
+      scene.say(scene.commit(seat, reported, made));
+      names.push(() => scene.say(scene.name(seat, reported, made)));
       if (habit !== 'keeper' && made === undefined)
-        publications.push(() => scene.say(scene.publish(seat, told)));
+        publications.push(() => scene.say(scene.publish(seat, reported)));
     }
-    // All in one block, as it suits liars best: a name is only taken when nobody else can commit.
+    // Everything goes into one block, which suits liars best: a name is accepted only when no other
+    // seat can still commit.
     for (const say of [...names, ...publications]) say();
     scene.end(4_000);
   }
@@ -112,7 +119,7 @@ export function play({
 export const isLie = ({ lane }: HiddenScene): boolean =>
   lane.accepted !== null && lane.published[lane.accepted]!.claim === lie;
 
-/** A number of seats with these habits, by chance; all others have the last one. */
+/** Assigns each habit to the given number of random seats. The remaining seats get the last habit. */
 export function cast(seats: number, run: number, ...groups: readonly [Habit, number][]): Habit[] {
   const order = stream(hash('dev', 'cast', run)).shuffled(seats);
   const habits = new Array<Habit>(seats).fill(groups.at(-1)![0]);

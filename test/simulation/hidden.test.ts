@@ -1,6 +1,6 @@
-// Goal: networks of the default rules agree and end every job; hidden lanes make them faster.
-// Method: the same seeded worlds, checker and faults; then the time from submit to settled of
-// versions 1 and 2 in one run, in virtual time.
+// Goal: networks under the default rules agree and end every job, and hidden lanes make them faster.
+// Method: the same seeded worlds, checker and faults as the campaigns. Then compare the virtual time
+// from submission to settlement under versions 1 and 2.
 import { describe, expect, test } from 'vitest';
 import { jobId } from '../../protocol/job/job.ts';
 import { usualRules } from '../../protocol/versions.ts';
@@ -23,15 +23,15 @@ const hiddenCases = (seats: number, seeds: readonly number[], crashes: boolean):
   seeds.map((seed) => ({ ...caseOf(seed, seats), crashes, version: usualRules }));
 const seeds = Array.from({ length: 25 }, (_, seed) => seed);
 
-test('4 seats in every role and weather', () => {
+test('4 seats keep all invariants for every faulty role and network condition', () => {
   expect(faultsOf(hiddenCases(4, seeds, false))).toEqual([]);
 });
 
-test('4 seats that crash', () => {
+test('4 seats keep all invariants through crashes', () => {
   expect(faultsOf(hiddenCases(4, seeds.slice(0, 10), true))).toEqual([]);
 });
 
-describe('from submit to settled', () => {
+describe('time from submission to settlement', () => {
   /** The median over some seeds, in virtual milliseconds. */
   const medianMs = (version: number, seats: number, silent: boolean): number => {
     const times = Array.from({ length: 9 }, (_, seed) => {
@@ -53,13 +53,13 @@ describe('from submit to settled', () => {
     expect(medianMs(2, seats, false)).toBeLessThanOrEqual(0.6 * medianMs(1, seats, false));
   });
 
-  test('one silent seat of seven costs no more than two seconds', () => {
+  test('a job settles within two seconds with one silent seat of seven', () => {
     expect(medianMs(2, 7, true)).toBeLessThan(2_000);
     expect(medianMs(1, 7, true), 'in version 1 it does').toBeGreaterThan(2_000);
   });
 });
 
-test('chain time that lags causes no blocks but heartbeats while seats work, and catches up', () => {
+test('lagging chain time catches up, with only heartbeat blocks while seats work', () => {
   const world = new World({ seed: 0, seats: 4, weather: weathers.calm, version: 2 });
   const node = world.nodes[0]!;
   const signed = simulatedJob(world.network, node.state!.final.header, { slowItemMs: 10_000 });
@@ -76,7 +76,7 @@ test('chain time that lags causes no blocks but heartbeats while seats work, and
 });
 
 describe('a second wave', () => {
-  /** Long enough to tell that a seat is absent. */
+  /** Long enough to detect that a seat is absent. */
   const warmMs = 11_000;
   const settled = (role: 'silent' | 'lying', runMs: number): World => {
     const world = new World({
@@ -96,11 +96,11 @@ describe('a second wave', () => {
     return world;
   };
 
-  test('ends with its commits, and waits for no heartbeat and no absent leader', () => {
+  test('ends once it has its commits, without waiting for a heartbeat or an absent leader', () => {
     expect(settled('silent', 30).elapsedMs - warmMs).toBeLessThan(2_400);
   });
 
-  test('causes no blocks but heartbeats while its seats work', () => {
+  test('produces only heartbeat blocks while its seats work', () => {
     const { height, view } = settled('lying', 18_000).nodes[0]!.state!.final.header;
     expect(height).toBeLessThan(40);
     expect(view, 'and no leader is skipped for waiting').toBe(height);

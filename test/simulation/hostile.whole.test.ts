@@ -1,6 +1,6 @@
-// Goal: whatever faulty seats and strangers send, honest replicas hold little of it and go on.
-// Method: worlds in which each honest replica hears some thousands of hostile messages while it
-// works: what passes the judge, and, as if a host had no judge, everything.
+// Goal: whatever faulty seats and outsiders send, honest replicas store little of it and make progress.
+// Method: each honest replica receives thousands of hostile messages while it works: either those that
+// pass gossip validation, or all of them, as if its host did not validate.
 import { expect, test } from 'vitest';
 import { jobId } from '../../protocol/job/job.ts';
 import type { Role } from './adversaries.ts';
@@ -18,10 +18,10 @@ test.each([
   { seats: 4, judged: true },
   { seats: 7, judged: true },
   { seats: 4, judged: false },
-])('a flood on $seats seats, judged $judged, leaves little behind', ({ seats, judged }) => {
+])('memory stays bounded in a flood on $seats seats (validated: $judged)', ({ seats, judged }) => {
   const faulty = Array.from({ length: Math.floor((seats - 1) / 3) }, (_, i) => seats - 1 - i);
   const roles = new Map(faulty.map((seat): [number, Role] => [seat, 'silent']));
-  // The flood is made of the statements of rules 1.
+  // The flood uses the statement formats of rules 1.
   const world = new World({ seed: 5, seats, weather: weathers.delayed, roles, version: 1 });
   const next = flood(world.network, faulty, 5);
   const ids = [1n, 2n, 3n].map((nonce) => {
@@ -55,7 +55,7 @@ test.each([
 });
 
 test.each(['withholding', 'forging', 'equivocating'] as const)(
-  'leaders that are %s cost their views, and nothing else',
+  'leaders that are %s break no invariant, and every job ends',
   (role) => {
     for (const seats of [4, 7])
       for (const [seed, version] of [1, 1, 1, 1, 2, 2, 4, 4].entries()) {
@@ -66,7 +66,7 @@ test.each(['withholding', 'forging', 'equivocating'] as const)(
   },
 );
 
-test('rules 2 in every role and weather, and with crashes', () => {
+test('rules 2 keep all invariants for every faulty role and network condition, and with crashes', () => {
   const cases = Array.from({ length: 35 }, (_, seed) => ({
     ...caseOf(seed % 25, 4),
     version: 2,
@@ -75,7 +75,7 @@ test('rules 2 in every role and weather, and with crashes', () => {
   expect(faultsOf(cases)).toEqual([]);
 });
 
-test('honest replicas refuse and name what a forger proposes', () => {
+test('honest replicas refuse a forged state root with BLOCK_STATE_ROOT', () => {
   const refused = new Set<string>();
   const { world } = runCase({ seed: 1, seats: 4, role: 'forging', weather: 'calm' });
   for (const { state } of world.honest())

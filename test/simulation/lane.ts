@@ -1,4 +1,4 @@
-/** Execute lanes without programs: item values are numbers, and combining is addition. */
+/** Executes lanes without programs: item values are numbers, and combine is addition. */
 import { foldPlan, noiseSeed } from '../../protocol/algebra/execution-order.ts';
 import { type LaneLeaf, laneRoot } from '../../protocol/algebra/result.ts';
 import { sha256, uint64 } from '../../protocol/crypto/hash.ts';
@@ -23,30 +23,33 @@ export const simulatedLimits = {
   fuelRender: 2n ** 24n,
 } as const;
 
-/** Fuel that an item of a simulated job uses: below its limit, and of no round number. */
+/** The fuel that an item of a simulated job uses. It is below the limit and is not a round number. */
 export function simulatedFuel({ nonce }: Job, item: number): bigint {
   return 3_000_000n + (((BigInt(item) + nonce) * 2_654_435_761n) % 4_999_999n);
 }
 
-/** Fuel of items `first..end-1`: of all, or up to the first failing one, which counts as its limit. */
+/** The fuel of items `first..end-1`. Stops at the first failing item, which is charged the full limit. */
 export function simulatedSum(job: Job, first: number, end: number, failing: number): bigint {
   let sum = 0n;
   for (let item = first; item < Math.min(end, failing); item++) sum += simulatedFuel(job, item);
   return end > failing ? sum + job.fuelItem : sum;
 }
 
-/** What liars bend, all alike: the value, or nothing but the fuel that it took. */
+/** What all liars falsify in the same way: the value, or only the fuel. */
 export type Lie = 'value' | 'fuel';
 
 /** How a simulated program behaves: items from `failing` on trap, or no seat can run it. */
 export type Behaviour = {
   readonly failing?: number;
   readonly abstain?: AbstainClass;
-  /** Milliseconds until a lane is executed; 30 unless given. */
+  /** The time to execute a lane, in milliseconds. Default: 30. */
   readonly runMs?: number;
 };
 
-/** What an honest seat reports of its lane; with `lie`, what all liars report alike. */
+/**
+ * The outcome that an honest seat reports for its lane or, with `lie`, the outcome that all liars
+ * report.
+ */
 export function simulateLane(
   duty: Duty,
   behaviour: Behaviour,
@@ -98,7 +101,7 @@ export function simulateLane(
   };
 }
 
-/** What a lane must come to, by plain sums in index order: no noise, no transcript, no seat. */
+/** The expected claim of a lane, from plain sums in index order, without noise, transcript or seat. */
 export function modelClaim(
   job: Job,
   { failing = Number.POSITIVE_INFINITY }: Behaviour,

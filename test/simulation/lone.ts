@@ -1,4 +1,4 @@
-/** Keep one replica alone in a laboratory that holds every seat's keys. */
+/** Runs a single replica in a test harness that holds the keys of every seat. */
 
 import { nativeSha256 } from '../../node/crypto.ts';
 import { hex } from '../../protocol/brand.ts';
@@ -53,18 +53,18 @@ type Choice = {
   readonly change?: Partial<Header>;
 };
 
-/** Makes what the seats of a network can make. */
+/** Builds any block, vote or certificate that the seats of a network can sign. */
 export type Laboratory = {
   readonly network: SimulatedNetwork;
   readonly genesis: ChainState;
   readonly leader: (view: number) => number;
-  /** A view from `from` on that a seat leads. */
+  /** The first view at or after `from` that the seat leads. */
   readonly viewOf: (seat: number, from?: number) => number;
   readonly block: (parent: ChainState, view: number, choice?: Choice) => ComputedValue;
-  /** A made block with another header, signed by its leader. */
+  /** A copy of a block with a changed header, signed by its leader. */
   readonly resealed: (made: ComputedValue, change: Partial<Header>) => ComputedValue;
   readonly vote: (seat: number, kind: VoteKind, view: number, block?: Digest) => Vote;
-  /** Of the highest q seats, or of those given. */
+  /** A certificate signed by the given seats, or by default by the q highest-numbered seats. */
   readonly certificate: (
     kind: VoteKind,
     view: number,
@@ -139,22 +139,24 @@ type Happening = Input extends infer I
     : never
   : never;
 
-/** A replica, its clock, and hands to feed it. Each returns the effects of its step. */
+/** A replica with its clock, and functions that feed it inputs. Each returns the effects of its step. */
 export type Lone = {
   readonly state: () => ReplicaState;
   /** Effects of the boot. */
   readonly booted: readonly Effect[];
   readonly feed: (happening: Happening) => readonly Effect[];
-  /** Lets the clock run, or step back, by some milliseconds. */
+  /** Moves the clock forward or backward by some milliseconds. */
   readonly tick: (ms?: number) => readonly Effect[];
   readonly hear: (topic: Topic, bytes: Uint8Array) => readonly Effect[];
   readonly certified: (certificate: Certificate) => readonly Effect[];
   readonly voted: (vote: Vote) => readonly Effect[];
-  /** Announces a block and answers the question for its body. */
+  /** Announces a block and answers the request for its body. */
   readonly shown: (made: ComputedValue) => readonly Effect[];
-  /** Answers the question that is out for `key`. */
+  /** Answers the pending request for `key`. */
   readonly answer: (key: string, response: SyncResponse | null) => readonly Effect[];
-  /** Makes a chain of final blocks, one a view, each shown, notarized and made final. */
+  /**
+   * Announces, notarizes and finalizes a block. Repeated calls build a final chain, one block per view.
+   */
   readonly settle: (made: ComputedValue) => readonly Effect[];
 };
 
@@ -223,7 +225,7 @@ export function lone(
   };
 }
 
-/** Lines of the replica's page outside `first` to `last`: another test file reaches them. */
+/** The lines of the replica spec outside `first` to `last`, which other test files cover. */
 export function linesBut(first: number, last: number): Readonly<Record<string, string>> {
   const others = specLines('replica').filter((line) => {
     const number = Number(line.slice(1));

@@ -8,7 +8,7 @@ import { judgeGossip } from '../../protocol/replica/validate-gossip.ts';
 import type { Adversary, Role } from './adversaries.ts';
 import type { Disk } from './disk.ts';
 
-/** The replica under test: the real one, or one with a rule taken out. */
+/** The replica under test: the real replica, or a mutant with one rule removed. */
 export type Machine = {
   readonly boot: typeof boot;
   readonly step: typeof step;
@@ -27,7 +27,7 @@ export type SimNode = {
   readonly clients: SignedJob[];
   /** Null while the machine is down. */
   state: ReplicaState | null;
-  /** Counts boots: what was begun in another life is not heard in this one. */
+  /** Incremented at each boot, so that callbacks from before a restart are ignored. */
   life: number;
   clockOffset: number;
   isolatedUntil: number;

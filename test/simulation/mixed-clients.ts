@@ -34,9 +34,9 @@ export type Scene = {
   readonly laws: MixedLaws;
   readonly host: TableHost;
   readonly pick: Chance;
-  /** The transactions that fill a pool. */
+  /** The number of transactions that fill a pool. */
   readonly capacity: number;
-  /** Draws a nonce or a tag that nobody has used. */
+  /** Returns an unused nonce or tag. */
   readonly serial: () => bigint;
   readonly tables: Uint8Array[];
   readonly counts: {
@@ -96,7 +96,7 @@ function* send(scene: Scene, account: number, actions: readonly Action[]): Actor
       bid *= 2n;
       scene.counts.rebids += 1;
     }
-    // The chain forgets a nonce at this time. Moving it earlier could order the actions twice.
+    // The chain forgets the nonce at this time. Moving it before then could order the actions twice.
     if (latestMs < laws.top.header.timeMs) latestMs = laws.top.header.timeMs + 40_000;
     const fields = { ...priced(scene, actions, bid), nonce: name.nonce, latestMs };
     submit(scene, up[pick.below(up.length)]!, sign(scene, account, fields));
@@ -153,7 +153,7 @@ export function* machineOwner(scene: Scene, account: number, transactions: numbe
   }
 }
 
-/** Deposits into a few rows, and in some batches payments between them. A few of those fail. */
+/** A batch of deposits into a few rows, and sometimes payments between them. A few payments fail. */
 function drawBatch({ below, percent }: Chance, paymentPercent: number): Asked {
   const key = (): string => `k${below(8)}`;
   const lines = Array.from(
@@ -210,7 +210,10 @@ export function* tableOwner(scene: Scene, account: number, batches: number): Act
   }
 }
 
-/** Confirms each new version of a table as a node's holder does: again whenever its pool lacks that. */
+/**
+ * Confirms each new table version as a node's holder does, and resends if the pool lacks the
+ * confirmation.
+ */
 export function* holder(scene: Scene, node: SimNode): Actor {
   const keys = scene.world.network.keys(node.seat);
   const said = new Map<Uint8Array, { readonly signed: SignedTransaction; readonly atMs: number }>();
@@ -241,13 +244,13 @@ export function* holder(scene: Scene, node: SimNode): Actor {
     }
 }
 
-/** So heavy that a block has room for only one such transaction. It fails at once, and pays. */
+/** These actions are so heavy that only one such transaction fits a block. It fails at once, but pays. */
 const heavyActions: readonly Action[] = Array.from({ length: 13 }, () => ({
   kind: 'table',
   change: { kind: 'delete', table: zeroDigest },
 }));
 
-/** A stranger fills all pools once before the rules change, and keeps them full from then on. */
+/** An outsider fills all pools once before the rules change, and keeps them full after the change. */
 export function* flooder(scene: Scene): Actor {
   const { world, capacity } = scene;
   const flood = (count: number, actions: readonly Action[]): void => {

@@ -29,7 +29,7 @@ type TableModel = {
   records: number;
 };
 
-/** The values that the chain has delivered to a machine, in the order of the chain. */
+/** The values that the chain has delivered to a machine, in chain order. */
 type MachineModel = { readonly address: Uint8Array; readonly log: string[] };
 
 const nonceName = ({ account, nonce }: Pick<Transaction, 'account' | 'nonce'>): string =>
@@ -72,7 +72,7 @@ export class MixedLaws {
     return this.#ordered.get(nonceName(transaction));
   }
 
-  /** Batches that have not ended, and messages that their machine has not applied. */
+  /** The number of batches that have not ended, plus messages that their machine has not applied. */
   unfinished(): number {
     const batches = [...this.#tables.values()].map(({ open }) => open.size);
     const messages = [...this.#machines.values()].map(
@@ -81,7 +81,7 @@ export class MixedLaws {
     return [...batches, ...messages].reduce((sum, count) => sum + count, 0);
   }
 
-  /** Messages that machines have applied. */
+  /** The number of messages that machines have applied. */
   applied(): number {
     return [...this.#machines.values()].flatMap(({ address }) => this.#logOf(address)).length;
   }

@@ -1,5 +1,5 @@
-// Goal: as in mixed.whole.test.ts, for any range of seeds.
-// Method: COUNT worlds (2,000 unless given) from SEED on. `mixed-campaign.ts` does the same faster.
+// Goal: the same as mixed.whole.test.ts, for any range of seeds.
+// Method: COUNT worlds (default 2,000), starting at SEED. `mixed-campaign.ts` does the same faster.
 import { beforeAll, expect, test } from 'vitest';
 import { type Build, runMixedSeeds, smallPoolBuild } from './mixed.ts';
 
@@ -15,7 +15,7 @@ beforeAll(async () => {
   build = await smallPoolBuild();
 });
 
-test.each(chunks)('$seeds mixed worlds from seed $from', ({ from, seeds }) => {
+test.each(chunks)('$seeds mixed worlds from seed $from have no violation', ({ from, seeds }) => {
   const { violations, counts } = runMixedSeeds(from, seeds, build);
   expect(violations).toEqual([]);
   expect(counts).toMatchObject({ worlds: seeds, switches: seeds });

@@ -36,10 +36,10 @@ import { type Plan, World } from './world.ts';
 
 export type MixedCase = {
   readonly seed: number;
-  /** The rules of the genesis. */
+  /** The version of the rules at genesis. */
   readonly version: number;
   readonly weather: WeatherName;
-  /** What the last of the four first seats does. A silent seat would prevent the change of rules. */
+  /** The behavior of the last of the four initial seats. A silent seat would prevent the rules change. */
   readonly role: Role | 'none';
   readonly crashes: boolean;
   readonly partition: boolean;
@@ -47,7 +47,7 @@ export type MixedCase = {
   readonly isLarge: boolean;
 };
 
-/** A replica, and how many transactions fill its pool. */
+/** A replica implementation, and the number of transactions that fill its pool. */
 export type Build = { readonly machine: Machine; readonly capacity: number };
 
 const seats = 4;
@@ -109,7 +109,7 @@ export async function smallPoolBuild(cuts: readonly Cut[] = []): Promise<Build> 
   };
 }
 
-/** The operator of each node is ready for the default rules. */
+/** Makes every node signal at boot that its operator is ready for the default rules. */
 function readyMachine(machine: Machine): Machine {
   return {
     ...machine,
@@ -158,7 +158,7 @@ function planOf(one: MixedCase, { machine }: Build): Plan {
   };
 }
 
-/** Submits an ordinary job, again if it is not ordered in time, and waits until it has ended. */
+/** Submits an ordinary job, resubmits it if it is not ordered in time, and waits until it has ended. */
 function* submitter({ world, laws, pick, serial, counts }: Scene): Actor {
   for (;;) {
     const terms = { nonce: serial(), subtasks: 1, adversary: 'max' } as const;
@@ -191,12 +191,15 @@ function usersOf(scene: Scene, { isLarge }: MixedCase): Map<string, Actor> {
   return users;
 }
 
-/** What happened in one world or in many, so that a test can tell if the worlds did nothing. */
+/** Counts of events in one or more worlds, so that a test can detect that the worlds did nothing. */
 export type MixedCounts = Record<string, number>;
 
 export type MixedOutcome = { readonly violations: readonly string[]; readonly counts: MixedCounts };
 
-/** @param forcedLie - For twins that must fail: the duties about which every seat lies. */
+/**
+ * @param forcedLie - A planted fault that must be caught: selects the duties about which every seat
+ *   lies.
+ */
 export function runMixed(
   one: MixedCase,
   build: Build,
@@ -262,7 +265,7 @@ export function runMixed(
   return { violations: violations.map(({ name, detail }) => `${name}: ${detail}`), counts };
 }
 
-/** Runs `count` seeds from `first` on. Each violation names its case. */
+/** Runs `count` seeds, starting at `first`. Each violation names its case. */
 export function runMixedSeeds(first: number, count: number, build: Build): MixedOutcome {
   const violations: string[] = [];
   const counts: MixedCounts = {};

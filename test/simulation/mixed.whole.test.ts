@@ -1,5 +1,6 @@
 // Goal: tables, machines, joins and a change of rules work together under faults and with full pools.
-// Method: seeded worlds of real replicas, compared with sequential models. Each invariant has a twin.
+// Method: seeded worlds of real replicas, compared with sequential models. Each invariant has a planted
+// bug that must violate it.
 import { beforeAll, describe, expect, test } from 'vitest';
 import { machineStore } from '../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
@@ -22,7 +23,7 @@ beforeAll(async () => {
 });
 
 test.each([0, 100])(
-  'a hundred mixed worlds from seed %i',
+  '100 mixed worlds from seed %i have no violation',
   (first) => {
     const { violations, counts } = runMixedSeeds(first, 100, build);
     expect(violations).toEqual([]);
@@ -48,7 +49,7 @@ test.each([0, 100])(
   300_000,
 );
 
-test('a world of unchanged replicas, whose pools have their real size', () => {
+test('a world of unmodified replicas with full-size pools has no violation', () => {
   const one = { ...mixedCaseOf(1), role: 'lying', crashes: true } as const;
   const real = { machine: realMachine, capacity: pooledTransactionCountMax };
   const { violations, counts } = runMixed(one, real);
@@ -58,7 +59,7 @@ test('a world of unchanged replicas, whose pools have their real size', () => {
   expect(counts.freeIntoFullPool).toBeGreaterThan(0);
 }, 120_000);
 
-describe('twins', () => {
+describe('planted bugs are caught', () => {
   const calm: MixedCase = {
     seed: 1,
     version: 3,
@@ -69,7 +70,7 @@ describe('twins', () => {
     isLarge: false,
   };
 
-  test('the world of the twins has no violation without a planted bug, and repeats exactly', () => {
+  test('without a planted bug, the same world has no violation and is reproducible', () => {
     const outcome = runMixed(calm, build);
     expect(outcome.violations).toEqual([]);
     expect(runMixed(calm, build)).toEqual(outcome);

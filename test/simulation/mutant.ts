@@ -1,4 +1,4 @@
-/** Take one rule out of the replica's source and load what is left: a twin that must fail. */
+/** Loads mutants of the replica, each with one rule removed, that the checks must catch. */
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -8,33 +8,36 @@ import type { Machine } from './machine.ts';
 /** One replacement in one file of `protocol/`. The text must occur exactly once. */
 export type Cut = { readonly file: string; readonly text: string; readonly by: string };
 
-/** Rooms that are copied, so that a cut in one of them is seen by all. */
-const replicaRooms = ['consensus', 'lane', 'machine', 'ledger', 'replica'];
+/** The folders that are copied, so that all of them see a replacement in any of them. */
+const replicaFolders = ['consensus', 'lane', 'machine', 'ledger', 'replica'];
 
-/** The replica without some rules. @throws if the source no longer says what is cut out. */
+/**
+ * Loads the replica with the replacements applied.
+ * @throws if the source no longer contains the text to replace.
+ */
 export async function loadMachine(cuts: readonly Cut[]): Promise<Machine> {
   const files = ['boot', 'replica', 'validate-gossip', 'sync'].map((name) => `replica/${name}.ts`);
   const { boot, step, judgeGossip, serveFromMemory } = await loadTwin<Machine>(cuts, files);
   return { boot, step, judgeGossip, serveFromMemory };
 }
 
-/** What some files of `protocol/` export, without some rules. */
+/** Loads the exports of some files of `protocol/`, with the replacements applied. */
 export async function loadTwin<T>(
   cuts: readonly Cut[],
   files: readonly string[],
-  rooms: readonly string[] = replicaRooms,
+  layers: readonly string[] = replicaFolders,
 ): Promise<T> {
   const protocol = new URL('../../protocol/', import.meta.url);
   const folder = mkdtempSync(join(tmpdir(), 'replica-twin-'));
   try {
     const pending = [...cuts];
-    for (const room of rooms) {
-      for (const name of readdirSync(new URL(`${room}/`, protocol), {
+    for (const layer of layers) {
+      for (const name of readdirSync(new URL(`${layer}/`, protocol), {
         recursive: true,
         encoding: 'utf8',
       })) {
         if (!name.endsWith('.ts')) continue;
-        const file = `${room}/${name}`;
+        const file = `${layer}/${name}`;
         let source = readFileSync(new URL(file, protocol), 'utf8');
         for (const cut of cuts.filter((each) => each.file === file)) {
           if (source.split(cut.text).length !== 2)
@@ -42,10 +45,10 @@ export async function loadTwin<T>(
           source = source.replace(cut.text, () => cut.by);
           pending.splice(pending.indexOf(cut), 1);
         }
-        // The copy imports other rooms from where they are.
+        // The copy imports all other folders from their original location.
         const linked = source.replace(/from '(\.[^']*)'/g, (all, path) => {
           const target = join(dirname(file), path);
-          const isCopied = rooms.includes(target.split('/')[0]!);
+          const isCopied = layers.includes(target.split('/')[0]!);
           return isCopied ? all : `from '${new URL(target, protocol).href}'`;
         });
         mkdirSync(dirname(join(folder, file)), { recursive: true });

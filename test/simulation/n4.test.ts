@@ -1,12 +1,11 @@
-// Goal: 4 replicas agree, end every job, and accept only what the model gives, in any weather,
-// with f of them silent, equivocating, lying or miscounting, or none.
-// Method: 30 seeded worlds in virtual time (thousands under test:long), every invariant checked as
-// things happen (checker.ts).
-// SEED=… runs one alone. Equal seeds give equal worlds.
+// Goal: 4 replicas agree, end every job and accept only the model's results, under any network
+// conditions, when all are honest or f are silent, equivocating, lying or miscounting.
+// Method: 30 seeded worlds in virtual time (thousands under test:long). checker.ts checks every
+// invariant during the run. SEED=… runs a single seed. Equal seeds give equal worlds.
 import { expect, test } from 'vitest';
 import { caseOf, casesOf, faultsOf, traceOf } from './campaign.ts';
 
-test.each(casesOf(4, 30))('4 seats, %s', (_title, cases) => {
+test.each(casesOf(4, 30))('4 seats keep all invariants: %s', (_title, cases) => {
   expect(faultsOf(cases)).toEqual([]);
 });
 

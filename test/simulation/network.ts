@@ -1,4 +1,4 @@
-/** Build a simulated network's genesis and jobs, with keys that only the world can use. */
+/** Builds the genesis and jobs of a simulated network, with keys that work only in that world. */
 
 import { fees } from '../../contracts-sim/fees.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
@@ -16,7 +16,7 @@ import { usualRules } from '../../protocol/versions.ts';
 import { simulatedCrypto } from './crypto.ts';
 import { simulatedLimits } from './lane.ts';
 
-/** Index of the account that submits jobs, and of one that has no tokens. */
+/** The key indexes of the account that submits jobs, and of an account without tokens. */
 const submitterIndex = 1_000;
 const strangerIndex = 2_000;
 
@@ -25,11 +25,11 @@ export type SimulatedNetwork = {
   readonly rules: LedgerRules;
   readonly keys: ReturnType<typeof simulatedCrypto>['keys'];
   readonly startMs: number;
-  /** The seats of each epoch that some machine has seen begin. */
+  /** The seats of each epoch whose start some machine has seen. */
   readonly book: SeatBook;
 };
 
-/** Which seats each epoch has, as the final states of honest machines tell. */
+/** The seats of each epoch, according to the final states of honest machines. */
 export type SeatBook = {
   readonly seats: (epoch: number) => readonly Seat[] | null;
   readonly learn: (chain: ChainState) => void;
@@ -110,7 +110,7 @@ export function simulatedJob(
   return { job, signature: keys.sign(message) };
 }
 
-/** A job of somebody who cannot pay. */
+/** A job whose submitter cannot pay. */
 export function strangerJob(
   network: SimulatedNetwork,
   anchor: Header,

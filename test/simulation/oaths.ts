@@ -1,4 +1,4 @@
-/** Remember what honest seats ever signed, over all their lives, and when it was on their disks. */
+/** Records everything that honest seats sign, across restarts, and whether they have persisted it. */
 import { hex } from '../../protocol/brand.ts';
 import type { Vote } from '../../protocol/consensus/message.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
@@ -7,12 +7,12 @@ import { headerHash } from '../../protocol/ledger/header.ts';
 import type { Effect } from '../../protocol/replica/effect.ts';
 import { readGossip } from '../../protocol/replica/validate-gossip.ts';
 
-/** Hears of a violated invariant: its name, and what violated it. */
+/** Reports a violation: the name of the invariant, and a description of what happened. */
 export type Violate = (name: string, detail: string) => void;
 
-/** I9: durable before visible. I10: no honest seat signs two things that exclude each other. */
+/** I9: a message is persisted before it is sent. I10: no honest seat signs two conflicting messages. */
 export type Oaths = {
-  /** An effect that is durable from now on. */
+  /** Records that an effect has been persisted. */
   readonly logged: (seat: number, effect: Effect) => void;
   readonly published: (seat: number, topic: string, bytes: Uint8Array) => void;
 };
@@ -24,7 +24,7 @@ const voteName = ({
   kind,
 }: Pick<Vote, 'epoch' | 'seat' | 'view' | 'kind'>): string => `${epoch}/${seat}/${view}/${kind}`;
 
-/** @param indexOf - The seat of a machine in an epoch; null if it has none. */
+/** @param indexOf - Returns the seat of a machine in an epoch, or null if it has none. */
 export function oaths(
   violate: Violate,
   indexOf: (machine: number, epoch: number) => number | null,
@@ -80,7 +80,7 @@ export function oaths(
       if (index !== null && own.includes(index))
         mustBeLogged(seat, `vote/${voteName({ ...said, seat: index })}/${hex(said.block)}`);
     }
-    // Whoever publishes a statement or a proposal has made it.
+    // A seat publishes only its own statements and proposals.
     if (message?.topic === 'statements') mustBeLogged(seat, `statement/${hex(sha256(bytes))}`);
     if (message?.topic === 'proposals')
       mustBeLogged(seat, `proposal/${hex(headerHash(message.proposal.header))}`);

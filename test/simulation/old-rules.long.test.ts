@@ -1,6 +1,6 @@
-// Goal: what version 2 has changed was needed: the old behaviour fails where the new one does not.
-// Method: each seeded scenario runs twice, under version 1 or without the rule, and under today's
-// rules. Both outcomes are asserted.
+// Goal: each change in version 2 was needed: the old behavior fails where the new behavior does not.
+// Method: each seeded scenario runs twice: under version 1 or with the rule removed, and under the
+// current rules. Both outcomes are asserted.
 import crypto from 'node:crypto';
 import { syncBuiltinESMExports } from 'node:module';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -32,7 +32,7 @@ const seeds = Array.from({ length: 12 }, (_, seed) => seed);
 const worldOf = (version: number, seats: number, seed: number): LedgerWorld =>
   fakeWorld(seats, seed, { version });
 
-/** A job of one lane, just drawn. */
+/** Creates a job with one lane, and advances the chain until its seats are drawn. */
 function drawnJob(world: LedgerWorld) {
   const signed = world.job(smallProgram, { subtasks: 1, fee: 1_000n });
   const id = jobId(signed.job);
@@ -51,7 +51,7 @@ function drawnJob(world: LedgerWorld) {
 }
 
 describe('one liar, one late seat, and later seats that copy what they can', () => {
-  /** The sum of the squares below 16, and what a liar makes of it. */
+  /** The sum of the squares below 16, and the value that a liar reports instead. */
   const [truth, lie] = [1_240, 1_241];
 
   function play(version: number, seed: number) {
@@ -60,8 +60,8 @@ describe('one liar, one late seat, and later seats that copy what they can', () 
     const [liar, , late] = first;
     const copiers = new Set<number>();
     const execute = world.execute.bind(world);
-    // A copier repeats the liar: in version 1 his claim, with items that are made up; in version 2,
-    // where the state shows no more than a name, that name with a proof that is made up.
+    // A copier repeats the liar. In version 1 it copies the claim and makes up the items. In version 2
+    // the state shows only a name, so it copies the name and makes up the proof.
     world.execute = (id, record, number, slot, drawId, own) =>
       execute(id, record, number, slot, drawId, copiers.has(slot.seat) ? 'value' : own);
     world.roles.set(liar!, 'lie');
@@ -119,9 +119,9 @@ describe('a program with one item in each subtask', () => {
     return executor as Executor;
   }
 
-  /** How a lane of real seats ends. */
+  /** Runs a lane with the real seat code and returns its outcome. */
   async function play(seed: number, combine: Combine, foldsAgain: boolean): Promise<string> {
-    // Seats take the orders of their own folds from the host.
+    // Seats choose the order of their own folds with the host's randomness.
     let draws = 0;
     const random = vi.spyOn(crypto, 'randomBytes');
     random.mockImplementation(() => Buffer.from(hash('dev', 'own order', seed, draws++)));
@@ -170,7 +170,7 @@ describe('a program with one item in each subtask', () => {
   }
 
   test.each(seeds)(
-    'that minds the order settles unless seats fold again: seed %i',
+    'and an order-dependent combine settles unless seats fold again: seed %i',
     async (seed) => {
       expect(await play(seed, keepsFirst, false)).toBe('accepted');
       expect(await play(seed, keepsFirst, true)).toBe('abstained lawless');
@@ -195,7 +195,10 @@ test.each([0, 1])('ended jobs stay in the state of version 1 only: seed %i', (se
 describe('a relay', () => {
   const floodMs = 1_000;
 
-  /** What passes while a stranger sends large jobs, an account floods, and another sends a few. */
+  /**
+   * Which jobs are relayed while an outsider sends large jobs, one account floods and another sends a
+   * few.
+   */
   function play(seed: number, relay: typeof judgeByChain) {
     const network = simulatedNetwork(7, seed, 2);
     const { rules, startMs } = network;
@@ -224,7 +227,7 @@ describe('a relay', () => {
       if (judge('jobs', bytes, from).verdict === 'accept') passed[from] += bytes.length;
     }
     expect(passed.modest).toBe(modest);
-    // Two seconds' worth at once, one more for the second that passes, and the job that overdraws it.
+    // A burst of two seconds' allowance, one more for the elapsed second, and the job that exceeds it.
     const floodBytesMax = 3 * jobBytesPerSecondMax + signedJobCodec.bytesMax;
     return { unpaid: passed.stranger > 0, flood: passed.flooder > floodBytesMax };
   }
@@ -233,7 +236,7 @@ describe('a relay', () => {
     (await loadCutFile<{ judgeByChain: typeof judgeByChain }>({ file, text, by })).judgeByChain;
   const file = 'node/runtime/gossip-admission.ts';
 
-  test.each([0, 1, 2])('needs the balance and a rate for each peer: seed %i', async (seed) => {
+  test.each([0, 1, 2])('needs both the balance check and the per-peer rate limit: seed %i', async (seed) => {
     const noBalance = await without('paymentFault(state(), item.signed.job)', 'null');
     const noRate = await without('!jobs(from, bytes.length)', 'false');
     expect(play(seed, noBalance)).toEqual({ unpaid: true, flood: false });

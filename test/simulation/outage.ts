@@ -15,7 +15,10 @@ export type Outage = {
   readonly version?: number;
 };
 
-/** How a job of 1.5 s a lane ends, and how long after an outage that came before or after its draw. */
+/**
+ * Runs a job whose lanes take 1.5 s through an outage that starts before or after the draw. Returns how
+ * the job ended, and how long after the outage.
+ */
 export function endOf(
   { seats, seconds, drawn, version = usualRules }: Outage,
   machine: Machine = realMachine,

@@ -1,8 +1,8 @@
-// Goal: a job is not lost because its seats are late. One that is open while its network stands
-// still, or sleeps, goes on where it was: chain time catches up with the clock afterwards, but not so
-// fast that no seat can run its lane.
-// Method: worlds in virtual time whose links are all cut for a while; the same world with leaders
-// that do not look at open jobs, which loses the job; and seats that need longer than a wave.
+// Goal: a job is not lost because its seats are late. A job that is open while the network is stalled
+// or suspended resumes afterward. Chain time then catches up with the clock, but slowly enough for
+// seats to run their lanes.
+// Method: worlds in virtual time whose links are all cut for a while; the same world with leaders that
+// ignore open jobs, which loses the job; and seats that need longer than a wave.
 import { expect, test } from 'vitest';
 import { jobId } from '../../protocol/job/job.ts';
 import { genesisChain } from '../../protocol/ledger/chain.ts';
@@ -22,13 +22,13 @@ test.each([
   { seats: 7, seconds: 400, drawn: true },
   { seats: 4, seconds: 1_800, drawn: true, version: 2 },
   { seats: 7, seconds: 1_800, drawn: true, version: 2 },
-])('$seats seats settle an open job in its first wave after $seconds s', (outage) => {
+])('$seats seats settle an open job in its first wave after an outage of $seconds s', (outage) => {
   const { afterMs, ...end } = endOf(outage);
   expect(end).toEqual({ state: 'settled', waves: 1 });
   expect(afterMs).toBeLessThan(10_000);
 });
 
-test('leaders that let chain time catch up at once lose it', async () => {
+test('the job expires if leaders let chain time catch up immediately', async () => {
   const hasty = await loadMachine([
     {
       file: 'replica/propose.ts',

@@ -1,5 +1,6 @@
 // Goal: under `fees`, no seat earns more by guessing, copying or lying than by working.
-// Method: the same seeded draws for each strategy; without pay, or with too many liars, it is not so.
+// Method: the same seeded draws for each strategy. Without pay, or with too many liars, the claim
+// fails.
 import { expect, test } from 'vitest';
 import { fees } from '../../contracts-sim/fees.ts';
 import { none } from '../../contracts-sim/none.ts';

@@ -9,18 +9,18 @@ import { cast, type Habit, play } from './habits.ts';
 const strategies = { honest: 'honest', lazy: 'guesser', copying: 'copier', lying: 'liar' } as const;
 export type Strategy = keyof typeof strategies;
 
-/** Means over all lanes, drawn for them or not, in tokens. */
+/** Averages in tokens over all lanes, including those for which the seat was not drawn. */
 export type Payoff = { readonly pay: number; readonly cost: number; readonly net: number };
 
-/** With this fee, the fuel of a lane of the simulation is paid 100 tokens. */
+/** With this fee, the fuel of a simulated lane pays 100 tokens. */
 const fee = 100_000n;
 /** What running the program costs a seat. */
 const executionCost = 50;
 const plan = planFor({ seats: 7, adversarial: 2, lossExponent: 9, skippedViews: 0 });
 
 /**
- * What one of seven seats earns by a strategy, where `liars` of the others tell one lie and the rest
- * is honest. Every strategy meets the same draws.
+ * What one of seven seats earns with a strategy, if `liars` of the others report the same lie and the
+ * rest are honest. Every strategy gets the same draws.
  */
 export function payoff(
   contracts: Contracts,
@@ -36,7 +36,8 @@ export function payoff(
       worked ||= seat === 0;
     };
     const { lane, rules } = play({ plan, habits: [strategies[strategy], ...others], run, onWork });
-    // One item at its limit: a lane that accepts nothing then pays its commits in full, the most it can.
+    // One item at its fuel limit. A lane without a result then pays for its commits in full, the
+    // maximum.
     const job = { ...rules, lane: 0, lanes: 1, subtasks: 1, items: 1, fuelItem: truth.mapFuel };
     const escrow = contracts.escrow({ ...job, fee });
     const outcome = lane.outcome === 'accepted' ? 'settled' : 'expired';

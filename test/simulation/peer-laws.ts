@@ -1,4 +1,4 @@
-/** The laws of collections in one seeded world, against a model that knows what each writer had seen. */
+/** Checks the laws of collections in one seeded world, against a model of what each writer had seen. */
 import { hex } from '../../protocol/brand.ts';
 import { sha256, uint64 } from '../../protocol/crypto/hash.ts';
 import { guessOf, sum } from '../../protocol/replication/algebras.ts';
@@ -22,7 +22,7 @@ export const ship: ReactionRule = {
 
 const storm = { loss: 30, doubles: 20 };
 
-/** What the world breaks: each line begins with the name of a law. */
+/** Runs a world and returns its violations. Each starts with the name of a law. */
 export function violationsOf(seed: number, core: PeerCore = realCore): string[] {
   const count = 4 + (seed % 4);
   const world = new PeerWorld(count + 1, seed, core);
@@ -35,7 +35,7 @@ export function violationsOf(seed: number, core: PeerCore = realCore): string[] 
   for (const peer of honest) peer.skewMs = percent(20) ? -below(3_600_000) : below(2_000);
   honest[1]!.canCompare = seed % 2 === 0;
 
-  /** The names of all that was put under `item…`, and of all that a later put had seen. */
+  /** The names of all entries put under `item…`, and of those that a later put had seen. */
   const [items, replaced] = [new Set<string>(), new Set<string>()];
   const totals = { counter: 0, S: 0, N: 0 };
   let serial = 0;
@@ -83,7 +83,10 @@ export function violationsOf(seed: number, core: PeerCore = realCore): string[] 
     settled = now;
   };
 
-  /** Its disk is lost once a neighbour holds all of it, and is then empty, or an old copy of some disk. */
+  /**
+   * A peer loses its disk after a neighbor has all its entries. The new disk is empty or an old backup
+   * of any peer.
+   */
   const backups: Pick<SimulatedPeer, 'records' | 'key' | 'location'>[] = [];
   const replaceDisk = (peer: SimulatedPeer): void => {
     const heir = honest[(honest.indexOf(peer) + 1) % count]!;
@@ -155,7 +158,10 @@ export function violationsOf(seed: number, core: PeerCore = realCore): string[] 
   return found;
 }
 
-/** Says two things under one stamp, claims to have seen anything, forges, and describes regions that it lacks. */
+/**
+ * Signs two values with one stamp, claims to have seen arbitrary entries, forges an author, and
+ * describes regions that it does not have.
+ */
 function lie(world: PeerWorld, liar: SimulatedPeer, honest: readonly SimulatedPeer[]): void {
   const { below } = world.chance;
   const victim = (): SimulatedPeer => honest[below(honest.length)]!;

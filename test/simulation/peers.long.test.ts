@@ -1,4 +1,4 @@
-// Goal: the laws of peers.whole.test.ts, at length.
+// Goal: the laws of peers.whole.test.ts hold for many more seeds.
 // Method: 20,000 further seeds. A failure names its seed.
 import { expect, test } from 'vitest';
 import { nativeSha256 } from '../../node/crypto.ts';
@@ -8,7 +8,7 @@ import { violationsOf } from './peer-laws.ts';
 installSha256(nativeSha256);
 
 test.each(Array.from({ length: 20 }, (_, at) => 36 + 1_000 * at))(
-  '1,000 worlds from %i',
+  '1,000 worlds from seed %i break no law',
   (from) => {
     for (let seed = from; seed < from + 1_000; seed++)
       expect(violationsOf(seed), `seed ${seed}`).toEqual([]);

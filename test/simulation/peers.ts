@@ -1,4 +1,4 @@
-/** Peers of one collection in virtual time, on a network that loses, doubles and reorders. */
+/** Peers of one collection in virtual time, on a network that loses, duplicates and reorders messages. */
 import { transactOn } from '../../node/simulate/replica.ts';
 import { concatBytes, hex, sameBytes } from '../../protocol/brand.ts';
 import { sha256, uint64 } from '../../protocol/crypto/hash.ts';
@@ -21,7 +21,7 @@ export function coreWithout(one: Cut): Promise<PeerCore> {
   return loadTwin([{ ...one, file: `replication/${one.file}` }], files, ['replication']);
 }
 
-/** A signature that only binds key and message: real ones are checked elsewhere. */
+/** A fake signature that only binds the key and the message. Real signatures are tested elsewhere. */
 const signatureOf = (key: Uint8Array, message: Uint8Array): Uint8Array =>
   concatBytes(sha256(concatBytes(key, message)), new Uint8Array(32));
 
@@ -30,7 +30,7 @@ let nonces = 0;
 export class SimulatedPeer {
   records = new Map<string, unknown>();
   location = 'first';
-  /** False: it only knows `ask` and `want`, as the first release of collections does. */
+  /** If false, the peer supports only `ask` and `want`, like the first release of collections. */
   canCompare = true;
   skewMs = 0;
   bytesMax = 2 ** 30;
@@ -92,7 +92,7 @@ export class PeerWorld {
   readonly id: Uint8Array;
   readonly peers: readonly SimulatedPeer[];
   readonly chance: Chance;
-  /** Percentages. */
+  /** The percentages of messages that are lost and duplicated. */
   weather: PeerWeather = { loss: 0, doubles: 0 };
   /** Peers reach one another if they share a group. */
   groups: readonly (readonly number[])[];
@@ -132,8 +132,8 @@ export class PeerWorld {
       });
   }
 
-  write(peer: SimulatedPeer, wishes: readonly collection.EntryDraft[]): collection.WrittenEntries {
-    const written = peer.transact((scope) => this.core.writeEntries(scope, wishes));
+  write(peer: SimulatedPeer, drafts: readonly collection.EntryDraft[]): collection.WrittenEntries {
+    const written = peer.transact((scope) => this.core.writeEntries(scope, drafts));
     for (const news of peer.transact(({ draft }) => this.core.newsOf(draft, written.added)))
       for (const to of this.neighbours(peer)) this.send(peer, to, news);
     return written;
@@ -156,7 +156,7 @@ export class PeerWorld {
     );
   }
 
-  /** Delivers what is due within a time. Nobody says hello. */
+  /** Delivers the messages that are due within `ms`. No peer sends a hello. */
   run(ms: number): void {
     const untilMs = this.nowMs + ms;
     while (this.#flights.length > 0) {
@@ -174,7 +174,9 @@ export class PeerWorld {
     this.nowMs = untilMs;
   }
 
-  /** Both say hello, as they do when they connect. All that is on its way arrives in one hop. */
+  /**
+   * Both peers send a hello, as they do when they connect. In each hop, all messages in flight arrive.
+   */
   exchange(a: SimulatedPeer, b: SimulatedPeer): ExchangeCost {
     const { send } = this;
     const flights: [SimulatedPeer, SimulatedPeer, PeerMessage][] = [];
@@ -193,7 +195,7 @@ export class PeerWorld {
     return cost;
   }
 
-  /** Each peer says hello to a random neighbour, and a second passes. */
+  /** Each peer sends a hello to a random neighbor, and one second passes. */
   round(): void {
     for (const peer of this.peers) {
       const near = this.neighbours(peer);
@@ -202,7 +204,7 @@ export class PeerWorld {
     this.run(1_000);
   }
 
-  /** The rounds until some peers have one root; null if they have none after many. */
+  /** The number of rounds until the peers have the same root, or null if they do not after 300 rounds. */
   converge(peers: readonly SimulatedPeer[] = this.peers): number | null {
     for (let rounds = 0; rounds < 300; rounds++, this.round())
       if (new Set(peers.map(({ root }) => root)).size === 1) return rounds;

@@ -1,7 +1,7 @@
-// Goal: peers end with equal roots and exact sums; nothing removed comes back, nothing written apart is
-// lost, what is settled never changes, and equal roots cost one message.
-// Method: seeded worlds with 30 % loss, doubles, reordering, overlapping partitions, wrong clocks, wiped
-// and cloned disks and a liar. Each planted bug must break its law.
+// Goal: peers end with equal roots and exact sums. Removed entries never return, concurrent writes are
+// not lost, settled facts never change, and comparing equal roots takes one message.
+// Method: seeded worlds with 30% loss, duplicates, reordering, overlapping partitions, wrong clocks,
+// wiped and cloned disks, and a liar. Each planted bug must break its law.
 import { expect, test } from 'vitest';
 import { nativeSha256 } from '../../node/crypto.ts';
 import { installSha256 } from '../../protocol/crypto/hash.ts';
@@ -11,7 +11,7 @@ import { coreWithout, type PeerCore, PeerWorld, realCore } from './peers.ts';
 
 installSha256(nativeSha256);
 
-test('36 worlds', () => {
+test('36 seeded worlds break no law', () => {
   for (let seed = 0; seed < 36; seed++) expect(violationsOf(seed), `seed ${seed}`).toEqual([]);
 });
 
@@ -85,7 +85,7 @@ test.each([
   expect(Array.from({ length: 200 }, (_, seed) => seed).some(breaks)).toBe(true);
 });
 
-test('entries that came by reconciliation are told on', async () => {
+test('entries received through reconciliation are forwarded to other peers', async () => {
   const reachesTheEnd = (core: PeerCore): boolean => {
     const world = new PeerWorld(3, 0, core);
     const [a, b, c] = world.peers;
@@ -107,13 +107,13 @@ test('entries that came by reconciliation are told on', async () => {
   expect(reachesTheEnd(await coreWithout({ file: 'reconcile.ts', ...cut }))).toBe(false);
 });
 
-test('a full peer refuses in words, with its limit, and still takes a removal', async () => {
+test('a full peer refuses an entry, states its limit, and still accepts a removal', async () => {
   const refusals = (core: PeerCore): string[] => {
     const world = new PeerWorld(2, 0, core);
     const [a, b] = world.peers;
     b!.bytesMax = 300;
-    for (const wish of [putDraft('k', '1'), putDraft('l', '2'), putDraft('k', null)]) {
-      world.write(a!, [wish]);
+    for (const change of [putDraft('k', '1'), putDraft('l', '2'), putDraft('k', null)]) {
+      world.write(a!, [change]);
       world.run(5_000);
     }
     expect(b!.entries).toMatchObject([{ key: 'k', value: null }]);
@@ -136,7 +136,7 @@ test.each([
   expect(world.peers[5]!.entries).toHaveLength(12);
 });
 
-test('a rumour that each tells one random other a round reaches all in logarithmic time', () => {
+test('gossip to one random peer per round reaches all peers in logarithmic time', () => {
   for (const count of [8, 64]) {
     const world = new PeerWorld(count);
     world.neighbours = () => [];

@@ -1,2 +1,2 @@
-/** The seeded streams of the simulator. */
+/** The seeded random streams of the simulator. */
 export { type Chance, chance } from '../../node/simulate/chance.ts';

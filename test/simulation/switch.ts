@@ -1,4 +1,4 @@
-/** Worlds whose machines run different releases, and whose operators are ready for other rules. */
+/** Worlds whose machines run different releases, and whose operators signal readiness for new rules. */
 import { hex } from '../../protocol/brand.ts';
 import { jobId } from '../../protocol/job/job.ts';
 import { readyCodec, readyMessage } from '../../protocol/ledger/epochs/ready.ts';
@@ -10,7 +10,7 @@ import { type Machine, realMachine } from './machine.ts';
 import { simulatedJob, simulatedNetwork } from './network.ts';
 import type { Plan, World } from './world.ts';
 
-/** What each machine runs, and says; both can change while it is down. */
+/** The release that a machine runs and the version it is ready for. Both can change while it is down. */
 export type Operator = { release: Release; ready: number | null };
 
 export type SwitchWorld = {
@@ -18,19 +18,22 @@ export type SwitchWorld = {
   readonly operators: readonly Operator[];
   /** The last final header of a machine that is up. */
   readonly top: (machine: number) => Header;
-  /** The version at which each machine has stopped. */
+  /** For each stopped machine, the unknown rules version that made it stop. */
   readonly stopped: Map<number, number>;
   /** Headers that were proposed with a version. */
   readonly proposed: readonly Header[];
-  /** Starts a machine anew with another operator's word. */
+  /** Restarts a machine with changed operator settings. */
   readonly restart: (machine: number, operator: Partial<Operator>) => void;
-  /** Tells everybody that a seat is ready for the epoch after theirs, whatever it runs. */
+  /**
+   * Tells every node that a seat is ready for a version in the node's next epoch, whatever the seat
+   * runs.
+   */
   readonly signFalsely: (seat: number, version: number) => void;
   readonly submit: (runMs: number) => Uint8Array;
   readonly violations: () => readonly string[];
 };
 
-/** The genesis has rules 2, unless the plan names others. */
+/** Creates a world that starts under rules 2, unless the plan gives another version. */
 export function switchWorld(
   one: Partial<EpochCase>,
   plan: Partial<Plan>,

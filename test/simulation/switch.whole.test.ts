@@ -1,6 +1,7 @@
-// Goal: replicas change their rules together or not at all, whatever crashes and whoever signs falsely;
-// one that lacks the new rules stops, but only once they are final.
-// Method: seeded worlds in virtual time whose machines run different releases; a twin must fail.
+// Goal: replicas switch rules together or not at all, despite crashes and false readiness signals. A
+// replica that lacks the new rules stops, but only once the switch is final.
+// Method: seeded worlds in virtual time whose machines run different releases. A planted bug must be
+// caught.
 import { expect, test } from 'vitest';
 import { signedJobCodec } from '../../protocol/job/job.ts';
 import { readyCodec, readyMessage } from '../../protocol/ledger/epochs/ready.ts';
@@ -23,7 +24,7 @@ const reaches = ({ world }: SwitchWorld, epoch: number, ms = 120_000): boolean =
     world.nodes.every(({ state }) => state === null || state.final.header.epoch >= epoch),
   );
 
-test.each([2, 3])('rules %i become 4 while a job is open, which keeps its own', (version) => {
+test.each([2, 3])('a job that is open during the switch from rules %i to 4 keeps its rules', (version) => {
   const scene = switchWorld({}, { version });
   const { world, submit } = scene;
   const before = submit(4_000);
@@ -40,7 +41,7 @@ test.each([2, 3])('rules %i become 4 while a job is open, which keeps its own', 
   expect(scene.violations()).toEqual([]);
 });
 
-test('a quorum of ready seats is not enough; five sixths are, and the others follow', () => {
+test('a switch needs five sixths of the seats, not just a quorum, and the rest follow', () => {
   const scene = switchWorld({ seats: 7 }, {}, (at) => ({ ready: at < 5 ? 4 : null }));
   expect(reaches(scene, 3)).toBe(true);
   expect([new Set(versionsOf(scene)), scene.proposed]).toEqual([new Set([2]), []]);
@@ -60,7 +61,7 @@ test('twelve worlds change their rules while seats come and go, lie and crash', 
 }, 180_000);
 
 test.each(['one', 'all'])(
-  '%s of the machines start anew at each height around the switch',
+  'the switch completes if %s of the nodes restart at any height around it',
   (who) => {
     const start = () => {
       const scene = switchWorld({}, {});
@@ -110,7 +111,10 @@ test.each([2, 3])(
   },
 );
 
-/** Of seven seats, 4 has an earlier release, and 5 and 6 sign for rules 4 but vote for no such block. */
+/**
+ * Seven seats. Seat 4 runs an earlier release. Seats 5 and 6 signal rules 4, but do not vote for the
+ * switch.
+ */
 function lapsing(plan = {}): SwitchWorld {
   const scene = switchWorld({ seats: 7 }, plan, (at) => (at < 4 ? {} : { release: 'earlier' }));
   scene.world.run(60_000, () => {
@@ -130,7 +134,7 @@ test('a switch block without a quorum lapses: nobody stops, and a later epoch sw
   expect([versionsOf(scene).slice(0, 6), scene.violations()]).toEqual([Array(6).fill(4), []]);
 });
 
-test('a twin that stops at a mere proposal is stopped by false signers', async () => {
+test('false signers can stop a mutant that acts on a proposal before it is final', async () => {
   const text =
     '  for (const target of [state.certified, state.stretch])\n    if (target) noteUnknownRules(state, target);';
   const by = 'for (const id of state.tree.keys()) noteUnknownRules(state, { id } as never);';
@@ -138,7 +142,7 @@ test('a twin that stops at a mere proposal is stopped by false signers', async (
   expect(lapsing({ machine }).stopped.get(4)).toBe(4);
 });
 
-test('f false signers that help a switch and then fall silent halt the chain until a quorum has upgraded', () => {
+test('if f false signers go silent after a switch, the chain halts until a quorum upgrades', () => {
   const scene = switchWorld({ seats: 7 }, {}, (at) => (at === 4 ? { release: 'earlier' } : {}));
   const { world, top } = scene;
   world.run(60_000, () => scene.stopped.size > 0);
@@ -155,7 +159,7 @@ test('f false signers that help a switch and then fall silent halt the chain unt
 });
 
 test.each([2, 4])(
-  'from rules %i, who lacks version 5 stops once it is final, also from far behind',
+  'from rules %i, a node without version 5 stops once it is final, even if far behind',
   (version) => {
     const later = { release: 'later', ready: 5 } as const;
     const scene = switchWorld({ seats: 7 }, { version, newcomers: 1 }, (at) =>
@@ -164,7 +168,7 @@ test.each([2, 4])(
     scene.world.bury(scene.world.nodes[7]!);
     expect(reaches(scene, 3)).toBe(true);
     expect([...scene.stopped]).toEqual([[6, 5]]);
-    // After a restart it is told again.
+    // After a restart, the node gets the same notice again.
     for (const at of [6, 7]) scene.restart(at, {});
     scene.world.run(60_000, () => scene.stopped.size === 2);
     expect(scene.stopped).toEqual(
@@ -179,7 +183,7 @@ test.each([2, 4])(
   },
 );
 
-test('the word of a seat counts for the next epoch, under its own signature', () => {
+test('a readiness signal is accepted only for the next epoch and with its seat’s signature', () => {
   const { world } = switchWorld({}, {});
   const { keys } = world.network;
   const rules = judgeRules(world.nodes[0]!.state!);

@@ -1,4 +1,4 @@
-/** Lie to a replica that catches up, in every way that costs no quorum's keys. */
+/** Every lie that a peer can tell a syncing replica without holding the keys of a quorum. */
 import { type Hex, hex, sameBytes } from '../../protocol/brand.ts';
 import type { Certificate } from '../../protocol/consensus/message.ts';
 import { hash, sha256 } from '../../protocol/crypto/hash.ts';
@@ -7,18 +7,18 @@ import type { SealedBlock, SyncRequest, SyncResponse } from '../../protocol/repl
 import type { ComputedValue, Laboratory } from './lone.ts';
 import { simulatedJob } from './network.ts';
 
-/** What really happened: final blocks, one a view but for gaps, and their certificates. */
+/** The true history: final blocks, one per view except for gaps, and their certificates. */
 export type Past = {
   readonly made: readonly ComputedValue[];
   readonly finals: readonly Certificate[];
   readonly places: ReadonlyMap<Hex, number>;
-  /** A block that its leader, the liar, signed beside that of the chain. */
+  /** A block that the liar signed as leader, and that conflicts with the chain. */
   readonly fork: ComputedValue;
 };
 
 export const liarSeat = 3;
 
-/** Some tens of blocks with gaps between their views, some with jobs. */
+/** Builds a few dozen blocks with gaps between their views. Some of the blocks contain jobs. */
 export function past(lab: Laboratory, length: number): Past {
   const made: ComputedValue[] = [];
   let view = 0;
@@ -42,7 +42,7 @@ export function past(lab: Laboratory, length: number): Past {
   };
 }
 
-/** The truth, as far as an honest peer has it. */
+/** The response of an honest peer. */
 export function truth({ made, finals, places }: Past, request: SyncRequest): SyncResponse {
   if (request.kind === 'certificates') return { kind: 'certificates', certificates: [] };
   if (request.kind === 'block') {
@@ -56,7 +56,7 @@ export function truth({ made, finals, places }: Past, request: SyncRequest): Syn
 }
 
 type Stretch = Extract<SyncResponse, { kind: 'final' }>;
-type Lie = (said: Stretch, past: Past, lab: Laboratory) => SyncResponse;
+type Lie = (response: Stretch, past: Past, lab: Laboratory) => SyncResponse;
 
 const changed = (
   { blocks, certificate }: Stretch,
@@ -72,16 +72,16 @@ const resealed = (lab: Laboratory, block: SealedBlock, change: object): SealedBl
   const made = { sealed: block, hash: headerHash(header) } as ComputedValue;
   return lab.resealed(made, change).sealed;
 };
-const bent = (said: Stretch, change: Partial<Certificate>): Stretch => ({
-  ...said,
-  certificate: { ...said.certificate!, ...change },
+const withCertificate = (response: Stretch, change: Partial<Certificate>): Stretch => ({
+  ...response,
+  certificate: { ...response.certificate!, ...change },
 });
 const junk = sha256(Uint8Array.of(7));
 
-/** Each lie about a stretch by its name. */
+/** The false responses to a request for a range of final blocks, by name. */
 export const stretchLies: Readonly<Record<string, Lie>> = {
-  'another network': (said, _, lab) =>
-    changed(said, 0, (block) => resealed(lab, block, { network: junk })),
+  'another network': (response, _, lab) =>
+    changed(response, 0, (block) => resealed(lab, block, { network: junk })),
   'blocks in another order': ({ blocks, certificate }) => ({
     kind: 'final',
     blocks: [...blocks].reverse(),
@@ -115,30 +115,30 @@ export const stretchLies: Readonly<Record<string, Lie>> = {
     blocks: blocks.map((block) => ({ ...block, items: [junk, new Uint8Array(0)] })),
     certificate,
   }),
-  'wrong signatures of leaders': (said) =>
-    changed(said, 0, (block) => ({ ...block, signature: new Uint8Array(64) })),
-  'a certificate of q - 1': (said) => {
-    const { seats, signatures } = said.certificate!;
-    return bent(said, { seats: seats.slice(1), signatures: signatures.slice(1) });
+  'wrong signatures of leaders': (response) =>
+    changed(response, 0, (block) => ({ ...block, signature: new Uint8Array(64) })),
+  'a certificate of q - 1': (response) => {
+    const { seats, signatures } = response.certificate!;
+    return withCertificate(response, { seats: seats.slice(1), signatures: signatures.slice(1) });
   },
-  'one seat twice': (said) => {
-    const { seats, signatures } = said.certificate!;
+  'one seat twice': (response) => {
+    const { seats, signatures } = response.certificate!;
     const twice = [seats[0]!, ...seats.slice(0, -1)];
-    return bent(said, { seats: twice, signatures: [signatures[0]!, ...signatures.slice(0, -1)] });
+    return withCertificate(response, { seats: twice, signatures: [signatures[0]!, ...signatures.slice(0, -1)] });
   },
-  'a certificate of another view': (said) => bent(said, { view: said.certificate!.view + 1 }),
-  'a certificate of the far future': (said) => bent(said, { view: 2 ** 40 }),
-  'a certificate of another epoch': (said) => bent(said, { epoch: 1 }),
-  'a certificate of another block': (said, { finals }) => ({ ...said, certificate: finals[0]! }),
-  'a Notar certificate': (said, _, { certificate }) => {
-    const { view, block } = said.certificate!;
-    return { ...said, certificate: certificate('notar', view, block) };
+  'a certificate of another view': (response) => withCertificate(response, { view: response.certificate!.view + 1 }),
+  'a certificate of the far future': (response) => withCertificate(response, { view: 2 ** 40 }),
+  'a certificate of another epoch': (response) => withCertificate(response, { epoch: 1 }),
+  'a certificate of another block': (response, { finals }) => ({ ...response, certificate: finals[0]! }),
+  'a Notar certificate': (response, _, { certificate }) => {
+    const { view, block } = response.certificate!;
+    return { ...response, certificate: certificate('notar', view, block) };
   },
-  'a Notar certificate that is called Final': (said, _, { certificate }) => {
-    const { view, block } = said.certificate!;
-    return bent(said, { signatures: certificate('notar', view, block).signatures });
+  'a Notar certificate that is called Final': (response, _, { certificate }) => {
+    const { view, block } = response.certificate!;
+    return withCertificate(response, { signatures: certificate('notar', view, block).signatures });
   },
-  'no certificate': (said) => ({ ...said, certificate: null }),
+  'no certificate': (response) => ({ ...response, certificate: null }),
   'a last block that is not certified': ({ blocks, certificate }, { made }) => {
     const next = made[blocks.at(-1)!.header.height];
     return {
@@ -159,12 +159,12 @@ export const stretchLies: Readonly<Record<string, Lie>> = {
     const subject = { kind: 'final', epoch: 0, view: fork.view, block: fork.hash } as const;
     return { kind: 'final', blocks: [fork.sealed], certificate: { ...subject, ...mixed } };
   },
-  'a bent beacon': (said, _, lab) =>
-    changed(said, said.blocks.length - 1, (block) => resealed(lab, block, { beacon: junk })),
-  'a bent proof': (said, _, lab) =>
-    changed(said, 0, (block) => resealed(lab, block, { vrfProof: new Uint8Array(80) })),
-  'another state root': (said, _, lab) =>
-    changed(said, said.blocks.length - 1, (block) =>
+  'a bent beacon': (response, _, lab) =>
+    changed(response, response.blocks.length - 1, (block) => resealed(lab, block, { beacon: junk })),
+  'a bent proof': (response, _, lab) =>
+    changed(response, 0, (block) => resealed(lab, block, { vrfProof: new Uint8Array(80) })),
+  'another state root': (response, _, lab) =>
+    changed(response, response.blocks.length - 1, (block) =>
       resealed(lab, block, { stateRoot: hash('dev', 'another', block.header.stateRoot) }),
     ),
   'an enormous one': ({ blocks, certificate }) => ({
@@ -189,7 +189,7 @@ export const stretchLies: Readonly<Record<string, Lie>> = {
   'an answer to another question': (_, { fork }) => ({ kind: 'block', block: fork.sealed }),
 };
 
-/** Lies about one block. */
+/** The false responses to a request for one block. */
 export const blockLies: Readonly<Record<string, (past: Past, hash: Uint8Array) => SyncResponse>> = {
   'another block': ({ fork }) => ({ kind: 'block', block: fork.sealed }),
   'its header with another body': ({ made }, asked) => {

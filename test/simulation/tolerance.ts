@@ -1,4 +1,4 @@
-/** Jobs on ten seats with lost messages, crashed seats and one liar: what is predicted, and what happens. */
+/** Predicts and measures job outcomes on ten seats with lost messages, crashed seats and one liar. */
 import { jobId } from '../../protocol/job/job.ts';
 import { sameClaim } from '../../protocol/lane/revealed/lane.ts';
 import { genesisChain } from '../../protocol/ledger/chain.ts';
@@ -8,16 +8,16 @@ import { weathers } from './weather.ts';
 import { World } from './world.ts';
 
 const [seats, faulty, jobCount] = [10, 3, 20];
-/** Virtual time for the jobs of a world; much less where no block is expected. */
+/** The virtual time limit for the jobs of a world. A tenth of it applies if no block is expected. */
 const limitMs = 600_000;
 
 export type Conditions = { readonly lossPercent: number; readonly crashed: number };
-/** Shares of all jobs. */
+/** Fractions of all jobs. */
 export type JobShares = { settled: number; firstDraw: number; wrong: number };
 
 /**
- * Blocks need all but f seats, and lost messages are repeated. A lane has two seats, as one may lie, and
- * needs no further draw only if both are up and honest.
+ * Blocks need all but f seats, and lost messages are resent. A lane has two seats, because one may lie,
+ * and the first draw is enough only if both are up and honest.
  */
 export function predicted({ crashed }: Conditions): JobShares {
   if (crashed > faulty) return { settled: 0, firstDraw: 0, wrong: 0 };
@@ -68,8 +68,9 @@ export function measured({ lossPercent, crashed }: Conditions, worlds: number, l
 }
 
 /**
- * The shares that are not as predicted. That of first draws may be off by three standard deviations;
- * above 10 % loss it is only an upper bound, since seats that are up can be too late.
+ * The names of the fractions that differ from the prediction. `firstDraw` may be off by three standard
+ * deviations. Above 10% loss its prediction is only an upper bound, because running seats can be too
+ * late.
  */
 export function deviations(found: ReturnType<typeof measured>, conditions: Conditions): string[] {
   const wanted = predicted(conditions);

@@ -1,12 +1,12 @@
 // Goal: jobs succeed under lost messages and crashed seats as often as predicted.
-// Method: two rows of the table in docs/reliability.md, and worlds that break what it assumes.
+// Method: two rows of the table in docs/reliability.md, and worlds that violate its assumptions.
 import { expect, test } from 'vitest';
 import { deviations, measured } from './tolerance.ts';
 
 test.each([
   { lossPercent: 10, crashed: 3 },
   { lossPercent: 0, crashed: 4 },
-])('$crashed of 10 seats are down, $lossPercent % are lost', (row) => {
+])('matches the prediction with $crashed of 10 seats down and $lossPercent % message loss', (row) => {
   const found = measured(row, 1);
   expect(deviations(found, row)).toEqual([]);
   expect(deviations(found, { ...row, crashed: 0 })).toContain('firstDraw');

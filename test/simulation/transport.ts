@@ -1,4 +1,4 @@
-/** Carry messages and questions between simulated machines: late, twice, out of order, or never. */
+/** Carries messages and requests between simulated machines: late, twice, out of order, or never. */
 import { hex } from '../../protocol/brand.ts';
 import type { Effect } from '../../protocol/replica/effect.ts';
 import type { SyncRequest, SyncResponse } from '../../protocol/replica/wire.ts';
@@ -6,28 +6,28 @@ import type { Machine, SimNode } from './machine.ts';
 import type { Chance } from './random.ts';
 import type { Weather } from './weather.ts';
 
-/** Peers that are asked, and milliseconds that each has; blocks of one answer. */
+/** How many peers are asked, the timeout for each, and the maximum number of blocks in a response. */
 const askedPeerCount = 3;
-const patienceMs = 300;
+const timeoutMs = 300;
 const stretchBlockCount = 16;
 
 export type Transport = {
-  /** Calls `act` when a message arrives, as often as it does. */
+  /** Calls `act` each time a copy of the message arrives. */
   readonly send: (from: SimNode, to: SimNode, act: () => void) => void;
-  /** Asks one peer after another, as a node's host does; `answer` is called once, if at all. */
+  /** Asks one peer after another, as a node's host does. `answer` is called at most once. */
   readonly ask: (
     node: SimNode,
     effect: Extract<Effect, { kind: 'request' }>,
     answer: (response: SyncResponse | null) => void,
   ) => void;
-  /** Questions that went out to a peer. */
+  /** The number of requests sent to peers. */
   readonly asked: () => number;
 };
 
-/** Seats that hear only each other for a while. */
+/** Groups of seats that can temporarily reach only each other. */
 export type Partition = {
   readonly groups: readonly (readonly number[])[];
-  /** From the start of the world, unless given. */
+  /** Default: the start of the world. */
   readonly fromMs?: number;
   readonly untilMs: number;
 };
@@ -95,7 +95,7 @@ export function transport(parts: TransportParts): Transport {
         const empty = response === null || (response.kind === 'block' && response.block === null);
         if (!empty) send(to, node, () => settle(response));
       });
-      at(patienceMs, () => attempt(place + 1));
+      at(timeoutMs, () => attempt(place + 1));
     };
     attempt(0);
   };
@@ -103,7 +103,7 @@ export function transport(parts: TransportParts): Transport {
   return { send, ask, asked: () => asked };
 }
 
-/** What a node's host answers: from memory, else from disk; null where it says nothing. */
+/** Answers as a node's host does: from memory, or else from disk. Returns null for no response. */
 function serve(machine: Machine, node: SimNode, request: SyncRequest): SyncResponse | null {
   if (node.state === null || node.role === 'silent' || node.role === 'withholding') return null;
   if (request.kind === 'block') {
@@ -122,7 +122,7 @@ function serve(machine: Machine, node: SimNode, request: SyncRequest): SyncRespo
   }
   if (request.kind !== 'final') return null;
   let last = Math.min(request.from - 1 + stretchBlockCount, chain.length);
-  // An answer ends with the epoch in which it begins.
+  // A response does not cross an epoch boundary.
   const epoch = chain[request.from - 1]?.header.epoch;
   while (last >= request.from && chain[last - 1]!.header.epoch !== epoch) last -= 1;
   while (last >= request.from && !finalCertificates.has(last)) last -= 1;

@@ -1,4 +1,6 @@
-/** Run worlds with a copy of the protocol from which a rule was cut, until a checker says so. */
+/**
+ * Runs worlds with a mutant of the protocol that lacks one rule, until the checker reports a violation.
+ */
 import { expect } from 'vitest';
 import { type Case, runCase } from './campaign.ts';
 import { type Cut, loadMachine } from './mutant.ts';
@@ -6,7 +8,7 @@ import type { Plan } from './world.ts';
 
 const seedsMax = 24;
 
-/** The first seed, from one on, at which a violation is reported that `pattern` describes, or null. */
+/** The first seed, starting at `from`, that reports a violation matching `pattern`, or null. */
 export function firstSeed(
   one: Omit<Case, 'seed'>,
   plan: Partial<Plan>,
@@ -37,11 +39,11 @@ export type Twin = {
   readonly one: Omit<Case, 'seed'>;
   readonly plan?: Partial<Plan>;
   readonly pattern: RegExp;
-  /** Where the search begins: at a seed that showed it. */
+  /** The first seed to try: one that is known to show the violation. */
   readonly from?: number;
 };
 
-/** Demands that a copy of the protocol with the cuts is found out, and the real one is not. */
+/** Asserts that the checker catches the mutant with these cuts, and that the real protocol passes. */
 export async function expectFound({ cuts, one, plan = {}, pattern, from }: Twin): Promise<void> {
   const machine = await loadMachine(cuts);
   const seed = firstSeed(one, { ...plan, machine }, pattern, from);

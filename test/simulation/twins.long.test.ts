@@ -1,5 +1,5 @@
-// Goal: the checker of the campaigns sees what it says it would see, where worlds are large or stuck.
-// Method: as twins.test.ts: one rule cut out of the source, reported within a few seeds.
+// Goal: the campaign checker detects the violations that it should, in large or stalled worlds.
+// Method: as in twins.test.ts: remove one rule from the source, and expect a report within a few seeds.
 import { test } from 'vitest';
 import { expectFound, type Twin } from './twin.ts';
 

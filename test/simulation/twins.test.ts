@@ -1,7 +1,7 @@
-// Goal: the checker of the campaigns sees what it says it would see.
-// Method: the same worlds with one rule cut out of the source, or with disks that forget; each must
-// be reported within a few seeds. The real replica in the same worlds is not. Those that take
-// long are in twins.long.test.ts.
+// Goal: the campaign checker detects the violations that it should.
+// Method: the same worlds with one rule removed from the source, or with disks that lose data. Each
+// fault must be reported within a few seeds, and the real replica must pass in the same world. The slow
+// cases are in twins.long.test.ts.
 import { expect, test } from 'vitest';
 import { runCase } from './campaign.ts';
 import { loadMachine } from './mutant.ts';
@@ -57,13 +57,13 @@ const twins: readonly Twin[] = [
 
 test.each(twins)('$name', expectFound);
 
-test('replicas that forget their vote log on restart sign twice', () => {
+test('replicas that lose their vote log on restart are caught equivocating', () => {
   const one = { seats: 4, role: 'none', weather: 'stormy', crashes: true } as const;
   const forgets = new Set(['votes', 'proposals'] as const);
   expect(firstSeed(one, { forgets }, /I10 equivocation/)).not.toBeNull();
 });
 
-test('a copy without a cut is the real one, and a cut that fits nothing is told', async () => {
+test('an unmodified copy behaves like the original, and a replacement without a match throws', async () => {
   const one = { ...calm, seed: 1 };
   const copy = runCase(one, { machine: await loadMachine([]) });
   expect(copy.violations).toEqual([]);

@@ -1,12 +1,12 @@
-/** Describe how unreliable a simulated network is. */
+/** Describes how unreliable a simulated network is. */
 
-/** Percentages are per message; every family can be switched off by itself. */
+/** Percentages are per message. Each kind of fault can be turned off separately. */
 export type Weather = {
   readonly lossPercent: number;
   readonly duplicatePercent: number;
   readonly delayMinMs: number;
   readonly delaySpreadMs: number;
-  /** Messages that take very long, and how long at most. */
+  /** The percentage of messages with a very long delay, and the maximum of that delay. */
   readonly tailPercent: number;
   readonly tailMs: number;
 };
@@ -20,7 +20,9 @@ const still: Weather = {
   tailMs: 0,
 };
 
-/** Weathers by name. Whatever spreads delays reorders as well: each message has a delay of its own. */
+/**
+ * Named network conditions. A spread of delays also reorders messages, because each has its own delay.
+ */
 export const weathers = {
   calm: still,
   delayed: { ...still, delayMinMs: 60, delaySpreadMs: 60 },

@@ -1,4 +1,4 @@
-/** Run replicas in virtual time over an unreliable network, from one seed. */
+/** Runs replicas in virtual time over an unreliable network, deterministically from one seed. */
 import { nativeSha256 } from '../../node/crypto.ts';
 import { queue } from '../../node/simulate/queue.ts';
 import type { SignedTransaction } from '../../protocol/account/transaction.ts';
@@ -25,12 +25,12 @@ import type { Weather } from './weather.ts';
 
 installSha256(nativeSha256);
 
-/** Crashes, as long as the chaos lasts. */
+/** The crashes that are injected until `untilMs`. */
 export type Chaos = {
   readonly untilMs: number;
-  /** Chance, in ten thousand effects, that a machine stops before one. */
+  /** The expected number of crashes per 10,000 effects. */
   readonly crashPerEffects: number;
-  /** Percent of heights at whose first finality machines are cut off and crash. */
+  /** The percentage of heights whose first finalization triggers isolation and crashes. */
   readonly triggerPercent: number;
 };
 
@@ -42,26 +42,26 @@ export type Plan = {
   readonly roles?: ReadonlyMap<number, Role>;
   readonly chaos?: Chaos;
   readonly partition?: Partition;
-  /** Each clock is off by at most so much. */
+  /** The maximum offset of each clock. */
   readonly skewMs?: number;
   readonly forgets?: ReadonlySet<Forgets>;
   readonly machine?: Machine;
   /** Version of the network's rules. */
   readonly version?: number;
   readonly genesis?: Partial<Genesis>;
-  /** Machines beside those of the first seats. */
+  /** The number of machines in addition to those of the initial seats. */
   readonly newcomers?: number;
   /** Runs the lanes of machines and tables. */
   readonly runTask?: TaskRunner;
 };
 
-/** How a seat bends what its lanes came to. */
+/** How a seat with this role falsifies its lane results. */
 function lieOf(role: Role | null): Lie | null {
   if (role === 'lying') return 'value';
   return role === 'miscounting' ? 'fuel' : null;
 }
 
-/** Milliseconds until a lane is executed. */
+/** The default time to execute a lane, in milliseconds. */
 const executionMs = 30;
 const eventCountMax = 3_000_000;
 
@@ -70,7 +70,7 @@ export class World {
   readonly network: SimulatedNetwork;
   readonly nodes: SimNode[];
   readonly checker: Checker;
-  /** Told of each effect of an honest machine, after it was performed. They may crash machines. */
+  /** Called after each effect of an honest machine is performed. A watcher may crash machines. */
   readonly watchers: ((node: SimNode, effect: Effect) => void)[] = [];
   readonly behaviours = new Map<Hex, Behaviour>();
   readonly #queue = queue();
@@ -80,9 +80,11 @@ export class World {
   readonly #machine: Machine;
   now: number;
   events = 0;
-  /** Counts for benchmarks: gossip messages, copies of them that went to a peer, their bytes. */
+  /**
+   * Counters for benchmarks: gossip messages, the copies sent to peers, and the bytes of those copies.
+   */
   readonly traffic = { published: 0, sent: 0, sentBytes: 0 };
-  /** A word of everything that happened: equal for equal plans. */
+  /** A fingerprint of everything that happened, which is identical for identical plans. */
   trace = 0;
   crashes = 0;
   #finality = 0;
@@ -134,7 +136,7 @@ export class World {
     return chaos !== undefined && this.elapsedMs < chaos.untilMs;
   }
 
-  /** Gives a job to one node, as its client would: again whenever the node comes back. */
+  /** Submits a job to one node, and resubmits it after every restart of the node, as its client would. */
   submit(to: number, signed: SignedJob, behaviour: Behaviour = {}, afterMs = 0): void {
     this.behaviours.set(hex(jobId(signed.job)), behaviour);
     const node = this.nodes[to]!;
@@ -144,13 +146,15 @@ export class World {
     });
   }
 
-  /** Gives a transaction to one node. */
+  /** Submits a transaction to one node. */
   transact(to: number, signed: SignedTransaction): void {
     const node = this.nodes[to]!;
     this.#step(node, { kind: 'submitted-transaction', now: this.#clock(node), signed });
   }
 
-  /** Runs until `done` or until virtual time is over. `done` is asked when a block became final. */
+  /**
+   * Runs until `done` returns true or `limitMs` has passed. `done` is checked after each finalization.
+   */
   run(limitMs: number, done: () => boolean): boolean {
     const end = this.now + limitMs;
     for (let seen = -1; ; ) {
@@ -173,12 +177,12 @@ export class World {
     return this.nodes.filter(({ role }) => role === null);
   }
 
-  /** The state of a job at a node's last final block; null if it does not know it. */
+  /** The state of a job at a node's last final block, or null if the node does not know the job. */
   jobState(node: SimNode, id: Uint8Array): ReturnType<StateCursor['job']> {
     return node.state === null ? null : new StateCursor(node.state.final.map).job(id);
   }
 
-  /** Questions that went out to a peer. */
+  /** The number of requests sent to peers. */
   get asked(): number {
     return this.#transport.asked();
   }
@@ -206,7 +210,7 @@ export class World {
     this.#at(100 + this.#crashes.below(1_500), () => this.#boot(node));
   }
 
-  /** Stops a machine for good, and starts it again after all. */
+  /** Stops a machine without scheduling a restart. `raise` starts it again. */
   bury(node: SimNode): void {
     node.state = null;
     node.life += 1;
@@ -245,7 +249,7 @@ export class World {
     this.#queue.add(this.now + delay, act);
   }
 
-  /** Later, unless the machine has stopped in the meantime. */
+  /** Runs `act` after a delay, unless the machine has stopped in the meantime. */
   #during(node: SimNode, delay: number, act: () => void): void {
     const { life } = node;
     this.#at(delay, () => {
@@ -266,7 +270,7 @@ export class World {
     const honest = node.role === null;
     const { chaos } = this.#plan;
     const stop = this.#chaotic ? this.#stopAt(effects.length, chaos!.crashPerEffects) : null;
-    // Even seats have hosts that make a step durable as a whole, odd ones go effect by effect.
+    // The hosts of even seats persist a step atomically. Those of odd seats persist effect by effect.
     const whole = node.seat % 2 === 0;
     if (whole && stop !== 0) for (const effect of effects) store(node.disk, effect);
     for (const [place, effect] of effects.entries()) {
@@ -344,8 +348,8 @@ export class World {
 
   #triggered = 0;
   /**
-   * The directed faults, when a height becomes final for the first time: whoever made it final is
-   * cut off and others start anew, or everybody stops at once; and clocks are set.
+   * Injects the targeted faults when a height first becomes final. Either the finalizing node is
+   * isolated and others restart, or all honest nodes crash at once. Some clocks are also reset.
    */
   #trigger(node: SimNode, height: number): void {
     if (height <= this.#triggered) return;
@@ -369,8 +373,8 @@ export class World {
     if (node.tongue === null) this.checker.heard(topic, bytes);
     for (const to of this.nodes) {
       if (to === node) continue;
-      const said = node.tongue === null ? [bytes] : node.tongue.speak(topic, bytes, to.seat);
-      for (const message of said) {
+      const outgoing = node.tongue === null ? [bytes] : node.tongue.speak(topic, bytes, to.seat);
+      for (const message of outgoing) {
         if (node.tongue !== null) this.checker.heard(topic, message);
         this.traffic.sent += 1;
         this.traffic.sentBytes += message.length;
@@ -379,7 +383,7 @@ export class World {
     }
   }
 
-  // Judges are pure: one verdict serves all listeners that are in the same epoch.
+  // Gossip validation is pure, so one verdict serves all listeners that are in the same epoch.
   readonly #verdicts = new WeakMap<Uint8Array, Map<string, boolean>>();
 
   #admits(state: ReplicaState, topic: Topic, bytes: Uint8Array, from: SimNode): boolean {
@@ -387,16 +391,16 @@ export class World {
     const verdicts = this.#verdicts.get(bytes) ?? new Map<string, boolean>();
     const known = verdicts.get(place);
     if (known !== undefined) return known;
-    const told = this.#machine.judgeGossip(topic, bytes, judgeRules(state));
+    const judgment = this.#machine.judgeGossip(topic, bytes, judgeRules(state));
     const mayIgnore = hasEpochs(this.network.rules);
     if (
       from.role === null &&
-      told.verdict !== 'accept' &&
-      (told.verdict === 'reject' || !mayIgnore)
+      judgment.verdict !== 'accept' &&
+      (judgment.verdict === 'reject' || !mayIgnore)
     )
-      this.checker.refused(from.seat, told.code);
-    this.#verdicts.set(bytes, verdicts.set(place, told.verdict === 'accept'));
-    return told.verdict === 'accept';
+      this.checker.refused(from.seat, judgment.code);
+    this.#verdicts.set(bytes, verdicts.set(place, judgment.verdict === 'accept'));
+    return judgment.verdict === 'accept';
   }
 
   #hear(node: SimNode, topic: Topic, bytes: Uint8Array, from: SimNode): void {

@@ -1,4 +1,4 @@
-/** Play a seat that signs whatever it likes and sends it to whom it likes. */
+/** A faulty seat that signs arbitrary messages and sends them to arbitrary seats. */
 import { type Hex, hex, unhex } from '../../../protocol/brand.ts';
 import {
   type BlockRef,
@@ -18,9 +18,10 @@ export type Send = (to: number, message: Message, delay: number) => void;
 export type Adversary = { readonly observe: (message: Message) => void };
 
 /**
- * Double voter and equivocating proposer: votes for every block, Skip and Final as well, each to a
- * random half; when it leads, two or three blocks on random parents; and it hands certificates,
- * put together from all votes that exist anywhere, to single seats early or late.
+ * A double voter and equivocating proposer. It votes Notar, Skip and Final for every block, and sends
+ * each vote to a random half of the seats. As leader, it proposes two or three blocks on random
+ * parents. It also assembles certificates from all existing votes and sends them to single seats, early
+ * or late.
  */
 export function equivocator(
   seats: readonly number[],
@@ -59,7 +60,7 @@ export function equivocator(
     }
   };
 
-  /** Helps some along with leaving a view. */
+  /** Helps some seats to leave a view. */
   const skipAll = (view: number): void => {
     if (treated.has(`skip ${view}`)) return;
     treated.add(`skip ${view}`);
@@ -86,7 +87,10 @@ export function equivocator(
     voteAll(block.view, block.id);
   };
 
-  /** Some seat, and perhaps nobody else for long, gets each certificate that can be made. */
+  /**
+   * Sends certificates that can be assembled to single seats. The others may not see them for a long
+   * time.
+   */
   const leak = (): void => {
     for (; quorumsSeen < checker.quorums.length; quorumsSeen++) {
       if (!random.chance(0.5)) continue;

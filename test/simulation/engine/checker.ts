@@ -1,27 +1,27 @@
-/** Watch everything that is signed and finalized; say what must never happen. */
+/** Watches everything that is signed and finalized, and reports what must never happen. */
 import { type Hex, hex } from '../../../protocol/brand.ts';
 import type { BlockRef, Vote } from '../../../protocol/consensus/message.ts';
 
-/** Written from the theorems, without the engine's own predicates or its quorum. */
+/** Derived from the theorems. It uses neither the engine's predicates nor its quorum size. */
 export type Checker = {
-  /** A block that exists, true or false. */
+  /** Records that a block exists, whether it is valid or not. */
   readonly made: (block: BlockRef) => void;
-  /** A vote that has been signed, sent or not. */
+  /** Records a signed vote, whether it was sent or not. */
   readonly signed: (vote: Vote, honest: boolean) => void;
   readonly finalized: (id: Hex) => void;
   readonly accused: (seat: number) => void;
   readonly blocks: ReadonlyMap<Hex, BlockRef>;
   readonly finalHeight: () => number;
   readonly violations: readonly string[];
-  /** Whether two final blocks contradict each other: nothing worse can come. */
+  /** Whether two final blocks conflict, which is the worst possible violation. */
   readonly forked: () => boolean;
-  /** Certificates that could be put together from all votes ever signed, newest last. */
+  /** The certificates that could be assembled from all votes ever signed, newest last. */
   readonly quorums: readonly (readonly Vote[])[];
 };
 
 /** A checker for `seats` seats of which those in `faulty` may sign anything. */
 export function checker(seats: number, faulty: ReadonlySet<number>, genesis: BlockRef): Checker {
-  // Twice the overlap of two sets of q seats exceeds the faulty ones; counted without rounding.
+  // More than two thirds, without rounding: any two quorums overlap in more seats than can be faulty.
   const reached = (votes: number): boolean => 3 * votes > 2 * seats;
   const violations: string[] = [];
   const blocks = new Map<Hex, BlockRef>([[genesis.id, genesis]]);
@@ -37,7 +37,7 @@ export function checker(seats: number, faulty: ReadonlySet<number>, genesis: Blo
     if (violations.length < 20 || fork) violations.push(what);
   };
 
-  /** Notes a fact under a name; another fact under that name is a violation. */
+  /** Records a fact under a name. A different fact under the same name is a violation. */
   const once = (facts: Map<string, string>, name: string, fact: string, what: string): void => {
     const earlier = facts.get(name);
     if (earlier !== undefined && earlier !== fact) violate(`${what}: ${name}`);

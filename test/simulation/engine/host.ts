@@ -1,4 +1,4 @@
-/** Host one engine on a simulated machine that may stop between any two effects. */
+/** Hosts one engine on a simulated machine that may crash between any two effects. */
 import { unreachable } from '../../../protocol/assert.ts';
 import { type Hex, hex } from '../../../protocol/brand.ts';
 import type { Boot } from '../../../protocol/consensus/engine.ts';
@@ -13,7 +13,7 @@ import type {
 import type { Checker } from './checker.ts';
 import type { Random } from './random.ts';
 
-/** The engine under test: the real one, or one with a rule taken out. */
+/** The engine under test: the real engine, or a mutant with one rule removed. */
 export type Engine = {
   readonly start: (rules: EngineRules, boot: Boot) => Transition;
   readonly step: (state: EngineState, input: EngineInput, rules: EngineRules) => Transition;
@@ -28,7 +28,7 @@ export type Message =
   | { readonly kind: 'vote'; readonly vote: Vote }
   | { readonly kind: 'certificate'; readonly certificate: Certificate };
 
-/** What a machine needs of the world around it. */
+/** What a machine needs from the surrounding world. */
 export type World = {
   readonly engine: Engine;
   readonly random: Random;
@@ -37,15 +37,15 @@ export type World = {
   readonly now: () => number;
   readonly later: (delay: number, act: () => void) => void;
   readonly broadcast: (from: number, message: Message) => void;
-  /** Blocks whose bodies an honest machine has had, so that others can fetch them. */
+  /** The blocks whose bodies an honest machine has received, so that other machines can fetch them. */
   readonly published: Set<Hex>;
   readonly newBlock: (view: number, proposer: number, parent: BlockRef, time: number) => BlockRef;
-  /** Chance that a message or a fetch is lost, at this time. */
+  /** The current probability that a message or a fetch is lost. */
   readonly loss: () => number;
-  /** Chance that a machine stops between two effects, at this time. */
+  /** The current probability that a machine crashes between two effects. */
   readonly crashChance: () => number;
   readonly onFinal: (seat: number) => void;
-  /** What a crash destroys though it was durable. `votes` is a twin that must fail. */
+  /** The persisted data that a crash destroys anyway. `votes` is a planted fault that must be caught. */
   readonly loses: 'votes' | 'certificates' | null;
 };
 
@@ -57,7 +57,7 @@ export type Host = {
   readonly busy: (busy: boolean) => void;
   /** Moves the machine's clock by some milliseconds. */
   readonly skew: (by: number) => void;
-  /** Height up to which the machine has every final block. */
+  /** The height up to which the machine has every final block. */
   readonly height: () => number;
   readonly stepCount: () => number;
   readonly state: () => EngineState | null;
@@ -69,7 +69,7 @@ type Input = EngineInput extends infer I
     : never
   : never;
 
-/** A machine that holds `rules.self`. */
+/** Creates a machine for the seat `rules.self`. */
 export function host(rules: EngineRules & { readonly self: number }, world: World): Host {
   const { engine, random, checker, later } = world;
   const { self } = rules;
@@ -146,7 +146,7 @@ export function host(rules: EngineRules & { readonly self: number }, world: Worl
       case 'vote':
         votes.push(effect.vote);
         checker.signed(effect.vote, true);
-        // Durable, and not yet sent: the worst moment to stop.
+        // The vote is persisted but not yet sent, which is the worst moment to crash.
         if (random.chance(world.crashChance())) crashSoon();
         else world.broadcast(self, effect);
         break;

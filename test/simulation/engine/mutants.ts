@@ -1,4 +1,4 @@
-/** Take one rule out of the engine's source and load what is left: a twin that must fail. */
+/** Loads mutants of the consensus engine, each with one rule removed, that the checks must catch. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ export type Cut = { readonly file: string; readonly text: string; readonly by: s
 
 export type Mutant = { readonly name: string; readonly cuts: readonly Cut[] };
 
-/** Each takes out what one theorem rests on. */
+/** Each mutant removes a rule on which one theorem depends. */
 export const mutants = {
   smallQuorum: {
     name: 'a quorum of 2f',
@@ -67,22 +67,25 @@ export const mutants = {
   },
 } as const satisfies Readonly<Record<string, Mutant>>;
 
-/** The engine without the mutant's rules. @throws if the source no longer says what is cut out. */
+/**
+ * Loads the engine with the mutant's replacements applied.
+ * @throws if the source no longer contains the text to replace.
+ */
 export async function load({ name, cuts }: Mutant): Promise<Engine> {
-  const room = new URL('../../../protocol/consensus/', import.meta.url);
-  const lower = new URL('../', room);
+  const sourceFolder = new URL('../../../protocol/consensus/', import.meta.url);
+  const lower = new URL('../', sourceFolder);
   const folder = mkdtempSync(join(tmpdir(), 'mutant-'));
   try {
     const pending = [...cuts];
-    for (const file of readdirSync(room)) {
-      let source = readFileSync(new URL(file, room), 'utf8');
+    for (const file of readdirSync(sourceFolder)) {
+      let source = readFileSync(new URL(file, sourceFolder), 'utf8');
       for (const cut of cuts.filter((each) => each.file === file)) {
         if (source.split(cut.text).length !== 2)
           throw new Error(`${name}: ${file} does not say once: ${cut.text}`);
         source = source.replace(cut.text, () => cut.by);
         pending.splice(pending.indexOf(cut), 1);
       }
-      // The copy imports the rooms below from where they are, and its own files from beside it.
+      // The copy imports lower layers from their original location, and its own files from the copy.
       writeFileSync(
         join(folder, file),
         source.replaceAll("from '../", () => `from '${lower.href}`),

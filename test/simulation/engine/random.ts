@@ -1,4 +1,4 @@
-/** Draw every chance of a simulated run from one seed. */
+/** Derives all randomness of a simulated run from one seed. */
 
 export type Random = {
   /** A fraction in [0, 1). */

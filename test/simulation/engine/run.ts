@@ -1,4 +1,4 @@
-/** Run one seed: chaos, then healing, then the verdict. */
+/** Runs one seed: a period of chaos, a period of healing, and then the verdict. */
 
 import { queue } from '../../../node/simulate/queue.ts';
 import { type Hex, hex, utf8 } from '../../../protocol/brand.ts';
@@ -15,26 +15,26 @@ import { fakeSignature, fakeVerify } from './signature.ts';
 export type Plan = {
   readonly seed: number;
   readonly seats: number;
-  /** Faulty seats: the last ones. Default: as many as the theory bears. */
+  /** The number of faulty seats, which are the last seats. Default: as many as the theory tolerates. */
   readonly faulty?: number;
   readonly fault: 'silent' | 'equivocate';
   readonly engine: Engine;
-  /** What a crash destroys though it was durable. Default: nothing. */
+  /** The persisted data that a crash destroys anyway. Default: none. */
   readonly loses?: 'votes' | 'certificates';
   readonly chaosMs?: number;
 };
 
 export type Report = {
   readonly violations: readonly string[];
-  /** Blocks that every honest seat added after healing, or how far the slowest came. */
+  /** The number of blocks that the slowest honest seat added after healing. */
   readonly progress: number;
   readonly steps: number;
   readonly finalHeight: number;
-  /** A word of everything that happened: equal for equal plans. */
+  /** A fingerprint of everything that happened, which is identical for identical plans. */
   readonly trace: string;
 };
 
-/** Blocks that every honest seat must add after healing, and the time it has. */
+/** The number of blocks that every honest seat must add after healing, and the time limit for that. */
 export const healedBlocks = 5;
 const healMs = 60_000;
 const eventsMax = 400_000;
@@ -52,7 +52,7 @@ const genesis: BlockRef = {
   time: 1_000_000,
 };
 
-/** A pure function of its plan. */
+/** Runs a plan. The report is a pure function of the plan. */
 export function run(plan: Plan): Report {
   const { seed, seats, engine } = plan;
   const random = newRandom(seed * 64 + seats);
@@ -67,7 +67,7 @@ export function run(plan: Plan): Report {
   let trace = seed;
   let isolatedUntil: number[] = Array.from({ length: seats }, () => 0);
 
-  // Each seed has its own weather; some have none of a kind.
+  // Each seed has its own fault rates, and some of them are zero.
   const lossRate = random.pick([0, 0.05, 0.2]);
   const tailRate = random.pick([0, 0.02, 0.1]);
   const repeatRate = random.pick([0, 0.1]);
@@ -120,7 +120,7 @@ export function run(plan: Plan): Report {
     }
   };
 
-  // The directed fault: whoever finalizes first is cut off, and others are started again.
+  // The targeted fault: isolate the seat that finalizes, and restart some of the others.
   const onFinal = (seat: number): void => {
     if (!chaos() || !random.chance(triggerRate / 4)) return;
     isolatedUntil = isolatedUntil.map((until, i) =>

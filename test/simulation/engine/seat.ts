@@ -1,4 +1,4 @@
-/** Drive one engine by hand: votes and certificates of anybody, effects as they come. */
+/** Drives one engine manually: feeds it votes and certificates of any seat, and returns its effects. */
 import { type Hex, hex, unhex, utf8 } from '../../../protocol/brand.ts';
 import { type Boot, start, step } from '../../../protocol/consensus/engine.ts';
 import {
@@ -20,7 +20,7 @@ import { fakeSignature, fakeVerify } from './signature.ts';
 
 export const network = sha256(utf8('a network of four'));
 
-/** Genesis of the hand-driven engines, at time zero of their clocks. */
+/** The genesis block of manually driven engines, at time zero of their clocks. */
 export const genesis: BlockRef = {
   id: hex(sha256(utf8('genesis'))),
   view: 0,
@@ -31,7 +31,9 @@ export const genesis: BlockRef = {
   time: 0,
 };
 
-/** Four seats; seat v mod 4 leads view v; a view lasts 100 ms, blocks 1 s apart without work. */
+/**
+ * Four seats; seat v mod 4 leads view v. A view times out after 100 ms, and idle blocks are 1 s apart.
+ */
 export function rulesOf(self: number | null, seats = 4): EngineRules {
   return {
     network,
@@ -48,7 +50,7 @@ export function rulesOf(self: number | null, seats = 4): EngineRules {
   };
 }
 
-/** A block of the view's leader. Two names, two blocks. */
+/** A block by the view's leader. Different names give different blocks. */
 export function blockOf(view: number, parent: BlockRef = genesis, name = ''): BlockRef {
   return {
     id: hex(sha256(utf8(`block ${view} on ${parent.id} ${name}`))),
@@ -91,12 +93,12 @@ function certificateOf(subject: Subject, seats: number[]): Certificate {
 
 export type Timeless<I> = I extends { readonly now: number } ? Omit<I, 'now'> : never;
 
-/** An engine with its last state; each call answers with the effects it caused. */
+/** An engine with its latest state. Each call returns the effects that it caused. */
 export type Seat = {
   readonly rules: EngineRules;
   readonly state: () => EngineState;
   readonly line: () => string;
-  /** Sets the clock without a word to the engine. */
+  /** Sets the clock without notifying the engine. */
   readonly at: (now: number) => void;
   readonly feed: (input: Timeless<EngineInput>) => readonly EngineEffect[];
   readonly announce: (block: BlockRef) => readonly EngineEffect[];
@@ -111,7 +113,7 @@ export type Seat = {
   readonly started: readonly EngineEffect[];
 };
 
-/** Starts an engine at time zero, from genesis unless told otherwise. */
+/** Starts an engine, by default at time zero and from genesis. */
 export function seatOf(rules: EngineRules, boot: Partial<Boot> = {}): Seat {
   const fresh = { now: 0, root: genesis, finalCertificate: null, signed: [], certificates: [] };
   const first = start(rules, { ...fresh, blocks: [], ...boot });
@@ -151,7 +153,7 @@ export function seatOf(rules: EngineRules, boot: Partial<Boot> = {}): Seat {
   };
 }
 
-/** Votes as `kind view`, to be read in an expectation. */
+/** Formats votes as `kind view`, for use in expectations. */
 export const said = (votes: readonly Vote[]): string[] =>
   votes.map(({ kind, view }) => `${kind} ${view}`);
 
@@ -165,7 +167,7 @@ export const only = <K extends EngineEffect['kind']>(
 ): (EngineEffect & { kind: K })[] =>
   effects.filter((effect) => effect.kind === kind) as (EngineEffect & { kind: K })[];
 
-/** Seat 0 in view 1, which seat 1 leads, with work waiting: its time runs from the start. */
+/** Seat 0 in view 1, which seat 1 leads. Work is waiting, so the view timer runs from the start. */
 export const busySeat = (boot: Partial<Boot> = {}): Seat => {
   const seat = seatOf(rulesOf(0), boot);
   seat.feed({ kind: 'busy', busy: true });

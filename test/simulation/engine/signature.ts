@@ -1,6 +1,6 @@
-/** Sign cheaply: a keyed hash that only the simulator can compute. */
+/** Cheap fake signatures: a keyed hash that only the simulator can compute. */
 
-/** A 64-byte mark of `seat` on `message`. Not secure, and unforgeable within the simulation. */
+/** A 64-byte signature of `seat` on `message`. It is insecure, but unforgeable within the simulation. */
 export function fakeSignature(seat: number, message: Uint8Array): Uint8Array {
   let a = Math.imul(seat + 1, 0x9e3779b1);
   let b = 0x85ebca6b ^ seat;
